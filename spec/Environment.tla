@@ -53,7 +53,9 @@ InScope(s) == /\ s.view - s.opened < Views
 (***************************************************************************)
 (* Every message that Byzantine nodes can send, with its sender.           *)
 (***************************************************************************)
-ByzantineMessage(b) == UNION {LabelMessage(b, v, Labels) : v \in View}
+ByzantineMessage(b) ==
+  {Named(m, i) : m \in UNION {LabelMessage(b, v, Labels) : v \in View},
+                 i \in Sample}
 
 ByzantineEvent ==
   IF UsesEvidence

@@ -51,6 +51,14 @@ Decision(primary, label, view) ==
    view |-> view]
 
 (***************************************************************************)
+(* The paper's messages name no sample.  With name_sample = "yes" they do. *)
+(***************************************************************************)
+Named(m, sample) ==
+  IF name_sample = "yes" /\ agree_on = "label"
+    THEN [f \in DOMAIN m \cup {"sample"} |-> IF f = "sample" THEN sample ELSE m[f]]
+    ELSE m
+
+(***************************************************************************)
 (* The node that a message names as its author.  Channels authenticate the *)
 (* sender, and only a relayed prepare has another author.                  *)
 (***************************************************************************)

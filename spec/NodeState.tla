@@ -126,7 +126,7 @@ Send(t, message, recipients) ==
   IN  IF to = {}
         THEN t
         ELSE [t EXCEPT !.sends =
-                @ \cup {Packet(n, to, message)}
+                @ \cup {Packet(n, to, Named(message, t.state.sample))}
                   \cup {Packet(n, {}, statement) : statement \in signed}]
 
 ViewPrimary(t) == Primary(t.state.view)

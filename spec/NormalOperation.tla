@@ -270,9 +270,16 @@ OnDecision(t, m) ==
         ELSE Decide(t, m.label)
 -----------------------------------------------------------------------------
 (***************************************************************************)
-(* The rule for each kind of message.                                      *)
+(* The rule for each kind of message.  One that names another sample than  *)
+(* the node has in its view never counts.                                  *)
 (***************************************************************************)
+IsAboutAnother(s, m) ==
+  /\ name_sample = "yes"
+  /\ m.view = (IF m.type = "ViewChange" THEN s.view + 1 ELSE s.view)
+  /\ m.sample # s.sample
+
 ReceiveLabel(t, sender, m) ==
+  IF IsAboutAnother(t.state, m) THEN Ignore(t, "OTHER_INPUT") ELSE
   CASE m.type = "PrePrepare"     -> OnPrePrepare(t, m)
     [] m.type = "NodePrediction" -> OnPrediction(t, m)
     [] m.type = "ViewChange"     -> OnViewChange(t, m)

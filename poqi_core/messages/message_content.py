@@ -14,6 +14,7 @@ from poqi_core.messages.message_types import (
     LABEL_MESSAGES,
     LABELS_IN,
     PASSED_ON,
+    UNNAMED,
     Commit,
     LabelMessage,
     Message,
@@ -29,7 +30,7 @@ _LABELS_THAT_MATTER = {**LABELS_IN, Commit: ("final",)}
 
 
 class MessageContent(NamedTuple):
-    """The content of a message: its type and labels, without its sender, view and reward.
+    """The content of a message: its type and labels, without sender, view, sample and reward.
 
     Attributes:
         labels: the labels in the message.  A prepare has two: the label that the primary proposed,
@@ -96,8 +97,13 @@ def content_of(message: Message) -> MessageContent | None:
     return MessageContent(type(message), labels, getattr(message, "objection", False))
 
 
-def message_of(content: MessageContent, sender: int, primary: int, view: int) -> LabelMessage:
-    """Build the message with this content that ``sender`` would send in ``view``, with reward 0."""
+def message_of(
+    content: MessageContent, sender: int, primary: int, view: int, sample: int = UNNAMED
+) -> LabelMessage:
+    """Build the message with this content that ``sender`` would send in ``view``, with reward 0.
+
+    ``sample`` is what :meth:`.Config.named` returns.
+    """
     form, labels = content.form, content.labels or (0,)
     values = {
         "node": sender,
@@ -108,6 +114,7 @@ def message_of(content: MessageContent, sender: int, primary: int, view: int) ->
         "view": view + 1 if form is ViewChange else view,
         "objection": content.objects,
         "reward": Fraction(0),
+        "sample": sample,
     }
     return make(form, values)
 

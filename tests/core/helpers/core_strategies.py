@@ -23,6 +23,7 @@ from poqi_core.messages.message_types import (
     ACCEPTING,
     LABEL_MESSAGES,
     PASSED_ON,
+    UNNAMED,
     BallotChange,
     DecisionProof,
     Evidence,
@@ -137,9 +138,9 @@ class RandomEvents:
             return self._relay(sender, state)
         if flows[1]:
             return self._about_evidence(sender, state)
-        return self._about_a_label(sender, view)
+        return self._about_a_label(sender, view, state.sample)
 
-    def _about_a_label(self, sender: int, view: int) -> Message:
+    def _about_a_label(self, sender: int, view: int, sample: int) -> Message:
         random, when = self._random, self._near(view)
         author = sender if random.random() < 0.9 else self._node()
         primary = when % self._config.nodes if random.random() < 0.9 else self._node()
@@ -154,6 +155,7 @@ class RandomEvents:
             "view": when,
             "objection": random.random() < 0.9,
             "reward": Fraction(0),
+            "sample": self._near(sample) if self._config.names_samples else UNNAMED,
         }
         form = random.choice(LABEL_MESSAGES)
         if form in PASSED_ON:

@@ -13,6 +13,7 @@ from poqi_core import PAPER, Clause, Config, NodeState, Readings, initial, step
 from poqi_core.history import EVERY_FACET, Record, extend_record
 from poqi_core.messages.events import Event, Received, Sample
 from poqi_core.messages.message_types import (
+    UNNAMED,
     Evidence,
     Message,
     PreparedCertificate,
@@ -111,7 +112,8 @@ class Steps(list[Step]):
 def written(value: object) -> str:
     """Return a value as text, with letters for labels: ``Decision(primary=0, label=A, ...)``."""
     names: tuple[str, ...] = getattr(type(value), "__match_args__", ())
-    parts = (f"{name}={_part(name, getattr(value, name))}" for name in names)
+    named = (name for name in names if name != "sample" or getattr(value, name) != UNNAMED)
+    parts = (f"{name}={_part(name, getattr(value, name))}" for name in named)
     return f"{type(value).__name__}({', '.join(parts)})"
 
 

@@ -82,6 +82,17 @@ def test_reading_conflict_rule(value: str, label: int, rule: DecisionRule) -> No
     assert Decided(2, label, 6, rule) in [fact for done in nodes.steps for fact in done.facts]
 
 
+@pytest.mark.parametrize(("value", "decides"), [("no", True), ("yes", False)])
+def test_reading_name_sample(value: str, decides: bool) -> None:
+    """A node that has gone on to sample 1 gets a quorum of commits that were sent for sample 0."""
+    nodes = start_nodes("???A", samples=2, name_sample=value)
+    for view in 0, 1:
+        for node in range(3):
+            nodes.receive(node, 3, Commit(node, A, A, view, ONE, sample=0))
+    decided = [fact.sample for done in nodes.steps for fact in done.facts if type(fact) is Decided]
+    assert decided == ([0, 1] if decides else [0])
+
+
 def test_a_node_that_heard_nothing_at_all_leaves_the_sample_undecided() -> None:
     nodes = start_nodes("???.", samples=2)
     for view in range(4):

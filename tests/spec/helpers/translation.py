@@ -27,6 +27,7 @@ from poqi_core.messages.events import (
     Sample,
 )
 from poqi_core.messages.message_types import (
+    UNNAMED,
     Evidence,
     Message,
     PreparedCertificate,
@@ -179,7 +180,8 @@ def of_message(message: Message | Statement) -> Value:
     """Convert a message to a TLA+ record, in which ``type`` is the name of the class."""
     fields: dict[str, Value] = {"type": type(message).__name__}
     for name in message.__slots__:
-        fields[name] = _of_content(name, getattr(message, name))
+        if (name, getattr(message, name)) != ("sample", UNNAMED):
+            fields[name] = _of_content(name, getattr(message, name))
     return record(**fields)
 
 

@@ -10,7 +10,7 @@ rejected, and the error names their location in the file.
 import json
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import is_dataclass
+from dataclasses import fields, is_dataclass
 from enum import Enum
 from fractions import Fraction
 from functools import cache, reduce
@@ -30,6 +30,7 @@ from typing import (
     get_type_hints,
 )
 
+from poqi_core.messages.message_types import OPTIONAL
 from poqi_traces.trace import TraceError
 
 T = TypeVar("T")
@@ -165,6 +166,13 @@ def _fields_with_default(kind: type) -> frozenset[str]:
 
 
 @cache
+def _optional_fields(kind: type) -> tuple[tuple[str, object], ...]:
+    """Return ``(name, default)`` for each field that is written only with another value."""
+    declared = fields(kind) if is_dataclass(kind) else ()
+    return tuple((one.name, one.default) for one in declared if one.metadata == OPTIONAL)
+
+
+@cache
 def _without_none(hint: object) -> object | None:
     """Return ``T`` for the type annotation ``T | None``; None if ``hint`` does not allow None."""
     kinds = get_args(hint)
@@ -183,8 +191,11 @@ def encode(hint: object, value: object) -> Json:
     if hint is bool:
         return bool(value)
     if is_record(hint):
-        fields = {name: encode(of, getattr(value, name)) for name, of in _fields(hint).items()}
-        return fields or "U_OF_UNIT"
+        encoded = {name: encode(of, getattr(value, name)) for name, of in _fields(hint).items()}
+        for name, default in _optional_fields(hint):
+            if getattr(value, name) == default:
+                del encoded[name]
+        return encoded or "U_OF_UNIT"
     present = _without_none(hint)
     if present is not None:
         return [] if value is None else [encode(present, value)]

@@ -49,7 +49,7 @@ MOST_NODES = 1_000
 
 _ADR = "https://apalache-mc.org/docs/adr/015adr-trace.html"
 _HEADER = "#meta.poqi"
-_LATER_READINGS = {"outcome": "vote", "conflict_rule": "threshold"}
+_LATER_READINGS = {"outcome": "vote", "conflict_rule": "threshold", "name_sample": "no"}
 """Reading name -> default, for readings unknown to release 0.2.0.  Files omit these defaults so
 that 0.2.0 can replay the run.  So a file that lacks one means the default, whatever its profile."""
 _LONGEST_SETTING = 100

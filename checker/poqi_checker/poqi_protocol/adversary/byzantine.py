@@ -6,7 +6,7 @@ predicts.  Signatures cannot be forged, so a liar can quote an honest node's sta
 that node has signed it.  Each message is therefore paired with the honest statements it quotes.
 """
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from fractions import Fraction
 from functools import lru_cache
 from itertools import combinations, islice, product
@@ -252,7 +252,13 @@ def label_messages(instance: Instance) -> Iterator[Received]:
                 for copy in _with_different_rewards(message, instance) if heeded else [message]:
                     yield Received(node, copy)
             for content in () if ignores_impostors(instance.config) else contents(instance.labels):
-                yield from impostures(content, node, instance.config, view)
+                for sample in _named_samples(instance):
+                    yield from impostures(content, node, instance.config, view, sample)
+
+
+def _named_samples(instance: Instance) -> Collection[int]:
+    """Return the values of the field ``sample`` with which a message can have an effect."""
+    return dict.fromkeys(map(instance.config.named, range(len(instance.predicted))))
 
 
 def _with_different_rewards(message: Message, instance: Instance) -> Iterator[Message]:
@@ -271,9 +277,9 @@ def _with_different_rewards(message: Message, instance: Instance) -> Iterator[Me
 def _of_view(instance: Instance, node: int, view: int) -> Iterator[Message]:
     """Yield the messages that the faulty ``node`` can send in ``view``."""
     primary = instance.config.primary(view)
-    for content in contents(instance.labels):
+    for sample, content in product(_named_samples(instance), contents(instance.labels)):
         if node == primary or not is_from_primary(content.form):
-            yield message_of(content, node, primary, view)
+            yield message_of(content, node, primary, view, sample)
 
 
 def byzantine_messages(instance: Instance) -> Iterator[QuotingMessage]:

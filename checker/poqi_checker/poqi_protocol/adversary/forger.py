@@ -208,7 +208,8 @@ class Forger:
         labels = (proposed, label) if kind in (PrePrepare, Prepare) else (label, label)
         objects = kind is ViewChange and random.random() < AGAINST_PRIMARY
         content = MessageContent(kind, labels[: number_of_labels(kind)], objects)
-        return message_of(content, primary if is_from_primary(kind) else sender, primary, view)
+        sender, sample = primary if is_from_primary(kind) else sender, state.sample
+        return message_of(content, sender, primary, view, self._config.named(sample))
 
     def _of_ballot(self, kind: type[Message], sender: int, state: NodeState) -> Message | None:
         """Return a random message of type ``kind``, for the protocol that uses ballots."""

@@ -120,11 +120,12 @@ class ViewAdversary(Adversary):
     def lies(self, state: NodeState) -> Iterator[Received]:
         """Yield the lies about the node's view."""
         primary = self.config.primary(state.view)
+        about = primary, state.view, self.config.named(state.sample)
         for content in self._contents(state) if state.view <= self._last_view else ():
             if all(label < self.instance.labels for label in content.labels):
                 for liar in self.liars:
                     if liar == primary or not is_from_primary(content.form):
-                        yield Received(liar, message_of(content, liar, primary, state.view))
+                        yield Received(liar, message_of(content, liar, *about))
 
     def _contents(self, state: NodeState) -> Iterator[MessageContent]:
         plan, node, is_free = self._plan(state.view, state), state.node, self._has_relented

@@ -16,16 +16,16 @@ from poqi_core.step import step
 
 
 def impostures(
-    content: MessageContent, sender: int, config: Config, view: int
+    content: MessageContent, sender: int, config: Config, view: int, sample: int
 ) -> Iterator[Received]:
     """Yield the messages with ``content`` in ``view`` that ``sender`` has no right to send."""
     primary, names_primary = config.primary(view), content.form.__slots__[0] == "primary"
     if names_primary and sender != primary:
-        yield Received(sender, message_of(content, sender, sender, view))
+        yield Received(sender, message_of(content, sender, sender, view, sample))
     if content.form not in PASSED_ON:
         for author in (primary,) if names_primary else range(config.nodes):
             if author != sender:
-                yield Received(sender, message_of(content, author, primary, view))
+                yield Received(sender, message_of(content, author, primary, view, sample))
 
 
 @cached_on_disk
@@ -36,9 +36,8 @@ def ignores_impostors(config: Config) -> bool:
         for event in walk.events():
             state = walk.state
             if isinstance(event, Received) and (content := content_of(event.message)) is not None:
-                for false in impostures(
-                    content, random.choice(walk.peers), walk.config, state.view
-                ):
+                sender, sample = random.choice(walk.peers), config.named(state.sample)
+                for false in impostures(content, sender, walk.config, state.view, sample):
                     if step(walk.config, state, false)[0] != state:
                         return False
             walk.state, _ = step(walk.config, state, event)

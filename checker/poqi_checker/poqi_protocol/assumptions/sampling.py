@@ -165,6 +165,7 @@ class WalkInViews(Walk):
             yield random.choice((TimeOut, CollectionClosed))(view)
             return
         kind, primary, senders = self._kind(), self.config.primary(view), self.peers
+        sample = self.config.named(self.state.sample)
         if is_from_primary(kind.form) and primary in senders and random.random() < 0.9:
             senders = [primary]
         for sender in self._some(senders):
@@ -173,7 +174,7 @@ class WalkInViews(Walk):
             said = self._sent.setdefault((view, sender, kind.form), set())
             if kind in said or len(said) < self.config.nodes:
                 said.add(kind)
-                yield Received(sender, message_of(kind, sender, primary, view))
+                yield Received(sender, message_of(kind, sender, primary, view, sample))
 
     def elsewhere(self) -> Event:
         """Return a message for a view other than the node's current one.
@@ -183,7 +184,8 @@ class WalkInViews(Walk):
         random, now = self._random, self.state.view
         view = random.choice([now + 1, now + self.config.nodes, *([now - 1] if now else [])])
         sender = random.choice(self.peers or [self.node])
-        return Received(sender, message_of(self._kind(), sender, self.config.primary(view), view))
+        about = self.config.primary(view), view, self.config.named(self.state.sample)
+        return Received(sender, message_of(self._kind(), sender, *about))
 
     def _kind(self) -> MessageContent:
         """Draw the type and the labels of a message."""

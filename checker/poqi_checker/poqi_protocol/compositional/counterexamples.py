@@ -99,16 +99,18 @@ class ExpandedRun:
         since ``node`` has already counted such a message from them.
         """
         instance, primary = self._instance, self._instance.config.primary(self._view)
+        sample = instance.config.named(self.execution.states[node].sample)
         for sender in chain(instance.byzantine, instance.honest):
             if sender == node or sender in counted or (sender == primary) != event.from_primary:
                 continue
             if sender not in instance.honest:
                 if all(label < instance.labels for label in event.content.labels):
-                    yield sender, message_of(event.content, sender, primary, self._view)
+                    yield sender, message_of(event.content, sender, primary, self._view, sample)
                 continue
             for message in self.execution.signed[sender]:
-                of_view = isinstance(message, LABEL_MESSAGES) and view_of(message) == self._view
-                if of_view and content_of(message) == event.content:
+                assert isinstance(message, LABEL_MESSAGES)
+                is_current = (view_of(message), message.sample) == (self._view, sample)
+                if is_current and content_of(message) == event.content:
                     received = Received(sender, message)
                     if self.execution.why_impossible(Delivery(node, received)) is None:
                         yield sender, message
@@ -168,7 +170,8 @@ def record_of(instance: Instance, stages: Iterable[Stage], node: int) -> Record:
                 others = (peer for peer in range(config.nodes) if peer not in (node, primary))
                 senders = peers.setdefault(planned.content, others)
                 sender = primary if planned.from_primary else next(senders)
-                message = message_of(planned.content, sender, primary, view)
+                sample = config.named(state.sample)
+                message = message_of(planned.content, sender, primary, view, sample)
                 event: Event = Received(sender, message)
             else:
                 event = _own_event(instance, node, state.sample, view, planned)

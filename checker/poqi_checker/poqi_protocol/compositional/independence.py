@@ -118,7 +118,9 @@ class _CopyInView0:
             content = content_of(event.message)
             assert content is not None
             sender, content = self._names[event.sender], content.relabelled(self._own)
-            return Received(sender, message_of(content, sender, 0, 0)), content
+            return Received(
+                sender, message_of(content, sender, 0, 0, self._config.named(0))
+            ), content
         assert isinstance(event, Sample | TimeOut | CollectionClosed)
         return Sample(0, 0) if isinstance(event, Sample) else type(event)(0), None
 

@@ -376,7 +376,7 @@ class _Tabulation:
         if not counted.from_primary and self._node != _PRIMARY:
             ways.append((_PRIMARY, counted._replace(from_primary=True)))
         for sender, following in ways:
-            message = message_of(content, sender, _PRIMARY, 0)
+            message = message_of(content, sender, _PRIMARY, 0, self._config.named(0))
             reaction = self._deliver(counted.state, Received(sender, message))
             yield MessageArrival(content, sender == _PRIMARY), following, reaction
 

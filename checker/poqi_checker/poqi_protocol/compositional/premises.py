@@ -14,7 +14,7 @@ from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import lru_cache
-from itertools import product
+from itertools import chain, product
 from typing import NamedTuple
 
 from poqi_checker.budget import check_budget
@@ -272,8 +272,9 @@ class _Check:
                 continue
             if isinstance(message, Commit):
                 message = with_value(message, "label", content.labels[0])
+            usual = message_of(content, node, primary, view, config.named(start.sample))
             _require(
-                without_reward(message) == without_reward(message_of(content, node, primary, view)),
+                without_reward(message) == without_reward(usual),
                 "a node sends a message that names another view or another sender",
             )
             reached = validators.intersection(send.recipients)
@@ -333,8 +334,9 @@ class _Check:
         primary = self._config.primary(view)
         peers = [peer for peer in range(self._config.nodes) if peer not in (state.node, primary)]
         orders = [peers] if state.node == primary else [[primary, *peers], [*peers, primary]]
+        about = primary, view, self._config.named(state.sample)
         for content, senders in product(self._contents, orders):
-            yield [Received(one, message_of(content, one, primary, view)) for one in senders]
+            yield [Received(one, message_of(content, one, *about)) for one in senders]
 
     def _other_views(self, states: Iterable[NodeState]) -> None:
         """Check that no message or timer of the previous or the next view has an effect."""
@@ -346,6 +348,19 @@ class _Check:
                 _require(
                     self._walk(state, [*events, *firsts]) == (state, ()),
                     "a message or a timer has an effect in another view",
+                )
+        if self._config.names_samples:
+            self._other_samples(states)
+
+    def _other_samples(self, states: Sequence[NodeState]) -> None:
+        """Check that no message about the previous or the next sample has an effect."""
+        first = states[0]
+        for sample in first.sample - 1, first.sample + 1:
+            events = [*chain.from_iterable(self._bursts(first._replace(sample=sample), first.view))]
+            for state in states:
+                _require(
+                    self._walk(state, events) == (state, ()),
+                    "a message has an effect on another sample than it names",
                 )
 
     def _finished(self, state: NodeState) -> None:

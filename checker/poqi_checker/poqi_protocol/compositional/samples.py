@@ -2,7 +2,8 @@
 
 A message names its view but not its sample, so nodes can work on different samples in the same
 view.  A search state therefore contains a :class:`.Situation` for each honest node: what the node
-carries into the next view.  Each level of the search is one view.
+carries into the next view.  Each level of the search is one view.  With ``name_sample=yes``, nodes
+hear only peers of their own sample, so each sample's part of a view is explored by itself.
 
 Example: nodes 0 to 2 and two samples.  Node 0 is faulty, and nodes 1 and 2 predict A for both
 samples (``--predictions '?AA,?AA'``).  A quorum needs all three nodes.  The search finds these
@@ -28,7 +29,7 @@ from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache
 from itertools import combinations, product
-from typing import NamedTuple
+from typing import NamedTuple, TypeAlias
 
 from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance
@@ -60,18 +61,26 @@ class _MergedResults(NamedTuple):
     options: Mapping[int, Options]
 
 
+_Parts: TypeAlias = tuple[_MergedResults, ...]
+"""The results of a view: one entry for each set of nodes that hear each other."""
+
+
 class _ParentSeveral(NamedTuple):
     """A back pointer: how the search reached a state.
 
     Attributes:
         view_index: the index of the view that led to the state.
         before: the state before that view.
-        merged: the results of that view that lead to the state.
+        parts: the results of that view that lead to the state.
     """
 
     view_index: int
     before: Situations
-    merged: _MergedResults
+    parts: _Parts
+
+    @property
+    def options(self) -> dict[int, Options]:
+        return {node: own for part in self.parts for node, own in part.options.items()}
 
 
 _table_of = lru_cache(maxsize=8)(SituationTable)
@@ -118,14 +127,29 @@ class SeveralSamplesViews:
         """Return a search that records everything that ``nodes`` do."""
         return SeveralSamplesSearch(self, self._instance, self._table, nodes)
 
-    def results(self, view_index: int, before: Situations) -> tuple[_MergedResults, ...]:
+    def results(self, view_index: int, before: Situations) -> Iterator[_Parts]:
         """Return the possible results of a view, such as which nodes decide which labels.
 
         ``before`` contains the :class:`.Situation` of each honest node at the start of the view.
         """
+        groups = tuple(situation.group for situation in before)
+        apart = [groups]
+        if self._instance.config.names_samples and any(groups):
+            samples = [*map(self._table.sample_of, before)]
+            apart = [
+                tuple(
+                    one if own == sample else None for one, own in zip(groups, samples, strict=True)
+                )
+                for sample in dict.fromkeys(samples)
+                if sample is not None
+            ]
+        return product(*(self._cached(view_index, entering) for entering in apart))
+
+    def _cached(
+        self, view_index: int, entering: tuple[Group | None, ...]
+    ) -> tuple[_MergedResults, ...]:
         # Views with the same primary behave identically, so cache by the view index modulo N.
-        turn = view_index % self._instance.config.nodes
-        key = turn, tuple(situation.group for situation in before)
+        key = view_index % self._instance.config.nodes, entering
         if key not in self._results:
             self._results[key] = self._explore_view(*key)
         return self._results[key]
@@ -190,9 +214,9 @@ class SeveralSamplesSearch:
             for before in frontier:
                 self._views.states += 1
                 yield before
-                for merged in self._views.results(view_index, before):
+                for parts in self._views.results(view_index, before):
                     self._views.transitions += 1
-                    parent = _ParentSeveral(view_index, before, merged)
+                    parent = _ParentSeveral(view_index, before, parts)
                     for after in self._after(parent):
                         check_budget()
                         if after not in self._parents:
@@ -219,18 +243,20 @@ class SeveralSamplesSearch:
         while parent is not None:
             leaving = {}
             for index, node in enumerate(honest):
-                options = parent.merged.options.get(node)
+                options = parent.options.get(node)
                 if options is not None:
                     wanted[index], leaving[node] = self._table.explain(
                         parent.before[index], options, reached[index], wanted[index]
                     )
-            result = next(
-                result
-                for result in parent.merged.results
-                if all(leave in result.options[node] for node, leave in leaving.items())
-            )
-            left = ((node, leave) for node, leave in leaving.items() if leave is not None)
-            stages.append(result.stage(parent.view_index, left))
+            for part in parent.parts:
+                own = [(node, leave) for node, leave in leaving.items() if node in part.options]
+                result = next(
+                    result
+                    for result in part.results
+                    if all(leave in result.options[node] for node, leave in own)
+                )
+                left = ((node, leave) for node, leave in own if leave is not None)
+                stages.append(result.stage(parent.view_index, left))
             reached = parent.before
             parent = self._parents[reached]
         return tuple(reversed(stages))
@@ -241,7 +267,7 @@ class SeveralSamplesSearch:
         A node can have several options, such as deciding a label or rejecting the primary.  The
         states cover every combination of the nodes' options.
         """
-        options = parent.merged.options
+        options = parent.options
         return product(
             *(
                 self._table.after_view(situation, options[node])

@@ -127,6 +127,10 @@ class SituationTable:
         predicted = tuple(row[node] for row in instance.predicted)
         return self._situation((self._states.number(state),), Record(), watched, predicted)
 
+    def sample_of(self, situation: Situation) -> int | None:
+        """Return the sample of a node in ``situation``; None if the node has stopped."""
+        return self._states.values[min(situation.states)].sample if situation.states else None
+
     def least(self, states: Collection[int]) -> int:
         """Return the one of the state IDs ``states`` that stands for all of them."""
         return min(states, key=self._text)
@@ -352,7 +356,8 @@ def concrete_events(
                 sender = next(free, None)
                 if sender is None:
                     return
-                yield Received(sender, message_of(content, sender, primary, state.view))
+                sample = config.named(state.sample)
+                yield Received(sender, message_of(content, sender, primary, state.view, sample))
             case Sample():
                 yield Sample(state.sample, label)
             case TimeOut() | CollectionClosed():
