@@ -114,6 +114,17 @@ def prepare(arguments: Sequence[str]) -> Callable[[], int]:
     return lambda: run(parsed)
 
 
+_SYNONYMS = {
+    "--classes": "--labels",
+    "--liars": "-f",
+    "--models": "--nodes",
+    "--agents": "--nodes",
+    "--replicas": "--nodes",
+    "--inputs": "--samples",
+    "--images": "--samples",
+}
+"""A word of the paper or of the field -> the option that a hint names for it."""
+
 _SCREEN = 45
 """Number of lines that the help of a command may have."""
 
@@ -191,8 +202,11 @@ class Parser(argparse.ArgumentParser):
             raise CommandError(f"{message}; did you mean --outputs {given}?")
         unknown = next((word for word in words if word.startswith("--")), "")
         options = [option for option in self._option_string_actions if option not in OLD_SPELLINGS]
-        if close := get_close_matches(unknown.partition("=")[0], options, 1):
-            raise CommandError(f"{message}; did you mean {close[0]}?")
+        # Other commands use these words for files, so only a question to the checker has them.
+        synonyms = _SYNONYMS.items() if "--predictions" in options else ()
+        meant = {word: option for word, option in synonyms if option in options}
+        if close := get_close_matches(unknown.partition("=")[0], [*options, *meant], 1):
+            raise CommandError(f"{message}; did you mean {meant.get(close[0], close[0])}?")
         self.error(message)
 
 

@@ -203,7 +203,7 @@ def check_protocol(arguments: argparse.Namespace) -> CheckReport:
     _spare_overhead()
 
     def check(engine: str, budget: Budget) -> Findings:
-        asked = own.only(arguments.property) if arguments.property else own
+        asked = own.only(names) if (names := _names(arguments, own.properties)) else own
         if arguments.save is None:
             return asked.check(engine, budget)
         if isinstance(asked, Model):
@@ -282,7 +282,7 @@ def simulate_protocol(arguments: argparse.Namespace, series: Series) -> CheckRep
     handled = Counter[str]()
     notes: list[str] = []
     try:
-        own = own.only(arguments.property) if arguments.property else own
+        own = own.only(names) if (names := _names(arguments, own.properties)) else own
         with StepProgress(series.runs, "runs") as progress, redirect_stdout(sys.stderr):
             violation, runs = own.simulate(
                 series.runs or sys.maxsize,
@@ -325,5 +325,11 @@ def check_members(
         raise CommandError(f"{option} cannot be used together with --members")
     if readings_of(arguments) != HARDENED:
         raise CommandError("--members needs --profile hardened; add it")
-    check = partial(check_changes, changes_of(arguments), arguments.property or ())
+    check = partial(check_changes, changes_of(arguments), _names(arguments, ()))
     return _search(check, protocol_name(arguments), arguments)
+
+
+def _names(arguments: argparse.Namespace, known: Collection[str]) -> list[str]:
+    """Return the names in ``--property``; a comma separates two, unless it is in a known name."""
+    given = ([text] if text in known else text.split(",") for text in arguments.property or ())
+    return [name if name in known else name.strip() for names in given for name in names]

@@ -10,6 +10,8 @@ from poqi_core.properties import OF_THE_PAPER
 from poqi_core.readings import PROFILES
 from poqi_core.runs.faults_and_networks import BYZANTINE
 
+_VALIDITY = "--network", "rounds", "--property", "validity"
+
 
 class Gap(NamedTuple):
     """A property that was not checked, why, and a command that gives its verdict."""
@@ -26,15 +28,15 @@ def unchecked(profile: str, question: Question) -> list[Gap]:
     if question.config.has_ballots:
         reason = "in this protocol no node broadcasts its prediction"
         size = f"-n {question.nodes} -f {question.faults}"
-        command = f"poqi check {size} --profile synchronous --network rounds --property validity"
-        return [Gap("validity", reason, command)]
+        words = f"poqi check {size} --profile synchronous".split()
+        words += [*_cases(question, question.samples), *_VALIDITY]
+        return [Gap("validity", reason, shlex.join(words))]
     reason = "it takes a longer search, so it has to be named"
     if question.network != "rounds":
         reason = "the paper assumes that every message arrives in the next round"
     # Without a liar, nodes may leave a view only for a second sample.
     samples = max(question.samples, 1 if question.has_faulty_nodes else 2)
-    words = [*_protocol(profile, question), *_predictions(question, samples)]
-    words += ["--network", "rounds", "--property", "validity"]
+    words = [*_protocol(profile, question), *_cases(question, samples), *_VALIDITY]
     return [Gap("validity", reason, shlex.join(words))]
 
 
@@ -42,16 +44,18 @@ def with_second_sample(profile: str, question: Question, result: PropertyResult)
     """Return the command that tests a property for which one sample is too few; else None."""
     if not result.needs_samples:
         return None
-    words = [*_protocol(profile, question), *_predictions(question, 2)]
-    for option, value, usual in (
+    network = _changed(
         ("--network", question.network, Question.network),
-        ("--fault", question.fault.name, BYZANTINE.name),
         ("--losses", question.losses, 0),
         ("--partition", question.partition and question.partition.text(), None),
-    ):
-        if value != usual:
-            words += [option, str(value)]
+    )
+    words = [*_protocol(profile, question), *_cases(question, 2), *network]
     return shlex.join([*words, "--property", result.name])
+
+
+def _changed(*options: tuple[str, object, object]) -> list[str]:
+    """Return the words of each ``(option, value, default)`` whose value is not the default."""
+    return [word for name, value, usual in options if value != usual for word in (name, str(value))]
 
 
 def in_order_of_the_paper(name: str) -> int:
@@ -60,22 +64,28 @@ def in_order_of_the_paper(name: str) -> int:
 
 
 def _protocol(profile: str, question: Question) -> list[str]:
-    """Return the beginning of a command that checks the protocol of ``question``."""
+    """Return the beginning of a command that checks the protocol of ``question``, in its bounds."""
     words = ["poqi", "check", "-n", str(question.nodes), "-f", str(question.faults)]
     if profile != "paper":
         words += ["--profile", profile]
     for name, value in question.readings.items():
         if value != PROFILES[profile].value(name):
             words += ["--reading", f"{name}={value}"]
-    return words
+    return words + _changed(
+        ("--views", question.views, None),
+        ("--ballots", question.ballots, None),
+        ("--adversary-labels", question.adversary_labels, None),
+        ("--adversary-evidence", question.adversary_evidence, None),
+    )
 
 
-def _predictions(question: Question, samples: int) -> list[str]:
-    """Return the options for the predictions and faulty nodes of ``question``, in ``samples``."""
+def _cases(question: Question, samples: int) -> list[str]:
+    """Return the options for the predictions and faults of ``question``, in ``samples``."""
+    fault = _changed(("--fault", question.fault.name, BYZANTINE.name))
     if question.predictions is not None:
         patterns = (question.predictions * samples)[:samples]
-        return ["--predictions", ",".join(map(pattern_text, patterns))]
-    words = ["--samples", str(samples)] if samples > 1 else []
+        return ["--predictions", ",".join(map(pattern_text, patterns)), *fault]
+    words = _changed(("--samples", samples, 1), ("--labels", question.labels, Question.labels))
     if question.byzantine is not None:
         words += ["--faulty-nodes", ",".join(map(str, question.byzantine)) or "none"]
-    return words
+    return words + fault

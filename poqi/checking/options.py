@@ -22,7 +22,7 @@ def add_question_options(parser: argparse.ArgumentParser) -> None:
         "--property",
         action="append",
         metavar="NAME",
-        help="property to check, such as agreement; repeatable (default: the usual)",
+        help="properties to check, such as agreement,integrity (default: the usual)",
     )
     add_instance_options(parser, NETWORKS)
     parser.add_argument(
