@@ -126,7 +126,7 @@ def faulty_in(pattern: Pattern) -> tuple[int, ...]:
 
 def largest_agreement(pattern: Pattern) -> int:
     """Return how many honest nodes predict the most frequent label."""
-    return max(pattern.count(label) for label in pattern if label is not None)
+    return max((pattern.count(label) for label in pattern if label is not None), default=0)
 
 
 __all__ = ["Instance", "parse_patterns"]

@@ -3,13 +3,11 @@
 from dataclasses import replace
 
 from poqi.checking.scope_table import scope_table
-from poqi_checker.budget import STOP_REASONS
+from poqi_checker.budget import STOP_REASONS, Resource
 from poqi_checker.instance import pattern_text
 from poqi_checker.poqi_protocol.conformance.explanation import bounds_in_words
-from poqi_checker.poqi_protocol.evidence.broadcast_search import searches_broadcast
 from poqi_checker.poqi_protocol.evidence.engine import proof_covers
-from poqi_checker.poqi_protocol.planner.directed import DIRECTED
-from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.words import counted, joined
@@ -22,12 +20,25 @@ _ASSUMED = "; what the search assumes of the rules, such as symmetry, was tested
 _REDUCTIONS = "symmetry and other reductions, whose conditions were tested on random events"
 """What :data:`_ASSUMED` says, for the row ``trusted`` of a table."""
 
+_SEARCHED = {
+    CheckMethod.PROOF: "the outcome of every set of predictions on which nodes can agree, on one node",
+    CheckMethod.BROADCAST: (
+        "exhaustively: all nodes' broadcast, by sample and author; then every outcome"
+    ),
+    CheckMethod.ONE_NODE: "one node alone, which may receive any message",
+    CheckMethod.SINGLE_VIEWS: "single views, for any order of the primaries",
+    **dict.fromkeys(
+        (CheckMethod.RANDOM_RUN, CheckMethod.RUN_AFTER_SEARCH), "at random, up to each violation"
+    ),
+}
+"""Method -> what it has searched; the other methods go through the runs of each case."""
+
 
 def scope_of(profile: str, question: Question, answer: QuestionResult) -> str:
     """Return a sentence that says which runs a search has covered."""
-    sentence = f"Scope: {_extent(answer)} {subject_of(profile, question)}"
+    sentence = f"Scope: {_extent(answer)} {subject_of(profile, question, answer)}"
     if answer.rests_on_proof:
-        sentence += _proved_in_a_sentence(question)
+        sentence += _proved_in_a_sentence(question, answer)
     if _has_holds(answer):
         sentence += _ASSUMED
     return f"{sentence}."
@@ -42,16 +53,18 @@ def table_of_scope(profile: str, question: Question, answer: QuestionResult) -> 
         ("tested", tested(question, answer)),
         ("trusted", "; ".join(trusted)),
     ]
-    return scope_table([*rows_of_subject(profile, question), *rows])
+    return scope_table([*rows_of_subject(profile, question, answer), *rows])
 
 
-def rows_of_subject(profile: str, question: Question) -> list[tuple[str, str]]:
+def rows_of_subject(
+    profile: str, question: Question, answer: QuestionResult | None = None
+) -> list[tuple[str, str]]:
     """Return what :func:`subject_of` says, as rows of a table."""
     return [
         ("protocol", f"{_protocol(profile, question)}, N={question.nodes}, f={question.faults}"),
         ("network", _network(question).removeprefix("network of ")),
         ("faults", _faults(question)),
-        ("predictions", _predictions(question).removeprefix("predictions ")),
+        ("predictions", _predictions(question, answer).removeprefix("predictions ")),
         ("bounds", f"{counted(question.samples, 'sample')}, {_length_of_sample(question)}"),
     ]
 
@@ -62,31 +75,27 @@ def searched(
     """Say what was searched; "exhaustively" means that all nodes ran together, to ``extent``."""
     if answer.forbidden_step is not None:
         return "in part: only for a violation, at random"
-    if answer.exhausted is not None:
+    if answer.exhausted not in (None, Resource.PROPERTIES):
         return f"in part: {_progress(answer)}"
-    if answer.rests_on_proof:
-        if searches_broadcast(question):
-            return "exhaustively: all nodes' broadcast, by sample and author; then every outcome"
-        return "the outcome of every set of predictions on which nodes can agree, on one node"
-    alone = [result.name for result in answer.results if result.by_one_node]
-    if len(alone) == len(answer.results):
-        return "one node alone, which may receive any message"
-    swept = (
-        not (result.by_one_node or result.by_single_views or result.engine == DIRECTED)
-        for result in answer.results
-    )
-    parts = [f"exhaustively: {extent}"] if any(swept) else []
-    if any(result.engine == DIRECTED for result in answer.results):
-        parts.append("at random, up to each violation")
-    parts += (f"{name} on one node alone" for name in alone)
-    if in_any_order := [result.name for result in answer.results if result.by_single_views]:
-        parts.append(f"{joined(in_any_order)} by single views, for any order of the primaries")
-    return "; ".join(parts)
+    names: dict[str, list[str]] = {}
+    for result in answer.results:
+        names.setdefault(_searched_for(answer, result, extent), []).append(result.name)
+    if len(names) == 1:
+        return next(iter(names))
+    return "; ".join(f"{how} ({', '.join(some)})" for how, some in names.items())
+
+
+def _searched_for(answer: QuestionResult, result: PropertyResult, extent: str) -> str:
+    if result.method in _SEARCHED:
+        return _SEARCHED[result.method]
+    if result.verdict is Verdict.VIOLATED and answer.instances > 1:
+        return "case by case, up to each violation"
+    return f"exhaustively: {extent}"
 
 
 def proved_part(question: Question, answer: QuestionResult) -> str:
     """Name what the answer takes from a proof, which is about a model and not about the code."""
-    if not answer.rests_on_proof or searches_broadcast(question):
+    if CheckMethod.PROOF not in answer.methods:
         return ""
     if question.config.has_ballots:
         return "of a model, for any number of ballots: agreement on the predictions, by poqi prove"
@@ -101,22 +110,23 @@ def link_in_words(question: Question, answer: QuestionResult) -> str:
 
 
 def tested(question: Question, answer: QuestionResult) -> str:
-    """Say what was tried on the code: the link to a proof, and random runs."""
+    """Say what was tried on the code: the conformance check, and random runs."""
     if not (answer.random_runs and _has_holds(answer)):
         return ""
-    runs = f"{counted(answer.random_runs, 'random run')} of all nodes"
-    drawn = replace(question, drawn=True)
+    runs = counted(answer.random_runs, "random run")
     if answer.rests_on_proof and question.config.has_ballots:
-        runs += f", with up to {drawn.ballots_a_sample} ballots,"
-    runs += " violate nothing that holds"
+        runs += f", with up to {replace(question, drawn=True).ballots_a_sample} ballots,"
+    runs += " found no violation"
+    if any(result.verdict is Verdict.VIOLATED for result in answer.results):
+        runs += " of what holds"
     return "; ".join(filter(None, [link_in_words(question, answer), runs]))
 
 
-def _proved_in_a_sentence(question: Question) -> str:
+def _proved_in_a_sentence(question: Question, answer: QuestionResult) -> str:
     how = "which is proved of a model for every N and f (Dolev and Strong, 1983)"
     if question.config.has_ballots:
         how = "which is proved of a model for every N and f (poqi prove)"
-    elif searches_broadcast(question):
+    elif CheckMethod.BROADCAST in answer.methods:
         how = "which was searched with all nodes together, by sample and author"
     return (
         f"; honest nodes agree on a set of predictions, {how}, and the search covers what follows "
@@ -128,11 +138,11 @@ def _has_holds(answer: QuestionResult) -> bool:
     return any(result.verdict is Verdict.HOLDS for result in answer.results)
 
 
-def subject_of(profile: str, question: Question) -> str:
+def subject_of(profile: str, question: Question, answer: QuestionResult | None = None) -> str:
     """Describe the runs that a question covers: protocol, network, predictions and faults."""
     return (
         f"profile {_protocol(profile, question)}, N={question.nodes} with quorums for "
-        f"f={question.faults}, {_network(question)}, {_predictions(question)}, "
+        f"f={question.faults}, {_network(question)}, {_predictions(question, answer)}, "
         f"{_faults(question)}, {_bounds(question)}"
     )
 
@@ -177,7 +187,7 @@ def _extent(answer: QuestionResult) -> str:
 
     For a complete search, the words are "every run of".
     """
-    if answer.forbidden_step is not None:
+    if answer.forbidden_step is not None or answer.exhausted is Resource.PROPERTIES:
         return "some runs of"
     return "every run of" if answer.exhausted is None else f"{_progress(answer)}, of"
 
@@ -196,13 +206,25 @@ def _progress(answer: QuestionResult) -> str:
     return f"all cases were settled for {joined(holding)}; for the other properties, {progress}"
 
 
-def _predictions(question: Question) -> str:
+def _predictions(question: Question, answer: QuestionResult | None) -> str:
     if question.predictions is not None:
         return f"predictions {', '.join(map(pattern_text, question.predictions))}"
     every = "random" if question.drawn else "all"
     bounded = (question.adversary_labels, question.adversary_evidence) != (None, None)
     of = _labels(question.labels) if bounded else f"up to {question.labels} labels"
-    return f"{every} predictions of {of}"
+    return f"{every} predictions of {of}{_abstentions(question, answer)}"
+
+
+def _abstentions(question: Question, answer: QuestionResult | None) -> str:
+    """Say whether honest nodes abstain, if the protocol allows that."""
+    if not question.allows_abstentions:
+        return ""
+    results = () if answer is None else answer.results
+    without = [result.name for result in results if result.omits_abstentions]
+    if not without:
+        return ", and abstentions"
+    some = "" if len(without) == len(results) else f" for {joined(without)}"
+    return f" (no honest node abstains in the search{some})"
 
 
 def _faults(question: Question) -> str:

@@ -1,21 +1,20 @@
-"""The directed search finds a violation for which the exhaustive search would take hours.
-
-Its random runs are played before a long search, or beside it.
-"""
+"""Random runs come first, and find violations for which the search would take hours."""
 
 from dataclasses import replace
-from itertools import count
+from functools import partial
 
 import pytest
 
 from poqi_checker.answer import answer
-from poqi_checker.budget import Limits
+from poqi_checker.budget import Limits, Resource
 from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.planner.directed import DirectedSearch
+from poqi_checker.poqi_protocol.planner.notes import failure_notes
 from poqi_checker.poqi_protocol.results.counterexamples import violates
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.question import Question
 from poqi_core.properties import property_named
-from poqi_core.readings import HARDENED
+from poqi_core.readings import HARDENED, LITERAL
 
 LIAR_DECIDES = Question(
     4, 1, replace(HARDENED, support=1), properties=(property_named("decided-validity"),)
@@ -32,36 +31,39 @@ BOUNDED = replace(
 """A question in which a liar's label can be decided; small enough for an exhaustive search."""
 
 
-@pytest.mark.slow
-def test_a_violation_is_found_where_no_instance_can_be_finished(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr("poqi_checker.poqi_protocol.planner.effort._BEGINS", 0)
-    found = answer(LIAR_DECIDES, Limits(shortest_work=0))
-    (result,) = found.results
-    assert (result.verdict.value, result.engine, result.shortest) == ("violated", "directed", False)
-    assert (found.finished, found.exhausted.value) == (0, "properties")
-    assert result.run is not None
-    assert violates(result.run, *LIAR_DECIDES.properties)
+TWO_LIARS = Question(4, 1, HARDENED, byzantine=(0, 1), properties=(property_named("agreement"),))
+NO_LOCK = replace(TWO_LIARS, readings=replace(HARDENED, lock="none"), byzantine=None)
+FIRST = Limits(shortest_work=0)
 
 
-def test_the_run_that_is_found_does_not_depend_on_how_work_is_divided() -> None:
+@pytest.mark.parametrize(
+    "question",
+    [LIAR_DECIDES, TWO_LIARS, NO_LOCK, Question(4, 1, LITERAL, "rounds")],
+    ids=["one vote decides", "two liars", "no lock", "literal"],
+)
+def test_a_violation_is_found_before_any_state_is_searched(question: Question) -> None:
+    found = answer(question, FIRST)
+    assert (found.states, found.finished, found.exhausted.value) == (0, 0, "properties")
+    for entry, result in zip(question.properties, found.results, strict=True):
+        assert (result.method, result.engine) == (CheckMethod.RANDOM_RUN, "directed")
+        assert violates(result.run, entry)
+
+
+def test_the_run_that_is_found_does_not_depend_on_how_the_series_is_divided() -> None:
     found = []
-    for turn in 1_000, 10**9:
-        search = DirectedSearch(BOUNDED, BOUNDED.properties)
-        for work in count(turn, turn):
-            search.go_on(work)
-            if search.violations:
-                break
-        found.append(search.violations)
-    assert found[0] == found[1]
+    for counts in range(300), [300]:
+        runs = DirectedSearch(BOUNDED, BOUNDED.properties)
+        for count in counts:
+            runs.play(count, partial(bool, runs.violations))
+        found.append(runs.violations)
+    assert found[0] == found[1] != {}
 
 
-def test_the_exhaustive_search_answers_small_questions_alone(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    alone = answer(BOUNDED)
-    assert alone.results[0].verdict.value == "violated"
-    monkeypatch.setattr("poqi_checker.poqi_protocol.planner.effort._BEGINS", 0)
-    beside = answer(BOUNDED, Limits(shortest_work=10**9))
-    assert replace(beside, seconds=0) == replace(alone, seconds=0)
+@pytest.mark.slow
+def test_no_hopeless_search_follows_once_nodes_disagree_on_the_evidence() -> None:
+    question = replace(TWO_LIARS, properties=())
+    found = answer(question, FIRST)
+    verdicts = {result.name: result.verdict.value for result in found.results}
+    assert (verdicts["agreement"], verdicts["integrity"]) == ("violated", "undetermined")
+    assert (found.states, found.exhausted) == (0, Resource.VIOLATION)
+    assert "--property" in next(failure_notes(question, found))

@@ -14,7 +14,6 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
-from poqi_checker.poqi_protocol.planner import effort, engines, parallel
 from poqi_checker.question import Question, properties_named
 from poqi_core.readings import HARDENED, PAPER
 
@@ -52,32 +51,12 @@ MAJORITY = replace(PAPER, quorum="majority")
 def test_a_slow_machine_with_more_workers_gets_the_same_answer(
     question: Question, work: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    # Even a small search counts as large, and has several turns.
-    monkeypatch.setattr(effort, "_BEGINS", work // 4)
-    monkeypatch.setattr(effort, "_MOST_UNATTENDED", work)
-    monkeypatch.setattr(effort, "_EQUAL_SHARE", 3 * work + 3_000_000 * (question.nodes > 3))
-    monkeypatch.setattr(parallel, "_SMALL", 0)
-    monkeypatch.setattr(engines, "_STATES_OF_A_GLANCE", 100)
     expected = answer(question, Limits(shortest_work=work))
     for name in CLOCKS:
         monkeypatch.setattr(time, name, partial(faster, getattr(time, name)))
     for workers in 1, 3:
         found = answer(question, Limits(shortest_work=work, workers=workers))
         assert replace(found, seconds=0) == replace(expected, seconds=0)
-
-
-@pytest.mark.parametrize("network", ["asynchronous", pytest.param("rounds", marks=LONG)])
-def test_glances_change_no_verdict(network: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    names = "agreement total-order decided-validity unanimity"
-    question = asking(names, 3, 1, readings=MAJORITY, network=network, samples=2, byzantine=(2,))
-    limits = Limits(shows_runs=False)
-    plain = answer(question, limits).results
-    monkeypatch.setattr(parallel, "_SMALL", 0)
-    monkeypatch.setattr(engines, "_STATES_OF_A_GLANCE", 0)
-    glanced = answer(question, limits).results
-    assert [(one.verdict, one.vacuous) for one in glanced] == [
-        (one.verdict, one.vacuous) for one in plain
-    ]
 
 
 ANOTHER_MACHINE = f"""

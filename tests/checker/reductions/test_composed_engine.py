@@ -113,9 +113,7 @@ def test_composed_views_find_the_same_counterexamples_as_the_reduced_engine() ->
         )
         reduced = answer(replace(question, engine="reduced")).results
         for mine, theirs in zip(answer(question).results, reduced, strict=True):
-            assert (
-                replace(mine, engine=theirs.engine, run=theirs.run, by_single_views=False) == theirs
-            ), question
+            assert replace(mine, method=theirs.method, run=theirs.run) == theirs, question
             violated += mine.run is not None
     assert violated > 1
 

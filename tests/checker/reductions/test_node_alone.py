@@ -60,7 +60,7 @@ def test_the_plain_search_agrees(question: Question) -> None:
     assert holds_alone(question)
     (alone,) = answer(question).results
     (plain,) = answer(replace(question, engine="full")).results
-    assert replace(alone, engine="full", by_one_node=False) == plain
+    assert replace(alone, method=plain.method) == plain
 
 
 @pytest.mark.slow

@@ -6,11 +6,14 @@ from random import Random
 from poqi_checker.instance import Instance
 from poqi_checker.question import Question
 from poqi_core.messages.events import Sample
-from poqi_core.messages.prediction import Batch, Label, LabelOrBatch
+from poqi_core.messages.prediction import ABSTAINS, Batch, Label, LabelOrBatch
 from poqi_core.node.state import NodeState, awaited_sample
 
 USUAL, OTHER, STRAY = range(3)
 """The digests of batches: the run's inputs, others with the same labels, and a few nodes' own."""
+
+_WITH_ABSTENTIONS = 0.2
+"""The share of samples for which some honest nodes have no answer, if the protocol allows that."""
 
 
 def draw_instance(question: Question, random: Random) -> Instance:
@@ -34,7 +37,10 @@ def draw_instance(question: Question, random: Random) -> Instance:
         row = dict.fromkeys(honest, usual)
         for node in random.sample(honest, random.choice(sizes)) if labels > 1 else ():
             row[node] = (usual + random.randrange(1, labels)) % labels
-        rows.append(tuple(lowest + row[node] if node in row else None for node in nodes))
+        row = {node: lowest + label for node, label in row.items()}
+        if question.allows_abstentions and random.random() < _WITH_ABSTENTIONS:
+            row |= dict.fromkeys(random.sample(honest, random.randint(1, len(honest))), ABSTAINS)
+        rows.append(tuple(map(row.get, nodes)))
     return question.instance(tuple(rows))
 
 

@@ -12,6 +12,7 @@ from fractions import Fraction
 from functools import cache, partial
 from itertools import combinations_with_replacement, product, repeat
 from random import Random
+from typing import TypeAlias
 
 from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance, Pattern
@@ -25,7 +26,7 @@ from poqi_checker.poqi_protocol.results.verdicts import Finding, PropertyResult,
 from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_core.config import Config
 from poqi_core.messages.message_types import Evidence, SignedPrediction
-from poqi_core.messages.prediction import ABSTAINS, LabelOrBatch
+from poqi_core.messages.prediction import ABSTAINS, Label
 from poqi_core.messages.valid_evidence import is_valid_evidence
 from poqi_core.node.state import NodeState, initial
 from poqi_core.properties import EVERY_PROPERTY, Property
@@ -37,6 +38,9 @@ _TRIALS = 1_000
 _FAVOUR = 1_000
 """What the voters of a label get on top of their rewards, so that it wins a tie."""
 
+_Known: TypeAlias = dict[tuple[int, int, tuple[Label, ...]], list[SampleOutcome]]
+"""``(sample, view, the sorted labels of some evidence)`` -> its outcomes; none if it is invalid."""
+
 
 def holding_by_counts(
     question: Question, properties: Sequence[Property]
@@ -47,17 +51,24 @@ def holding_by_counts(
         ExhaustedError: the budget of the running search is used up.
     """
     config = question.config
+    built_in = {entry.for_protocol(config) for entry in EVERY_PROPERTY}
     if question.samples > 1:
         # A user's property may read the rewards, or count on a tie that no real run breaks so.
-        built_in = {entry.for_protocol(config) for entry in EVERY_PROPERTY}
         properties = [entry for entry in properties if entry in built_in]
     if not properties or not _can_count(question):
         return {}
     findings: dict[Property, dict[Instance, Finding]] = {entry: {} for entry in properties}
-    outcomes = cache(partial(_outcomes, config))
+    # A user's property may ask which node got which reward, so each pattern then has its own.
+    shared: _Known | None = {} if built_in.issuperset(properties) else None
+    outcomes = cache(partial(_outcomes, config, shared))
+    refused = set[object]()
     for instance in _merged(question):
-        if any(accepted_forgeries(instance, sample) for sample in range(question.samples)):
-            return {}
+        for sample in range(question.samples):
+            # What liars can forge depends only on their labels and on the earlier samples.
+            means = instance.answers, instance.predicted[:sample]
+            if means not in refused and accepted_forgeries(instance, sample):
+                return {}
+            refused.add(means)
 
         def of_sample(
             state: NodeState, sample: int, one: Instance = instance
@@ -90,42 +101,59 @@ def _merged(question: Question) -> Iterator[Instance]:
 
 
 def _outcomes(
-    config: Config, row: Pattern, answers: Sequence[LabelOrBatch], sample: int, view: int
+    config: Config,
+    shared: _Known | None,
+    row: Pattern,
+    answers: Sequence[Label],
+    sample: int,
+    view: int,
 ) -> Sequence[SampleOutcome]:
     """Return the outcomes of all evidence for the predictions ``row``, with any rewards."""
-    found: dict[SampleOutcome, None] = {}
-    for evidence in _evidence_by_counts(config, row, answers, sample):
-        for outcome in _with_any_rewards(config, view, sample, evidence):
-            if config.samples != 1:
-                # Real rewards would multiply the records.  These still differ between samples.
-                outcome = outcome._replace(rewards=(Fraction(sample),))
-            found[outcome] = None
+    known, found = {} if shared is None else shared, dict[SampleOutcome, None]()
+    seen = set()
+    for votes in _votes_by_counts(config, row, answers):
+        labels = tuple(sorted(votes.values()))
+        if shared is None or (sample, view, labels) not in known:
+            evidence = tuple(SignedPrediction(node, sample, votes[node]) for node in sorted(votes))
+            known[sample, view, labels] = list(_of_evidence(config, view, sample, evidence))
+        elif labels in seen:
+            continue
+        seen.add(labels)
+        found |= dict.fromkeys(known[sample, view, labels])
     return tuple(found)
 
 
-def _evidence_by_counts(
-    config: Config, row: Pattern, answers: Sequence[LabelOrBatch], sample: int
-) -> Iterator[Evidence]:
-    """Yield valid evidence with every number of each honest label and of each lie."""
+def _votes_by_counts(
+    config: Config, row: Pattern, answers: Sequence[Label]
+) -> Iterator[dict[int, Label]]:
+    """Yield the votes of some nodes, with every number of each honest label and of each lie."""
     liars = [node for node, own in enumerate(row) if own is None]
     groups = [
-        [SignedPrediction(node, sample, label) for node, own in enumerate(row) if own == label]
+        [(node, label) for node, own in enumerate(row) if own == label]
         for label in dict.fromkeys(row)
         if label is not None
     ]
     # The broadcast has every honest prediction.
     sizes = [range(len(group) if config.has_broadcast else 0, len(group) + 1) for group in groups]
     for present in product(*sizes):
-        honest = [
-            signed for group, size in zip(groups, present, strict=True) for signed in group[:size]
-        ]
+        check_budget()
+        honest = dict(
+            vote for group, size in zip(groups, present, strict=True) for vote in group[:size]
+        )
         for size in range(len(liars) + 1):
             for lies in combinations_with_replacement(answers, size):
-                check_budget()
-                signed = (*honest, *map(SignedPrediction, liars, repeat(sample), lies))
-                evidence = tuple(sorted(signed, key=lambda one: one.node))
-                if is_valid_evidence(config, sample, evidence):
-                    yield evidence
+                yield honest | dict(zip(liars, lies, strict=False))
+
+
+def _of_evidence(
+    config: Config, view: int, sample: int, evidence: Evidence
+) -> Iterator[SampleOutcome]:
+    """Yield the outcomes of ``evidence``, if it is valid."""
+    check_budget()
+    if is_valid_evidence(config, sample, evidence):
+        for outcome in _with_any_rewards(config, view, sample, evidence):
+            # Real rewards would multiply the records.  These still differ between samples.
+            yield outcome if config.samples == 1 else outcome._replace(rewards=(Fraction(sample),))
 
 
 def _with_any_rewards(

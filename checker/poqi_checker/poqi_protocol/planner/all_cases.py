@@ -18,7 +18,7 @@ from poqi_checker.poqi_protocol.compositional.any_order import holding_in_any_or
 from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
 from poqi_checker.poqi_protocol.results.vacuity import by_bounds, holds
-from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, Status
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, Status
 from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_checker.verdict import Verdict
 from poqi_core.history import FACETS_OF_VIEWS
@@ -43,7 +43,7 @@ def holding_in_all_cases(question: Question) -> list[PropertyResult]:
         ExhaustedError: the budget of the running search is used up.
     """
     if can_follow_one_node(question):
-        result = PropertyResult(INTEGRITY.name, Verdict.HOLDS, engine="composed", by_one_node=True)
+        result = PropertyResult(INTEGRITY.name, Verdict.HOLDS, method=CheckMethod.ONE_NODE)
         return [result] if _integrity_holds(question) else []
     asked = _about_decisions(question)
     if not asked or obstacle_in_rules(question.config) is not None:
@@ -52,11 +52,11 @@ def holding_in_all_cases(question: Question) -> list[PropertyResult]:
     for entry in holding_in_any_order(instances, asked):
         applies = {one: entry.premise(one.predicted_by_honest) for one in instances}
         findings = {one: Status.HOLDS if applies[one] else Status.VACUOUS for one in instances}
-        result = holds(entry, findings, "composed")
+        result = holds(entry, findings, CheckMethod.SINGLE_VIEWS)
         if result.vacuous or any(
             applies[one] and _occurs(question, one, entry) for one in instances
         ):
-            results.append(replace(result, by_single_views=True))
+            results.append(result)
     return results
 
 

@@ -9,14 +9,12 @@ leaves the rest to the next.
 """
 
 import gc
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
-from enum import Enum
-from functools import partial
 from typing import NamedTuple
 
-from poqi_checker.budget import Budget, Resource
+from poqi_checker.budget import Budget
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.compositional.conditions import composes
 from poqi_checker.poqi_protocol.compositional.engine import engine_for
@@ -27,6 +25,7 @@ from poqi_checker.poqi_protocol.evidence.engine import (
     evidence_first_applies,
 )
 from poqi_checker.poqi_protocol.results.verdicts import (
+    CheckMethod,
     Finding,
     InstanceResult,
     SearchResult,
@@ -37,20 +36,10 @@ from poqi_core.history import FACETS_OF_VIEWS
 from poqi_core.properties import Property
 from poqi_core.runs.possible_events import Execution
 
-_STATES_OF_A_GLANCE = 2_000
-"""The states of the ``composed`` engine after which a glance at an instance ends."""
 _WORK_OF_A_COMPOSED_STATE = 50
 """The work that a state of the ``composed`` engine counts in a search for shorter runs."""
 _WORK_OF_TWO_NODES = 600
 """The work of the runs that it plays to their end, for each pair of nodes."""
-
-
-class Thoroughness(Enum):
-    """How far the search of an instance goes."""
-
-    GLANCE = "the engine composed explores the first states"
-    DEFERRING = "a property stays open if the runs of the engine composed fail in rounds"
-    WHOLE = "every property gets a result"
 
 
 class InstanceQuestion(NamedTuple):
@@ -58,8 +47,7 @@ class InstanceQuestion(NamedTuple):
 
     Attributes:
         limits: property name -> exclusive upper bound on the length of counterexamples to look for.
-        must_end: gets the properties of the running search at fixed intervals of work, and returns
-            True to end that search.
+        most_work: the work after which the search is left unfinished; infinite for no limit.
         shortest: True if only shortest counterexamples are wanted.
     """
 
@@ -68,8 +56,7 @@ class InstanceQuestion(NamedTuple):
     properties: Sequence[Property]
     budget: Budget
     limits: Mapping[str, int]
-    must_end: Callable[[Collection[str]], bool]
-    thoroughness: Thoroughness
+    most_work: float
     shortest: bool
 
 
@@ -107,17 +94,14 @@ def answer_instance(asked: InstanceQuestion, evidence_engine: EvidenceEngine) ->
         findings.update(part.findings)
         parts.append(part)
 
-    if evidence_first_applies(question):
-        search = partial(evidence_engine.answer, question, instance, left(), budget)
-        take(_in_its_turn(asked, left(), search))
+    budget.is_turn_over = lambda: budget.work.done >= asked.most_work
+    if left() and evidence_first_applies(question):
+        take(evidence_engine.answer(question, instance, left(), budget))
     for entry in left():
         most = asked.limits.get(entry.name)
         if entry.when_stuck and most is not None and most <= _first_steps(asked):
             findings[entry.name] = Status.HOLDS
     take(_by_views(asked, left()))
-    for entry in left():
-        if asked.thoroughness is not Thoroughness.WHOLE and composes(question, entry):
-            findings[entry.name] = Status.DEFERRED
     remaining = left()
     if remaining:
         for part in _all_nodes_together(asked, remaining):
@@ -134,31 +118,6 @@ def answer_instance(asked: InstanceQuestion, evidence_engine: EvidenceEngine) ->
     )
 
 
-def _in_its_turn(
-    asked: InstanceQuestion, properties: Sequence[Property], search: Callable[[], SearchResult]
-) -> SearchResult:
-    """Run ``search`` until it has a result for ``properties``, or ``asked.must_end`` ends it."""
-    budget, names = asked.budget, [entry.name for entry in properties]
-    if not names:
-        return SearchResult({})
-    budget.is_turn_over = partial(asked.must_end, names)
-    part = search()
-    budget.is_turn_over = None
-    if budget.exhausted not in (Resource.TURN, Resource.PROPERTIES):
-        return part
-    budget.exhausted = None
-    return _with_unfinished_as(part, Status.GIVEN_BACK)
-
-
-def _with_unfinished_as(part: SearchResult, status: Status) -> SearchResult:
-    """Return ``part`` with ``status`` for its unfinished properties, which no limit has stopped."""
-    findings = {
-        name: status if finding is Status.UNFINISHED else finding
-        for name, finding in part.findings.items()
-    }
-    return part._replace(findings=findings, covered=None)
-
-
 def _first_steps(asked: InstanceQuestion) -> int:
     """Return how many honest nodes can take a step at once; no run ends before each has."""
     start = Execution(asked.instance.run(asked.question.network, ()))
@@ -173,9 +132,7 @@ def _all_nodes_together(
     from poqi_checker.poqi_protocol.monolithic.engine import explore
 
     groups = searched_together(asked.question, properties)
-    searches = explore(asked.question, asked.instance, groups, asked.budget, asked.limits)
-    for group in groups:
-        yield _in_its_turn(asked, group, searches.__next__)
+    return explore(asked.question, asked.instance, groups, asked.budget, asked.limits)
 
 
 def _by_views(asked: InstanceQuestion, properties: Sequence[Property]) -> SearchResult:
@@ -197,19 +154,16 @@ def _by_views(asked: InstanceQuestion, properties: Sequence[Property]) -> Search
 
 
 def _explore_views(asked: InstanceQuestion, properties: Sequence[Property]) -> SearchResult:
-    """Run the ``composed`` engine, for a glance or until ``asked.must_end`` ends it.
+    """Run the ``composed`` engine, until it has done ``asked.most_work``.
 
     Its work depends on what earlier searches have cached, so only its states are counted.
     """
-    budget, names = asked.budget, [entry.name for entry in properties]
-    own = replace(budget, counts_work=False)
-    is_glance = asked.thoroughness is Thoroughness.GLANCE
+    budget, own = asked.budget, replace(asked.budget, counts_work=False)
 
     def must_end(states: int) -> bool:
         if asked.shortest:
             budget.work.done = states * _WORK_OF_A_COMPOSED_STATE
-            return asked.must_end(names)
-        return is_glance and states > _STATES_OF_A_GLANCE
+        return not own.keeps_turn()
 
     engine = engine_for(asked.instance)
     part = engine.explore(asked.instance, properties, own, asked.question.network, must_end)
@@ -217,9 +171,7 @@ def _explore_views(asked: InstanceQuestion, properties: Sequence[Property]) -> S
     if asked.shortest and asked.question.samples == 1:
         pairs = asked.question.nodes**2 * sum(entry.when_stuck for entry in properties)
         budget.work.done += part.states * _WORK_OF_A_COMPOSED_STATE + pairs * _WORK_OF_TWO_NODES
-    if part.covered is None or own.exhausted is not None:
-        return part
-    return _with_unfinished_as(part, Status.DEFERRED if is_glance else Status.GIVEN_BACK)
+    return part
 
 
 def searched_together(question: Question, properties: Sequence[Property]) -> list[list[Property]]:
@@ -242,15 +194,20 @@ def searched_together(question: Question, properties: Sequence[Property]) -> lis
     return list(by_kind.values())
 
 
-def engine_of_verdict(question: Question, entry: Property, *, searched: bool) -> str:
-    """Return the name of the engine that gave the verdict on ``entry``, for the report.
+def method_of_search(question: Question, entry: Property, *, has_all_nodes: bool) -> CheckMethod:
+    """Return the method by which :func:`answer_instance` has checked ``entry``.
 
-    ``searched`` is True if the property needed a search over the states of all nodes
-    (:mod:`..monolithic`).
+    ``has_all_nodes`` is True if some instance needed a search over the states of all nodes.
     """
-    if not searched:
-        if composes(question, entry):
-            return "composed"
-        if agreement_is_proved(question) and not searches_broadcast(question):
-            return "proof"
-    return "reduced" if question.engine == "auto" else question.engine
+    if question.unreduced:
+        return CheckMethod.FULL if question.engine == "full" else CheckMethod.FAST
+    if composes(question, entry) and not has_all_nodes:
+        return CheckMethod.COMPOSED
+    if has_all_nodes or not evidence_first_applies(question):
+        return CheckMethod.REDUCED
+    return method_of_proof(question) if agreement_is_proved(question) else CheckMethod.EVIDENCE
+
+
+def method_of_proof(question: Question) -> CheckMethod:
+    """Return how agreement on evidence is shown for a question that a proof covers."""
+    return CheckMethod.BROADCAST if searches_broadcast(question) else CheckMethod.PROOF

@@ -7,6 +7,7 @@ search runs without that reduction, and a note tells the user.
 
 from collections.abc import Iterator
 
+from poqi_checker.budget import Resource
 from poqi_checker.composable import is_composable, unmet_condition
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels, ignores_quotes
 from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
@@ -14,8 +15,7 @@ from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
 from poqi_checker.poqi_protocol.evidence.engine import is_split_unsound
 from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
 from poqi_checker.poqi_protocol.planner.all_cases import can_follow_one_node
-from poqi_checker.poqi_protocol.planner.directed import RANDOM
-from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, QuestionResult
 from poqi_checker.question import Question
 
 
@@ -28,8 +28,13 @@ def failure_notes(question: Question, answer: QuestionResult) -> Iterator[str]:
         yield f"the proof does not cover these rules, so no property can hold{advice}"
         yield step_in_words(answer.forbidden_step)
         return
+    if answer.exhausted is Resource.VIOLATION:
+        yield (
+            "nodes disagree on the evidence, so a search for the rest would take hours; "
+            "to begin it, name only the undetermined ones with --property"
+        )
     for result in answer.results:
-        if result.engine == RANDOM:
+        if result.method is CheckMethod.RUN_AFTER_SEARCH:
             yield (
                 f"a random run violates {result.name}, though the search found no such run: these "
                 "rules break a premise of its reductions, so trust only --engine full"

@@ -1,4 +1,4 @@
-"""The stages of an answer: random runs, arguments for all cases at once, and then the search.
+"""The stages of an answer: arguments and random runs, then one search, and then shorter runs.
 
 Each stage settles some properties, and leaves the others to the next.  A property holds only after
 random runs have tried to violate it.
@@ -10,6 +10,7 @@ from dataclasses import replace
 
 from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
 from poqi_checker.instance import QuestionError
+from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.adversary.simulation import run_without_faults
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
 from poqi_checker.poqi_protocol.compositional.conditions import composes, obstacle_to_composition
@@ -21,16 +22,17 @@ from poqi_checker.poqi_protocol.evidence.broadcast_search import (
 )
 from poqi_checker.poqi_protocol.evidence.counts import holding_by_counts
 from poqi_checker.poqi_protocol.evidence.engine import (
-    agreement_is_proved,
     evidence_first_applies,
     proof_covers,
+    rests_on_evidence,
 )
 from poqi_checker.poqi_protocol.planner.all_cases import holding_in_all_cases
-from poqi_checker.poqi_protocol.planner.directed import DIRECTED, RANDOM, DirectedSearch, runs_for
-from poqi_checker.poqi_protocol.planner.engines import engine_of_verdict
+from poqi_checker.poqi_protocol.planner.directed import DirectedSearch, runs_for
+from poqi_checker.poqi_protocol.planner.engines import method_of_proof
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
-from poqi_checker.poqi_protocol.planner.shortest import in_readable_order, with_shorter_runs
+from poqi_checker.poqi_protocol.planner.shortest import shortened
 from poqi_checker.poqi_protocol.results.verdicts import (
+    CheckMethod,
     ForbiddenStep,
     PropertyResult,
     QuestionResult,
@@ -45,20 +47,26 @@ from poqi_core.node.state import initial
 from poqi_core.properties import Property, property_named
 
 _GRACE = 3.0
-"""Seconds for the second opinion after the time limit.  A search that has used up its time on one
-property would otherwise lose the ``holds`` of another."""
+"""Seconds for the last random runs after the time limit.  A search that has used up its time on
+one property would otherwise lose the ``holds`` of another."""
 
 _LAST_HOPE = 5
 """How many times more runs are played if no search could answer in their place."""
 
 _SHORT_SEARCH = 100
-"""Up to this size, with one sample or at most three nodes, the search comes before any run."""
+"""Up to this size, a search of one view at a time is quicker than random runs."""
 
 _FEWEST_RUNS = 30
-"""The runs before the search of several samples, which can take minutes for a single case."""
+"""The runs before a search that is not short."""
+
+_STATES_OF_A_RUN = 100
+"""What a run before the search counts towards a limit on states."""
 
 _RUNS_OF_A_CASE = 10
-"""The runs of a second opinion for each case, if there are few."""
+"""The runs that test a ``holds`` for each case, if there are few."""
+
+_MOST_WITH_ABSTENTIONS = 6_000
+"""The most cases, with those in which honest nodes abstain, whose outcomes are all computed."""
 
 _SAME_EVIDENCE = property_named("evidence-agreement")
 
@@ -80,10 +88,12 @@ class Stages:
         self._budget = Budget()
         self._untested: set[str] = set()
         """The properties that hold, but have not yet had their random runs."""
+        self._tested: set[str] = set()
+        """The properties that have had enough random runs for a ``holds``."""
 
     def answer(self) -> QuestionResult:
         """Go through the stages, until all properties are settled or a limit is reached."""
-        for stage in self._settle, self._second_opinion:
+        for stage in self._settle, self._test_what_holds:
             try:
                 stage()
             except ExhaustedError:
@@ -92,7 +102,8 @@ class Stages:
                 self._found = replace(self._found, exhausted=Resource.CTRL_C)
                 break
         self._take(PropertyResult(name, Verdict.UNDETERMINED) for name in self._untested)
-        return self._found
+        found = replace(self._found, seconds=time.monotonic() - self._started)
+        return shortened(self._question, found, self._limits, self._teller)
 
     def _settle(self) -> None:
         if self._question.engine == "composed":
@@ -104,7 +115,7 @@ class Stages:
                 self._by_proof()
         elif self._question.engine == "auto":
             self._before_the_search()
-        if self._found.forbidden_step is None:
+        if self._found.forbidden_step is None and self._found.exhausted is None:
             self._search()
 
     # The repaired protocols
@@ -115,15 +126,16 @@ class Stages:
         # The runs go beyond any bound, and also watch what the proof is about.
         watched = dict.fromkeys((*question.properties, _SAME_EVIDENCE))
         runs = DirectedSearch(replace(question, drawn=True), tuple(watched))
-        self._play(runs, runs_for(question), DIRECTED)
+        self._play(runs, runs_for(question))
         with bounded_by(self._budget_for("checking the code against the proof")):
-            # If all is violated, the link only explains why, and a small one will do.
+            # If all is violated, the check only explains why, and a small one will do.
             config = question.config if self._open() else smallest_config(question.config)
             step = forbidden_step(config) or _contradiction(question, runs)
         self._found = replace(self._found, forbidden_step=step)
         if step is not None:
+            runs.aim = Aim.of(step)
             # Nothing can hold now, and one counterexample is enough to show why.
-            self._play(runs, _LAST_HOPE * runs_for(question), DIRECTED, any)
+            self._play(runs, _LAST_HOPE * runs_for(question), any)
             return
         if runs.error is not None:
             raise runs.error
@@ -133,13 +145,17 @@ class Stages:
             if searches_broadcast(question) and not broadcast_holds(question, self._budget):
                 self._question = replace(question, engine="reduced")
                 return
-            self._found = replace(self._found, rests_on_proof=True)
-            self._take(
-                replace(result, engine=engine_of_verdict(question, entry, searched=False))
-                for entry, result in holding_by_counts(question, self._open()).items()
+            counted = replace(question, abstentions=True)
+            if counted.sorted_patterns_count**question.samples > _MOST_WITH_ABSTENTIONS:
+                counted = question
+            holding = _noting_abstentions(
+                counted, holding_by_counts(counted, self._open()).values()
             )
+            self._take(replace(result, method=method_of_proof(question)) for result in holding)
+            if not self._open():
+                self._found = replace(self._found, instances=counted.instances_count)
         if question.instances_count > MOST_INSTANCES:
-            self._play(runs, _LAST_HOPE * runs_for(question), DIRECTED)
+            self._play(runs, _LAST_HOPE * runs_for(question))
 
     # The other questions
 
@@ -148,15 +164,23 @@ class Stages:
         question = self._question
         with bounded_by(self._budget_for("testing the rules")):
             self._take_untested(holding_in_all_cases(question))
-        # With several samples, each further node makes a case about four times as large.
-        size = question.instances_count * (4 ** (question.nodes - 3) if question.samples > 1 else 1)
-        may_be_long = size > _SHORT_SEARCH or (question.samples > 1 and question.nodes > 3)
-        if may_be_long and self._open():
-            count = min(max(int(size), _FEWEST_RUNS), _LAST_HOPE * runs_for(question))
-            self._play(DirectedSearch(question, self._open()), count, DIRECTED)
+            counts = {entry: _runs_before_a_search(question, entry) for entry in self._open()}
+        if self._limits.states is not None:
+            most = max(self._limits.states // _STATES_OF_A_RUN, _runs_of_a_holds(question))
+            counts = {entry: min(count, most) for entry, count in counts.items()}
+        runs = DirectedSearch(question, [])
+        # All properties share the first runs; those with a longer search go on.
+        usual = min(runs_for(question), max(counts.values(), default=0))
+        for count in sorted({usual, *counts.values()} - {0}):
+            runs.properties = [entry for entry in self._open() if counts[entry] >= count]
+            self._play(runs, count)
+            if _SAME_EVIDENCE.name in runs.violations and self._open() and _is_unbounded(question):
+                # Only agreement on evidence could have made a search of these lies feasible.
+                self._found = replace(self._found, exhausted=Resource.VIOLATION)
+                return
 
     def _search(self) -> None:
-        """Search each case for the open properties, and shorten the counterexamples."""
+        """Search each case for the open properties."""
         question, left = self._question, self._open()
         if not (question.predictions or question.config.orders_labels):
             question = replace(question, renames_labels=compares_labels(question.config))
@@ -167,10 +191,6 @@ class Stages:
             self._found = replace(self._found, exhausted=Resource.PROPERTIES)
         else:
             self._found = replace(self._found, finished=self._found.instances)
-        if question.instances_count <= MOST_INSTANCES:
-            found = replace(self._found, seconds=time.monotonic() - self._started)
-            self._found = with_shorter_runs(question, found, self._limits, self._teller)
-        self._found = in_readable_order(question, self._found)
 
     def _sweep(self, left: Sequence[Property]) -> None:
         question, asked = self._question, replace(self._question, properties=tuple(left))
@@ -184,20 +204,18 @@ class Stages:
             is_split = evidence_first_applies(asked)
             for entry in left:
                 composes(asked, entry)
+        # A search of all nodes for each case would take several times as long with abstentions.
+        if is_split and all(rests_on_evidence(asked, entry) for entry in left):
+            if replace(asked, abstentions=True).instances_count <= _MOST_WITH_ABSTENTIONS:
+                asked = replace(asked, abstentions=True)
         limits = self._limits.since(self._started)
         swept = InstanceSweep(asked, tuple(asked.instances()), limits, self._teller).answer()
         self._found = replace(
-            swept,
-            results=self._found.results,
-            rests_on_proof=is_split and agreement_is_proved(question),
-            random_runs=self._found.random_runs,
+            swept, results=self._found.results, random_runs=self._found.random_runs
         )
-        if self._found.rests_on_proof:
-            self._take(swept.results)
-        else:
-            self._take_untested(swept.results)
+        self._take_untested(_noting_abstentions(asked, swept.results))
 
-    def _second_opinion(self) -> None:
+    def _test_what_holds(self) -> None:
         """Let random runs try each ``holds`` that has not met them, and say if nothing happens."""
         question = self._question
         if question.unreduced:
@@ -205,8 +223,7 @@ class Stages:
         if self._untested:
             asked = [entry for entry in question.properties if entry.name in self._untested]
             runs = DirectedSearch(question, asked)
-            count = min(_RUNS_OF_A_CASE * question.instances_count, 1 + runs_for(question) // 3)
-            self._play(runs, count, RANDOM, grace=_GRACE)
+            self._play(runs, _runs_of_a_holds(question), is_last=True)
             if runs.error is not None:
                 raise runs.error
             self._untested.clear()
@@ -219,22 +236,25 @@ class Stages:
         self,
         runs: DirectedSearch,
         count: int,
-        engine: str,
         enough: Callable[[Iterable[bool]], bool] = all,
-        grace: float = 0.0,
+        *,
+        is_last: bool = False,
     ) -> None:
         """Play up to ``count`` runs, and take their violations, also if a limit ends them.
 
         They end once ``enough`` of the question's properties are violated: ``all`` or ``any``.
         """
         names = [entry.name for entry in self._question.properties if entry in runs.properties]
+        method = CheckMethod.RUN_AFTER_SEARCH if is_last else CheckMethod.RANDOM_RUN
         try:
-            with bounded_by(self._budget_for("random runs", grace)):
+            with bounded_by(self._budget_for("random runs", _GRACE if is_last else 0.0)):
                 runs.play(count, lambda: enough(name in runs.violations for name in names))
+            if runs.error is None and runs.runs >= _runs_of_a_holds(self._question):
+                self._tested.update(names)
         finally:
             self._untested -= runs.violations.keys()
             self._take(
-                violated(self._question, name, instance, run, engine, shortest=False)
+                violated(self._question, name, instance, run, method, shortest=False)
                 for name, (instance, run) in runs.violations.items()
             )
             self._found = replace(self._found, random_runs=runs.runs)
@@ -250,7 +270,8 @@ class Stages:
 
     def _take_untested(self, results: Sequence[PropertyResult]) -> None:
         self._take(results)
-        self._untested.update(one.name for one in results if one.verdict is Verdict.HOLDS)
+        holding = {one.name for one in results if one.verdict is Verdict.HOLDS}
+        self._untested |= holding - self._tested
 
     def _budget_for(self, activity: str, grace: float = 0.0) -> Budget:
         def tell(*_: int) -> None:
@@ -272,15 +293,50 @@ class Stages:
             self._report(self._progress)
 
 
+def _noting_abstentions(asked: Question, results: Iterable[PropertyResult]) -> list[PropertyResult]:
+    """Return the ``results`` of ``asked``, each of which says whether it leaves out abstentions."""
+    omits = asked.allows_abstentions and not asked.abstentions
+    return [replace(result, omits_abstentions=omits) for result in results]
+
+
+def _runs_of_a_holds(question: Question) -> int:
+    """Return how many runs a property must survive before a search may say that it holds."""
+    return min(_RUNS_OF_A_CASE * question.instances_count, 1 + runs_for(question) // 3)
+
+
+def _runs_before_a_search(question: Question, entry: Property) -> int:
+    """Return how many runs come before the search for ``entry``: more, the longer that is."""
+    nodes, cases, most = question.nodes, question.instances_count, _LAST_HOPE * runs_for(question)
+    # With several samples, each further node makes a case about four times as large.
+    size = cases * (4 ** max(0, nodes - 3) if question.samples > 1 else 1)
+    # In rounds, a violation that needs a late message leaves its case to a search of all nodes.
+    if composes(question, entry) and (question.network != "rounds" or cases == 1):
+        if size <= _SHORT_SEARCH and (question.samples == 1 or nodes <= 3):
+            return 0
+    elif _has_many_lies(question):
+        size = max(size, most if _is_unbounded(question) else runs_for(question))
+    return min(max(size, _FEWEST_RUNS, _runs_of_a_holds(question)), most)
+
+
+def _has_many_lies(question: Question) -> bool:
+    return question.nodes > 3 and question.has_faulty_nodes and question.fault.forges
+
+
+def _is_unbounded(question: Question) -> bool:
+    """Return whether no option narrows the lies, so that a search of all nodes takes hours."""
+    bounds = question.views, question.ballots, question.adversary_evidence
+    return _has_many_lies(question) and bounds == (None,) * 3
+
+
 def _contradiction(question: Question, runs: DirectedSearch) -> ForbiddenStep | None:
-    """Return the sign that the code has left the proof beyond the link, if a run has shown that."""
+    """Return the sign that the code has left the proof, if a run has shown that."""
     broken = [entry for entry in question.properties if entry.name in runs.violations]
     proved = [entry.name for entry in holding_by_counts(question, broken)]
     for name in (*proved, _SAME_EVIDENCE.name):
         if name in runs.violations:
             instance, run = runs.violations[name]
             last = run.deliveries[-1].node if run.deliveries else instance.honest[0]
-            reason = f"violates {name} in a random run, which goes beyond the bounds of the link"
+            reason = f"violates {name} in a random run, which the conformance check does not cover"
             return ForbiddenStep(question.config, initial(question.config, last), (), reason)
     return None
 

@@ -1,4 +1,4 @@
-"""Search shares of instances in worker processes, and return the results in their order."""
+"""Search chunks of instances in worker processes, and return the results in their order."""
 
 import multiprocessing
 import os
@@ -16,57 +16,57 @@ from poqi_common.interrupt import interrupted
 from poqi_common.parallel import fork_context, in_order
 from poqi_common.resources import occupied_kibibytes
 
-Share: TypeAlias = Sequence[Instance]
+Chunk: TypeAlias = Sequence[Instance]
 """Instances that one process searches in a row, so that they share its caches."""
 
-SearchOfShare: TypeAlias = Callable[[Share, Callable[[], Budget]], Iterator[InstanceResult]]
-"""A function that searches a share; its second argument gives the budget for each instance."""
+SearchOfChunk: TypeAlias = Callable[[Chunk, Callable[[], Budget]], Iterator[InstanceResult]]
+"""A function that searches a chunk; its second argument gives the budget for each instance."""
 
 
 def results_in_order(
-    shares: Sequence[Share],
-    search: SearchOfShare,
+    chunks: Sequence[Chunk],
+    search: SearchOfChunk,
     budget: Callable[[int], Budget],
     workers: int,
     tell: Callable[[WorkerProgress], None],
 ) -> Generator[InstanceResult, None, None]:
-    """Yield the results of ``search`` for each share; closing the generator stops the workers.
+    """Yield the results of ``search`` for each chunk; closing the generator stops the workers.
 
     The workers are forked, so they see ``search`` as it is at the first result, and it need not be
     picklable.
 
     Args:
-        shares: the instances, in their order.
-        search: the search of one share.
+        chunks: the instances, in their order.
+        search: the search of one chunk.
         budget: returns the budget for one of that many processes.
         workers: the most processes to use.
         tell: called periodically with the progress of the workers.
     """
-    workers = min(workers, len(shares))
+    workers = min(workers, len(chunks))
     if workers < 2 or fork_context() is None:
-        for share in shares:
-            yield from search(share, lambda: budget(1))
+        for chunk in chunks:
+            yield from search(chunk, lambda: budget(1))
         return
     progress = SharedProgress(workers)
 
-    def search_share(index: int) -> list[InstanceResult]:
+    def search_chunk(index: int) -> list[InstanceResult]:
         progress.reserve_part()
-        return _search_and_report(shares[index], search, lambda: budget(workers))
+        return _search_and_report(chunks[index], search, lambda: budget(workers))
 
     def attend() -> None:
         tell(progress.read())
         if interrupted():
             _interrupt_workers()
 
-    with closing(in_order(search_share, range(len(shares)), workers, meanwhile=attend)) as searched:
+    with closing(in_order(search_chunk, range(len(chunks)), workers, meanwhile=attend)) as searched:
         for results in searched:
             yield from results
 
 
 def _search_and_report(
-    share: Share, search: SearchOfShare, budget: Callable[[], Budget]
+    chunk: Chunk, search: SearchOfChunk, budget: Callable[[], Budget]
 ) -> list[InstanceResult]:
-    """Search one share in a worker process, and report the progress to its parent."""
+    """Search one chunk in a worker process, and report the progress to its parent."""
     results: list[InstanceResult] = []
     finished_states = 0
 
@@ -74,7 +74,7 @@ def _search_and_report(
         states += finished_states
         report_progress(WorkerProgress(states, depth, frontier, occupied_kibibytes()))
 
-    for result in search(share, lambda: replace(budget(), progress=report)):
+    for result in search(chunk, lambda: replace(budget(), progress=report)):
         results.append(result)
         finished_states += result.states
     report_progress(WorkerProgress(kibibytes=occupied_kibibytes()))

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.results.verdicts import Finding, PropertyResult, Status
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Finding, PropertyResult, Status
 from poqi_checker.verdict import Verdict
 from poqi_core.properties import EVERY_PROPERTY, Property
 
@@ -48,11 +48,11 @@ _PREMISE_FAILS = {
 
 
 def holds(
-    entry: Property, findings: Mapping[Instance, Finding], engine: str = ""
+    entry: Property, findings: Mapping[Instance, Finding], method: CheckMethod | None = None
 ) -> PropertyResult:
     """Return the verdict that ``entry`` holds; ``findings`` has its result in each instance."""
     vacuity = _vacuity_of(entry, findings)
-    result = PropertyResult(entry.name, Verdict.HOLDS, engine=engine)
+    result = PropertyResult(entry.name, Verdict.HOLDS, method=method)
     if vacuity is None:
         return result
     return replace(result, vacuous=True, reason=vacuity.reason, needs_samples=vacuity.needs_samples)
@@ -70,8 +70,11 @@ def _vacuity_of(entry: Property, findings: Mapping[Instance, Finding]) -> Vacuit
         if vacuity is None:
             return None
         found.append(vacuity)
-    # The premise says least: it fails in some instances of almost every question.
-    return min(found, key=lambda one: one.reason in _PREMISE_FAILS.values())
+    reasons = list(dict.fromkeys(one.reason for one in found))
+    if len(reasons) == 1:
+        return found[0]
+    # No reason is true of all cases, so none may stand alone.
+    return Vacuity(f"in each case, {', or '.join(sorted(reasons))}")
 
 
 def by_bounds(instance: Instance, entry: Property) -> Vacuity | None:

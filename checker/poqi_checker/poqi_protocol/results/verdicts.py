@@ -1,7 +1,7 @@
 """Combine search results into verdicts: holds, violated or undetermined."""
 
-from collections.abc import Collection, Mapping
-from dataclasses import dataclass, replace
+from collections.abc import Mapping
+from dataclasses import dataclass
 from enum import Enum
 from typing import NamedTuple, TypeAlias
 
@@ -22,12 +22,43 @@ class ForbiddenStep(NamedTuple):
         start: the state in which the node begins.
         events: the events that lead from there to the step; the last is that of the step itself.
         reason: what the node does, as a sentence without its subject, such as "signs ...".
+        is_confirmed: False if the step could not be followed, or the real code did not confirm it.
     """
 
     config: Config
     start: NodeState
     events: tuple[Event, ...]
     reason: str
+    is_confirmed: bool = True
+
+
+class CheckMethod(Enum):
+    """How a verdict was reached; the stage that decides a property names it."""
+
+    RANDOM_RUN = "a random run violates it"
+    RUN_AFTER_SEARCH = "a random run violates it, though a search or an argument said that it holds"
+    PROOF = "agreement on evidence is proved, and the outcome of all evidence was computed"
+    BROADCAST = "the broadcast was searched, and the outcome of all evidence was computed"
+    EVIDENCE = "agreement on evidence was searched, and the outcome of all evidence was computed"
+    ONE_NODE = "one node alone keeps it, whatever it receives"
+    SINGLE_VIEWS = "single views keep it, in any order"
+    COMPOSED = "each case was searched, one view at a time"
+    REDUCED = "each case was searched with all nodes together, with reductions"
+    FULL = "every interleaving of each case was searched"
+    FAST = "every interleaving of each case was searched, in compiled code"
+
+
+_ENGINES = {
+    CheckMethod.RANDOM_RUN: "directed",
+    CheckMethod.RUN_AFTER_SEARCH: "random",
+    CheckMethod.PROOF: "proof",
+    **dict.fromkeys(
+        (CheckMethod.ONE_NODE, CheckMethod.SINGLE_VIEWS, CheckMethod.COMPOSED), "composed"
+    ),
+    **dict.fromkeys((CheckMethod.BROADCAST, CheckMethod.EVIDENCE, CheckMethod.REDUCED), "reduced"),
+    CheckMethod.FULL: "full",
+    CheckMethod.FAST: "fast",
+}
 
 
 @dataclass(frozen=True)
@@ -43,12 +74,10 @@ class PropertyResult:
         byzantine: for a violated property, the faulty nodes of the run.
         run: a run that violates the property; None if none is known.
         shortest: True if no shorter run violates the property.
-        engine: the engine that gave the verdict: one of :data:`poqi_checker.question.ENGINES`,
-            ``proof``, or for a random run ``directed`` or ``random`` (:mod:`..planner.directed`).
+        method: how the verdict was reached, or sought; None if no search has begun.
         reason: why the property is vacuous; None if it is not.
         needs_samples: True if it is vacuous for lack of a second sample.
-        by_one_node: True if it holds by a search of one node alone.
-        by_single_views: True if it holds by single views, whatever their order.
+        omits_abstentions: True if the method left out the cases in which an honest node abstains.
     """
 
     name: str
@@ -59,11 +88,15 @@ class PropertyResult:
     byzantine: tuple[int, ...] | None = None
     run: Run | None = None
     shortest: bool = True
-    engine: str = ""
+    method: CheckMethod | None = None
     reason: str | None = None
     needs_samples: bool = False
-    by_one_node: bool = False
-    by_single_views: bool = False
+    omits_abstentions: bool = False
+
+    @property
+    def engine(self) -> str:
+        """The released name for :attr:`method`; empty if there is none."""
+        return "" if self.method is None else _ENGINES[self.method]
 
     @property
     def steps(self) -> int | None:
@@ -85,7 +118,6 @@ class QuestionResult:
         seconds: the wall-clock time of the search.
         covered: if the search ended early, the length below which all runs were checked; always 0
             if the question has several instances.
-        rests_on_proof: True if agreement on evidence was not searched for each instance.
         forbidden_step: a step of the code that kept the proof from being used; None if none did.
         random_runs: the number of whole random runs that looked for a violation.
     """
@@ -98,9 +130,18 @@ class QuestionResult:
     exhausted: Resource | None
     seconds: float
     covered: int = 0
-    rests_on_proof: bool = False
     forbidden_step: ForbiddenStep | None = None
     random_runs: int = 0
+
+    @property
+    def methods(self) -> set[CheckMethod | None]:
+        """The methods by which the verdicts were reached."""
+        return {result.method for result in self.results}
+
+    @property
+    def rests_on_proof(self) -> bool:
+        """True if a verdict needs the code to conform to a proof."""
+        return bool(self.methods & {CheckMethod.PROOF, CheckMethod.BROADCAST})
 
     @property
     def is_at_once(self) -> bool:
@@ -120,12 +161,7 @@ class Status(Enum):
     VACUOUS = "it holds because it never applies"
     BEYOND = "some run leaves the bounds or may never end, so its result is unknown"
     UNFINISHED = "the search did not finish"
-    GIVEN_BACK = "the search was ended, as it had had its share of the work"
-    DEFERRED = "it needs a slow search, which a violation in another instance would save"
 
-
-UNSETTLED = Status.UNFINISHED, Status.GIVEN_BACK, Status.DEFERRED
-"""The statuses that leave a verdict open."""
 
 Finding: TypeAlias = Run | Status
 """The result for a property in an instance: a violating run, or a status if there is none."""
@@ -170,20 +206,10 @@ class InstanceResult:
     covered: int
     work: int
 
-    def after(self, earlier: "InstanceResult") -> "InstanceResult":
-        """Return this result together with that of an ``earlier`` search of the same instance."""
-        return replace(
-            self,
-            findings={**earlier.findings, **self.findings},
-            explored=self.explored | earlier.explored,
-            states=self.states + earlier.states,
-            transitions=self.transitions + earlier.transitions,
-        )
-
     @property
     def finished(self) -> bool:
         """True if there is a result for every property that was asked."""
-        return not any(one in UNSETTLED for one in self.findings.values())
+        return Status.UNFINISHED not in self.findings.values()
 
 
 def unanswered(question: Question, exhausted: Resource | None) -> QuestionResult:
@@ -192,22 +218,14 @@ def unanswered(question: Question, exhausted: Resource | None) -> QuestionResult
     return QuestionResult(tuple(results), 0, 0, question.instances_count, 0, exhausted, 0.0)
 
 
-def result_without_run(
-    name: str, findings: Collection[Finding] | None, engine: str
-) -> PropertyResult:
-    """Return the verdict on a property for which no violating run is known.
-
-    ``findings`` contains the result for each instance, or is None if any instance is unfinished.
-    """
-    if findings is None:
-        return PropertyResult(name, Verdict.UNDETERMINED, engine=engine)
-    if Status.BEYOND in findings:
-        return PropertyResult(name, Verdict.UNDETERMINED, beyond=True, engine=engine)
-    return PropertyResult(name, Verdict.HOLDS, engine=engine)
-
-
 def violated(
-    question: Question, name: str, instance: Instance, run: Run, engine: str, *, shortest: bool
+    question: Question,
+    name: str,
+    instance: Instance,
+    run: Run,
+    method: CheckMethod,
+    *,
+    shortest: bool,
 ) -> PropertyResult:
     """Return the verdict that the property ``name`` is violated, with the violating run."""
     asked = instance.predicted[: question.samples]
@@ -218,5 +236,5 @@ def violated(
         byzantine=instance.byzantine,
         run=run,
         shortest=shortest,
-        engine=engine,
+        method=method,
     )
