@@ -21,7 +21,9 @@ _REDUCTIONS = "symmetry and other reductions, whose conditions were tested on ra
 """What :data:`_ASSUMED` says, for the row ``trusted`` of a table."""
 
 _SEARCHED = {
-    CheckMethod.PROOF: "the outcome of every set of predictions on which nodes can agree, on one node",
+    CheckMethod.PROOF: (
+        "the outcome of every set of predictions on which nodes can agree, on one node"
+    ),
     CheckMethod.BROADCAST: (
         "exhaustively: all nodes' broadcast, by sample and author; then every outcome"
     ),
