@@ -18,11 +18,12 @@ _LAST_BALLOT = 2_000
 
 
 class Aim(NamedTuple):
-    """An event, with the state of its node before and after it."""
+    """An event, with the state of its node before and after it, among so many ``nodes``."""
 
     state: NodeState
     event: Event
     after: NodeState
+    nodes: int
 
     @classmethod
     def of(cls, forbidden: ForbiddenStep) -> Self | None:
@@ -34,12 +35,16 @@ class Aim(NamedTuple):
             state = after
             with suppress(Exception):  # That an edited rule raises one may be what was refuted.
                 after = step(forbidden.config, state, event)[0]
-        aim = cls(state, forbidden.events[-1], after)
+        aim = cls(state, forbidden.events[-1], after, forbidden.config.nodes)
         return aim if max(aim.ballots) <= _LAST_BALLOT else None
 
     def steers(self, number: int, nodes: int) -> bool:
         """Return whether the run ``number`` is steered; such runs get about half of the time."""
         return number % (2 + max(self.ballots) // (2 * nodes)) == 0
+
+    def delay(self, nodes: int) -> int:
+        """Return by how many ballots the step comes later among more ``nodes``, if it counts them."""
+        return (max(self.ballots) + 1) * max(nodes - self.nodes, 0) // self.nodes
 
     @property
     def message(self) -> Message | None:

@@ -50,7 +50,7 @@ class _Votes(Enum):
 
 def ballots_needed(aim: Aim, nodes: int) -> int:
     """Return a number of ballots that is enough for any run that is steered to ``aim``."""
-    return max(aim.ballots) + 2 * nodes + 3
+    return max(aim.ballots) + aim.delay(nodes) + 2 * nodes + 3
 
 
 class SteeredAdversary(BallotAdversary):
@@ -73,6 +73,7 @@ class SteeredAdversary(BallotAdversary):
         self._shift = random.choice(
             (0, to_liar if self._votes_go is _Votes.APART else 0, 1, to_liar)
         )
+        self._shift += random.choice((0, aim.delay(self.config.nodes)))
         self._ballot = own + self._shift
         aimed = {ballot + self._shift for ballot in aim.ballots}
         first, last = min(aimed), max(aimed)
