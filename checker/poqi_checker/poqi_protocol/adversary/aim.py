@@ -43,7 +43,7 @@ class Aim(NamedTuple):
         return number % (2 + max(self.ballots) // (2 * nodes)) == 0
 
     def delay(self, nodes: int) -> int:
-        """Return by how many ballots the step comes later among more ``nodes``, if it counts them."""
+        """Return how many ballots later the step comes among more ``nodes``, if it scales."""
         return (max(self.ballots) + 1) * max(nodes - self.nodes, 0) // self.nodes
 
     @property

@@ -64,23 +64,23 @@ def run_of(
     """Draw a run of ``instance``, and judge ``properties``; the run does not depend on them.
 
     A run with an ``aim`` is steered to that step.  It has as many ballots as that takes, unless the
-    question limits them, and so says nothing about termination.
+    question limits them.
 
     Raises:
         ExhaustedError: the budget of the running search is used up.
         RuleError: an edited rule raises an exception, or is not deterministic.
     """
-    if aim is not None and instance.config.has_ballots and question.ballots is None:
-        instance = replace(instance, ballots=ballots_needed(aim, question.nodes))
-        properties = [entry for entry in properties if not entry.when_stuck]
-    run = instance.run(question.network, ())
     is_uniform = aim is None and random.random() < _UNIFORM
     # Phases are planned for liars and delays.  Losses and crashes are left to chance.
     if is_uniform or question.network == "lossy" or instance.fault.crashes:
-        player = Player(run, properties)
+        player = Player(instance.run(question.network, ()), properties)
         play_uniformly(player, instance, random)
         return player.result()
-    config = instance.config
+    if aim is not None and instance.config.has_ballots and question.ballots is None:
+        instance = replace(instance, ballots=ballots_needed(aim, question.nodes))
+        # Termination is promised within the question's ballots.
+        properties = [entry for entry in properties if not entry.when_stuck]
+    config, run = instance.config, instance.run(question.network, ())
     is_real = has_real_nodes(question) and random.random() < _AS_IN_A_CLUSTER
     if is_real:
         run = replace(run, config=replace(config, keep_early=True, proofs=question.samples))

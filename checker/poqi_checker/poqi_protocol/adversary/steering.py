@@ -64,16 +64,12 @@ class SteeredAdversary(BallotAdversary):
         self._known = self._samples[self._sample]
         for earlier in self._samples[: self._sample]:
             earlier.has_relented = True
-        # The step may need just these ballots, or only their distances.
-        own = aim.state.ballots.ballot
-        self._votes_go = (
-            random.choice(list(_Votes)) if aim.state.ballots.candidate else _Votes.ANYHOW
-        )
+        log, own = aim.state.ballots, aim.state.ballots.ballot
+        self._votes_go = random.choice(list(_Votes)) if log.candidate else _Votes.ANYHOW
+        # The step may need just these ballots, or only their distances, and a liar as leader.
         to_liar = self._led_by_liar(self._sample, own) - own
-        self._shift = random.choice(
-            (0, to_liar if self._votes_go is _Votes.APART else 0, 1, to_liar)
-        )
-        self._shift += random.choice((0, aim.delay(self.config.nodes)))
+        shifts = 0, to_liar if self._votes_go is _Votes.APART else 0, 1, to_liar
+        self._shift = random.choice(shifts) + random.choice((0, aim.delay(self.config.nodes)))
         self._ballot = own + self._shift
         aimed = {ballot + self._shift for ballot in aim.ballots}
         first, last = min(aimed), max(aimed)
@@ -146,17 +142,15 @@ class SteeredAdversary(BallotAdversary):
         if self._votes_go is _Votes.APART and ballot == self._ballot:
             return plan._replace(other=earlier, preparing=others, committing=others)
         if self._votes_go is _Votes.ALONE and ballot == self._ballot:
-            return plan._replace(
-                preparing=[*targets, *others], committing=targets, deciding=targets
-            )
+            return plan._replace(preparing=targets + others, committing=targets, deciding=targets)
         if log.lock and ballot == log.lock.ballot + self._shift and random.random() < 0.8:
             committing = list(dict.fromkeys((*targets, *plan.committing)))
             committing = committing[: max(len(targets), len(plan.committing))]
-            plan = plan._replace(preparing=[*targets, *plan.preparing], committing=committing)
+            plan = plan._replace(preparing=targets + plan.preparing, committing=committing)
         elif self._votes_go is not _Votes.ANYHOW and ballot < self._ballot:
             too_few = self.config.quorum - len(self.liars) - 1
             committing = self.some(others, too_few, too_few)[:too_few]
-            plan = plan._replace(preparing=[*targets, *others], committing=committing)
+            plan = plan._replace(preparing=targets + others, committing=committing)
         return plan._replace(deciding=[]) if self._keeps_proof else plan
 
     def arrival(self, state: NodeState, message: Message) -> Timing:
@@ -164,7 +158,7 @@ class SteeredAdversary(BallotAdversary):
         assert isinstance(message, EVIDENCE_MESSAGES)
         ballot, lead = getattr(message, "ballot", state.ballots.ballot), self._aim.lead
         ahead = message.sample - state.sample, ballot - state.ballots.ballot
-        if self._is_held(state):
+        if self._is_held(state):  # Nothing else may take it out of its ballot.
             is_aimed = type(message) is type(self._aim.message)
             if ahead > (0, 0) or (isinstance(message, DecisionProof) and not is_aimed):
                 is_far_enough = ahead[0] >= lead[0] > 0 or ahead >= lead
@@ -173,7 +167,7 @@ class SteeredAdversary(BallotAdversary):
                 return Timing.WITHHELD
         if self._is_idle(message.sample, ballot):
             return Timing.NOW if isinstance(message, BallotChange) else Timing.NEVER
-        if state.node in self._targets and lead < (0, 0):
+        if state.node in self._targets and lead < (0, 0):  # Old messages wait for its candidate.
             is_there = state.ballots.ballot == self._ballot and state.ballots.candidate is not None
             if ahead <= (0, 0) and is_there:
                 return Timing.NOW
@@ -185,9 +179,8 @@ class SteeredAdversary(BallotAdversary):
         """Yield the aim's message and the usual lies; in an idle ballot, only what ends it."""
         sample, ballot = state.sample, state.ballots.ballot
         if self._is_idle(sample, ballot):
-            yield from (
-                Received(one, BallotChange(one, sample, ballot, None)) for one in self.liars
-            )
+            for liar in self.liars:
+                yield Received(liar, BallotChange(liar, sample, ballot, None))
             return
         if self._kept is not None and not self._keeps_proof:
             yield Received(self._kept.node, self._kept)
