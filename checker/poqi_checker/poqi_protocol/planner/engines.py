@@ -12,9 +12,10 @@ import gc
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
+from functools import partial
 from typing import NamedTuple
 
-from poqi_checker.budget import Budget
+from poqi_checker.budget import Budget, Resource
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.compositional.conditions import composes
 from poqi_checker.poqi_protocol.compositional.engine import engine_for
@@ -36,6 +37,8 @@ from poqi_core.history import FACETS_OF_VIEWS
 from poqi_core.properties import Property
 from poqi_core.runs.possible_events import Execution
 
+_LEAST_WORK, _WORK_OF_AN_ALLOWED_STATE, _WORK_OF_A_FOUND_STATE = 1_000_000, 1_000, 50_000
+"""Liars can have millions of messages for one state, so a limit on states also limits the work."""
 _WORK_OF_A_COMPOSED_STATE = 50
 """The work that a state of the ``composed`` engine counts in a search for shorter runs."""
 _WORK_OF_TWO_NODES = 600
@@ -94,7 +97,7 @@ def answer_instance(asked: InstanceQuestion, evidence_engine: EvidenceEngine) ->
         findings.update(part.findings)
         parts.append(part)
 
-    budget.is_turn_over = lambda: budget.work.done >= asked.most_work
+    budget.is_turn_over = partial(_has_had_its_work, asked)
     if left() and evidence_first_applies(question):
         take(evidence_engine.answer(question, instance, left(), budget))
     for entry in left():
@@ -116,6 +119,16 @@ def answer_instance(asked: InstanceQuestion, evidence_engine: EvidenceEngine) ->
         min((part.covered for part in parts if part.covered is not None), default=0),
         budget.work.done,
     )
+
+
+def _has_had_its_work(asked: InstanceQuestion) -> bool:
+    """Return whether ``asked.most_work`` is done; also stop a search that finds few states."""
+    budget = asked.budget
+    if budget.states is not None:
+        allowed = _LEAST_WORK + _WORK_OF_AN_ALLOWED_STATE * budget.states
+        if budget.work.done > max(allowed, _WORK_OF_A_FOUND_STATE * budget.used):
+            budget.stop(Resource.STATES)
+    return budget.work.done >= asked.most_work
 
 
 def _first_steps(asked: InstanceQuestion) -> int:

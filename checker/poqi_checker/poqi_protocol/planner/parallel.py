@@ -43,8 +43,6 @@ from poqi_common.resources import occupied_kibibytes, share_of_memory
 from poqi_core.properties import Property
 from poqi_core.runs.run import Run
 
-_WORK_OF_A_STATE, _LEAST_WORK = 1_000, 2_000_000
-"""A limit on states also limits the work, as liars can have millions of messages for one state."""
 _IN_A_CHUNK = 8
 """How many instances the ``composed`` engine gets at once, as each can be very quick."""
 
@@ -84,9 +82,6 @@ class InstanceSweep:
         self._composed = {entry.name for entry in question.properties if composes(question, entry)}
         is_limited = self._shortens and limits.shortest_work is not None
         self._most_work = (limits.shortest_work or 0) if is_limited else inf
-        self._work_of_states = inf
-        if limits.states is not None:
-            self._work_of_states = _LEAST_WORK + _WORK_OF_A_STATE * limits.states
         takes_first = question.engine in ("auto", "composed") or limits.shortest_work == 0
         self._goes_on = self._shortens or not takes_first
         """Whether a violated property is searched in the remaining instances, too."""
@@ -140,16 +135,15 @@ class InstanceSweep:
         wanted, bounds, work = self._wanted(), dict(self._bounds), 0
         # Only the first instance is sure to be searched in this process, and so may fill the cache.
         engine = self._evidence_engine.copy() if self._results else self._evidence_engine
-        most_work = min(self._most_work, self._work_of_states)
         for instance in chunk:
             asked = InstanceQuestion(
-                self._question, instance, wanted, budget(), bounds, most_work, self._shortens
+                self._question, instance, wanted, budget(), bounds, self._most_work, self._shortens
             )
             result = answer_instance(asked, engine)
             yield result
             work += result.work
             runs = {name for name, found in result.findings.items() if isinstance(found, Run)}
-            if result.exhausted is not None or work >= most_work or runs - bounds.keys():
+            if result.exhausted is not None or work >= self._most_work or runs - bounds.keys():
                 return
 
     def _budget(self, workers: int) -> Budget:
@@ -190,9 +184,7 @@ class InstanceSweep:
         for name, finding in result.findings.items():
             if isinstance(finding, Run):
                 self._keep(name, result.instance, finding)
-        if self.work >= self._work_of_states and result.exhausted in (None, Resource.TURN):
-            self._exhausted = Resource.STATES
-        elif result.exhausted is not None:
+        if result.exhausted is not None:
             self._exhausted = result.exhausted
         elif self._limits.states is not None and self._states > self._limits.states:
             self._exhausted = Resource.STATES
