@@ -4,7 +4,9 @@ Examples:
   poqi trace shrink walk.itf.json -o short.itf.json
   poqi trace shrink walk.itf.json | poqi show -
 
-Steps are left out as long as the run still breaks the same property.
+Whole samples, views, ballots and lies are dropped first, and then single steps, as long as the run
+still breaks the same property.  Predictions and faulty nodes change only if the command that found
+the run left them open.  Ctrl-C writes the best run so far.
 
 A custom protocol is code.  For its trace, this runs the Python file that the trace names, if the
 file is seen to define a protocol, and is in the working folder, beside the trace, or one that you

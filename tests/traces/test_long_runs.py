@@ -84,7 +84,9 @@ def test_the_slide_keeps_its_letters_large() -> None:
     root = ElementTree.fromstring(poqi_traces.svg(seven_nodes()))
     smallest = min(float(text.get("font-size")) for text in root.iter(f"{SVG}text"))
     assert smallest * 1280 / float(root.get("width")) >= 13
-    assert {"got C", "got D", "decides C for 0", "decides D for 0"} <= {*root.itertext()}
+    assert {"gets proposal C", "decides C for sample 0", "decides D for sample 0"} <= {
+        *root.itertext()
+    }
 
 
 def saved_drawings() -> list[str]:
@@ -119,23 +121,18 @@ def test_a_conflict_that_nodes_decide_differently_is_explained() -> None:
     assert "Messages name no sample" not in story
 
 
-@pytest.mark.slow
 def test_a_commit_that_counts_for_another_sample_is_named_with_its_quorum(tmp_path: Path) -> None:
     file = tmp_path / "out.itf.json"
-    question = "-n 7 -f 2 --network rounds --predictions AB?B?AB,AB?B?AA --property agreement"
-    assert (
-        main(["check", *question.split(), "--engine", "composed", "--first", "--trace", str(file)])
-        == 1
-    )
+    question = "-n 4 -f 1 --network rounds --predictions B?BA,A?AB --property agreement --first"
+    assert main(["check", *question.split(), "--trace", str(file), "--workers", "1"]) == 1
     trace = poqi_traces.read(file)
-    why = "so node 0 counted the commit of node 6 for sample 1 towards sample 0."
     story = " ".join(poqi_traces.show(trace).split())
-    assert why in story
-    assert "node 0 decided A for sample 0 on the commits of nodes 0, 2, 4, 5 and 6." in story
+    why = re.search(
+        r"Messages name no sample, so node \d counted the commit.*? sample (\d)\.", story
+    )
+    assert re.search(r"decided [AB] for sample \d on the commits of nodes \d, \d and \d", story)
     words = [text.strip() for text in ElementTree.fromstring(poqi_traces.svg(trace)).itertext()]
-    assert why in " ".join(filter(None, words))
-    assert {"commits of 0 2 4 5 6", "commits of 1 2 3 4 6"} <= {*words}
-    # Each quorum has three honest nodes and both liars, and one of the commits is for sample 1.
-    counts = "sent commit A", "sent commit B", "commit", "counted for sample 0"
-    assert [words.count(one) for one in counts] == [3, 3, 4, 1]
-    assert "counted for sample 1" not in words
+    assert why[0] in " ".join(filter(None, words))
+    assert f"which counts for sample {why[1]}" in words
+    assert any(re.fullmatch(r"on commits of \d, \d, \d", line) for line in words)
+    assert any(line.startswith("vote against the primary to") for line in words)

@@ -148,7 +148,7 @@ def test_a_decision_by_a_proof_and_one_for_no_label_are_told() -> None:
     proof = DecisionProof(0, 0, 0, evidence("DAB-"), 0b111)
     proved = replace(run, deliveries=(*run.deliveries[:9], Delivery(2, Received(0, proof))))
     told = poqi_traces.story(poqi_traces.record(proved, None))[-1].changes
-    assert "computes the outcome from evidence DAB on the proof of a quorum of commits (3)" in told
+    assert "computes the outcome from this evidence on the proof of a quorum of commits (3)" in told
     assert "DECIDES D for sample 0 by the most honest rule" in told
     published = replace(run, config=replace(run.config, readings=HARDENED))
     shown = " ".join(poqi_traces.show(poqi_traces.record(published, None)).split())
@@ -181,7 +181,8 @@ def test_what_happens_is_told_in_words(event: Event, words: str) -> None:
 
 
 LOCK = PreparedCertificate(0, evidence("A-BB"), 0b1011)
-LOCKED = "lock on evidence A-BB of ballot 0 by nodes 0, 1 and 3"
+SPELLED = "[A from node 0; B from nodes 2 and 3]"
+LOCKED = "lock on this evidence of ballot 0 by nodes 0, 1 and 3"
 
 
 @pytest.mark.parametrize(
@@ -196,13 +197,19 @@ LOCKED = "lock on evidence A-BB of ballot 0 by nodes 0, 1 and 3"
         (SignedPrediction(2, 2, 0), "signed prediction A, sample 2"),
         (
             Proposal(2, 0, 1, evidence("A-BB"), LOCK),
-            f"proposal of evidence A-BB, sample 0, ballot 1, for the {LOCKED}",
+            f"proposal of evidence {SPELLED}, sample 0, ballot 1, for the {LOCKED}",
         ),
-        (EvidencePrepare(2, 0, 3, evidence("AA")), "prepare of evidence AA, sample 0, ballot 3"),
-        (EvidenceCommit(2, 0, 3, evidence("AA")), "commit of evidence AA, sample 0, ballot 3"),
+        (
+            EvidencePrepare(2, 0, 3, evidence("AA")),
+            "prepare of evidence [A from nodes 0 and 1], sample 0, ballot 3",
+        ),
+        (
+            EvidenceCommit(2, 0, 3, evidence("AA")),
+            "commit of evidence [A from nodes 0 and 1], sample 0, ballot 3",
+        ),
         (
             EvidenceCommit(2, 0, 3, (SignedPrediction(2, 0, 26),)),
-            "commit of evidence --(26), sample 0, ballot 3",
+            "commit of evidence [(26) from node 2], sample 0, ballot 3",
         ),
         (BallotChange(2, 0, 1, None), "change to ballot 1 of sample 0, without a lock"),
         (
@@ -211,7 +218,7 @@ LOCKED = "lock on evidence A-BB of ballot 0 by nodes 0, 1 and 3"
         ),
         (
             DecisionProof(2, 0, 0, evidence("AAA"), 0b111),
-            "proof of evidence AAA, sample 0, ballot 0: commits by nodes 0, 1 and 2",
+            "proof of evidence [A from nodes 0, 1 and 2], sample 0, ballot 0: commits by nodes 0, 1 and 2",
         ),
     ],
 )

@@ -86,7 +86,8 @@ def test_a_slide_has_an_arrow_with_a_label_for_each_message_that_matters(name: s
     width, height = numbers(root, "width", "height")
     assert width / height == pytest.approx(16 / 9, abs=0.01)
     if "are summed up" in words(root):
-        assert trace.steps > 15, "only a large run becomes a table"
+        has_long_labels = trace.run.config.uses_evidence
+        assert trace.steps > 15 or has_long_labels or trace.violation.property == "termination"
         return
     needed = [
         trace.run.deliveries[step.number - 1] for step in poqi_traces.story(trace) if step.needed

@@ -1,7 +1,6 @@
 """Shrinking a trace removes the events that the violation does not need."""
 
 from dataclasses import replace
-from importlib import import_module
 from itertools import groupby
 from pathlib import Path
 
@@ -43,13 +42,6 @@ def test_what_is_left_is_told_node_by_node_where_it_can() -> None:
     deliveries = poqi_traces.shrink(trace).run.deliveries
     assert {*trace.run.deliveries} - {*deliveries} == {trace.run.deliveries[9]}
     assert [node for node, _ in groupby(delivery.node for delivery in deliveries)] == [2, 1, 2]
-
-
-def test_with_too_many_orders_the_order_stays(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(import_module("poqi_traces.shrink"), "MOST_ATTEMPTS", 3)
-    trace = by_name()["forged final"].trace()
-    deliveries = trace.run.deliveries
-    assert poqi_traces.shrink(trace).run.deliveries == (*deliveries[:9], deliveries[10])
 
 
 def test_a_trace_of_a_property_that_is_not_known_is_refused(tmp_path: Path) -> None:

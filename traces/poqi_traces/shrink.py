@@ -1,30 +1,36 @@
-"""Shrink a run of any protocol by delta debugging: remove the steps that a violation does not need.
+"""Shrink a counterexample: find a shorter and simpler run that violates the same property.
 
-A step is removed if the run still violates the same property without it.  No step is added or
-changed.  Large chunks are tried first, then smaller ones, down to single steps (A. Zeller and R.
-Hildebrandt, "Simplifying and isolating failure-inducing input", 2002).  In a run of PoQI, the
-remaining steps are reordered to switch between nodes as rarely as possible.  Shrinking is
-deterministic and idempotent.
+:class:`Shrinker` removes steps from a run of any protocol: large chunks first, then smaller ones,
+down to single steps (A. Zeller and R. Hildebrandt, "Simplifying and isolating failure-inducing
+input", 2002).  That alone leaves most of a run of PoQI, as a late view needs all earlier ones.  So
+:class:`RunShrinker` first tries the larger changes of :mod:`.shrinking.plans`.
+
+Every result is replayed on the protocol's code.  Shrinking is deterministic and idempotent.
 """
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
-from itertools import takewhile
-from operator import is_
-from typing import Generic, NamedTuple, Protocol, Self, TypeAlias, TypeVar
+from itertools import islice, takewhile
+from operator import eq, is_
+from typing import Generic, NamedTuple, Protocol, Self, TypeVar
 
+from poqi_common.interrupt import interrupted
+from poqi_core.messages.prediction import ABSTAINS, Label
 from poqi_core.properties import Property, property_named
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.ongoing import Step
 from poqi_traces.poqi_run import PoqiRun
 from poqi_traces.recording import record, replay
+from poqi_traces.shrinking.freedom import Freedom
+from poqi_traces.shrinking.guided_replay import followed, is_cut_off
+from poqi_traces.shrinking.plans import Plan, Plans, is_lie
+from poqi_traces.shrinking.renaming import labels_in
+from poqi_traces.shrinking.slicing import needed_events
+from poqi_traces.shrinking.step_order import with_fewest_switches
 from poqi_traces.trace import Trace, TraceError
 
-Deliveries: TypeAlias = tuple[Delivery, ...]
 Taken = TypeVar("Taken", contravariant=True)
-
-MOST_ATTEMPTS = 20_000
-"""The number of steps that :func:`with_fewest_switches` tries before it gives up reordering."""
 
 
 class Shrinkable(Protocol[Taken]):
@@ -120,7 +126,10 @@ class Shrinker(Generic[Step]):
 
 
 def shrink(trace: Trace) -> Trace:
-    """Return ``trace`` without the steps that its violation does not need.
+    """Return a trace with a run that violates the same property in as few steps as can be found.
+
+    Predictions and faulty nodes change only if the command that found the run left them open.
+    After Ctrl-C, the result is the best run so far.
 
     Raises:
         DepartureError: the trace cannot be replayed.
@@ -133,75 +142,211 @@ def shrink(trace: Trace) -> Trace:
         trace.origin,
     )
     replay(trace)
-    run = shortened(trace.run, entry)
+
+    def stop_at_ctrl_c() -> None:
+        if interrupted():
+            raise KeyboardInterrupt
+
+    shrinker = RunShrinker(trace.run, entry, Freedom.of_command(origin.command), stop_at_ctrl_c)
+    with suppress(KeyboardInterrupt):
+        shrinker.shrink()
+    run = shrinker.in_readable_order()
     return record(
         run, entry.name, profile=origin.profile, scope=origin.scope, command=origin.command
     )
 
 
-def shortened(run: Run, entry: Property) -> Run:
-    """Return ``run`` with only those events that are needed to violate the property ``entry``.
+class _Size(NamedTuple):
+    """What shrinking minimises, in this order.
 
-    The events are also reordered to minimise switches between nodes.
+    Attributes:
+        dissent: the number of predictions that differ from the most frequent one of their sample.
+        labels: all predictions, so that AAB is preferred to BBA.
     """
-    deliveries: Deliveries | None = None
-    left = run.deliveries
-    while left != deliveries:
-        deliveries = left
-        shrinker = Shrinker(PoqiRun(run, [entry]), deliveries, entry.name)
-        shrinker.remove_needless()
-        left = with_fewest_switches(run, shrinker.steps, entry)
-    return replace(run, deliveries=left)
+
+    steps: int
+    keeps_early: bool
+    lies: int
+    abstentions: int
+    dissent: int
+    labels: tuple[Label, ...]
 
 
-class _Beginning(NamedTuple):
-    """A prefix of a candidate reordering of the run, and the state that it reaches."""
+def _size(run: Run) -> _Size:
+    rows = [list(row.values()) for row in run.predicted]
+    return _Size(
+        len(run.deliveries),
+        run.config.keep_early,
+        sum(is_lie(run, delivery) for delivery in run.deliveries),
+        sum(row.count(ABSTAINS) for row in rows),
+        sum(len(row) - max(map(row.count, row), default=0) for row in rows),
+        tuple(label for row in rows for label in row),
+    )
 
-    switches: int
-    """The number of times that consecutive events happen at different nodes."""
-    nodes: tuple[int, ...]
-    deliveries: Deliveries
-    reached: PoqiRun
+
+_Change = Callable[[Plans], Iterator[Plan]]
+
+_CHANGES: tuple[_Change, ...] = (
+    Plans.with_a_silent_first_leader,
+    Plans.without_samples,
+    Plans.without_phases,
+    Plans.with_lies_of_one_view,
+    Plans.plain_nodes,
+    Plans.earlier,
+    Plans.without_liars,
+    Plans.with_simpler_predictions,
+    Plans.with_other_predictions,
+    Plans.without_groups_of_lies,
+    Plans.with_labels_in_order,
+)
+"""The kinds of plans, from the largest gain for the work to the smallest."""
 
 
-def with_fewest_switches(run: Run, deliveries: Deliveries, entry: Property) -> Deliveries:
-    """Reorder the events of a run to switch between nodes as rarely as possible.
+class RunShrinker:
+    """The search for a smaller run of PoQI that violates the same property."""
 
-    The order of each node's own events is preserved.  Among equally good orders, the one that
-    begins with the lowest node numbers wins.
+    def __init__(
+        self,
+        run: Run,
+        entry: Property,
+        freedom: Freedom,
+        spend: Callable[[], object] = lambda: None,
+    ) -> None:
+        """Begin with ``run``, which violates ``entry``.
 
-    Two cases end the search early.  If an order violates the property ``entry`` before its last
-    event, the events up to that violation are returned.  If the search would have to execute more
-    than :data:`MOST_ATTEMPTS` events, ``deliveries`` is returned unchanged.
-    """
-    nodes = sorted({delivery.node for delivery in deliveries})
-    own = [[delivery for delivery in deliveries if delivery.node == node] for node in nodes]
-    # (events done at each node, index of the node that moved last) -> the best such prefix.
-    level = {((0,) * len(nodes), -1): _Beginning(0, (), (), PoqiRun(run, [entry]))}
-    tried = 0
-    for length in range(1, len(deliveries) + 1):
-        following: dict[tuple[tuple[int, ...], int], _Beginning] = {}
-        for (done, last), beginning in level.items():
-            for index, node in enumerate(nodes):
-                if done[index] == len(own[index]):
-                    continue
-                tried += 1
-                if tried > MOST_ATTEMPTS:
-                    return deliveries
-                reached, delivery = beginning.reached.fork(), own[index][done[index]]
-                if not reached.take(delivery):
-                    continue
-                longer = _Beginning(
-                    beginning.switches + (last not in (-1, index)),
-                    (*beginning.nodes, node),
-                    (*beginning.deliveries, delivery),
-                    reached,
-                )
-                if length < len(deliveries) and reached.violated():
-                    return longer.deliveries
-                key = (*done[:index], done[index] + 1, *done[index + 1 :]), index
-                known = following.get(key)
-                if known is None or longer[:2] < known[:2]:
-                    following[key] = longer
-        level = following
-    return min(level.values(), key=lambda whole: whole[:2]).deliveries
+        ``spend`` is called for each event that is tried; it can end the search with an exception.
+        """
+        self._entry, self._freedom, self._spend = entry, freedom, spend
+        best = self._replayed(run)
+        assert best is not None, "only a counterexample can be shrunk"
+        self._best = best
+        self._prefixes_of: PoqiRun | None = None
+        self._prefixes: list[PoqiRun] = []
+        """The runs with the first 0, 1, 2, ... steps of ``_prefixes_of``."""
+        self._spare_labels = max(1, _spare_labels(run))
+        self._may_be_cut_off = not entry.when_stuck or is_cut_off(best)
+
+    @property
+    def run(self) -> Run:
+        """The best run so far, also if an exception has ended the search."""
+        return _run_of(self._best)
+
+    def shrink(self) -> None:
+        """Try changes until none helps.  Single steps come last, when no larger change helps."""
+        self._take(self._without_bystanders(self._best))
+        before = None
+        while before is not self._best:
+            before = self._best = self._reordered()
+            for change in _CHANGES:
+                self._try(change)
+            if self._best.length == before.length:
+                self._remove_single_steps()
+                self._try(Plans.without_single_lies)
+
+    def in_readable_order(self) -> Run:
+        """Return the best run so far, reordered to switch between nodes as rarely as possible."""
+        return _run_of(self._reordered())
+
+    def _reordered(self) -> PoqiRun:
+        best = self._best
+        deliveries = with_fewest_switches(best.executed_steps, best.run.network)
+        return self._replayed(replace(best.run, deliveries=deliveries)) or best
+
+    def _try(self, change: _Change) -> None:
+        """Follow each plan of one kind.  After a gain, go on at that place among the new ones."""
+        failed = 0
+        while True:
+            plans = Plans(self.run, self._best.executed_steps, self._freedom)
+            for plan in islice(change(plans), failed, None):
+                if self._take(self._followed(plan())):
+                    break
+                failed += 1
+            else:
+                return
+
+    def _followed(self, plan: Run | None) -> PoqiRun | None:
+        if plan is None or not self._entry.premise(plan.predicted):
+            return None
+        # Steps that are added at first may make others needless.
+        most = self._best.length + (0 if self._entry.when_stuck else 2 * plan.config.nodes)
+        found = followed(plan, self._start_of(plan), most, self._spend)
+        return found and self._without_bystanders(found)
+
+    def _start_of(self, plan: Run) -> PoqiRun:
+        """Return a run that has taken the first steps which ``plan`` shares with the best run."""
+        best = self._best
+        if replace(plan, deliveries=()) != replace(best.run, deliveries=()):
+            return PoqiRun(plan, [self._entry])
+        shared = list(map(eq, plan.deliveries, self.run.deliveries[:-1]))
+        length = sum(takewhile(bool, shared))
+        if self._prefixes_of is not best:
+            self._prefixes_of, self._prefixes = best, [PoqiRun(best.run, [self._entry])]
+        for step in best.executed_steps[len(self._prefixes) - 1 : length]:
+            self._spend()
+            longer = self._prefixes[-1].fork()
+            longer.perform(step.delivery)
+            self._prefixes.append(longer)
+        return self._prefixes[length].fork()
+
+    def _without_bystanders(self, found: PoqiRun) -> PoqiRun:
+        """Drop the steps that did not lead to the violation, unless the network needs them."""
+        if self._entry.when_stuck:
+            return found
+        needed = needed_events(found, self._entry, self._spend)
+        if len(needed) == found.length:
+            return found
+        plan = replace(found.run, deliveries=tuple(needed))
+        return followed(plan, self._start_of(plan), found.length, self._spend) or found
+
+    def _remove_single_steps(self) -> None:
+        run = self.run
+        start = _CountedRun(run, [self._entry])
+        start.spend = self._spend
+        shrinker = Shrinker(start, run.deliveries, self._entry.name)
+        try:
+            shrinker.remove_needless(one_by_one=True)
+        finally:
+            if len(shrinker.steps) < len(run.deliveries):
+                self._take(self._replayed(replace(run, deliveries=shrinker.steps)))
+
+    def _take(self, found: PoqiRun | None) -> bool:
+        """Keep ``found`` if it is smaller, and as much a run of the question as the first one."""
+        if found is None or _size(run := _run_of(found)) >= _size(self.run):
+            return False
+        if not self._may_be_cut_off and is_cut_off(found):
+            return False
+        if run.predicted != self._best.run.predicted and _spare_labels(run) > self._spare_labels:
+            return False
+        self._best = found
+        return True
+
+    def _replayed(self, run: Run) -> PoqiRun | None:
+        """Replay exactly the events of ``run`` up to a violation; None if that fails."""
+        ongoing = PoqiRun(run, [self._entry])
+        for delivery in run.deliveries:
+            if not self._entry.when_stuck and ongoing.violated():
+                break
+            if not ongoing.take(delivery):
+                return None
+        return ongoing if ongoing.violated() else None
+
+
+class _CountedRun(PoqiRun):
+    """A run that reports each step that it tries."""
+
+    spend: Callable[[], object]
+
+    def take(self, step: Delivery) -> bool:
+        self.spend()
+        return super().take(step)
+
+
+def _run_of(ongoing: PoqiRun) -> Run:
+    return replace(ongoing.run, deliveries=tuple(one.delivery for one in ongoing.executed_steps))
+
+
+def _spare_labels(run: Run) -> int:
+    """Return how far the labels of the liars go beyond those of the honest nodes."""
+    lies = (one.event for one in run.deliveries if is_lie(run, one))
+    highest = max((label for lie in lies for label in labels_in(lie)), default=0)
+    return highest - max((one for row in run.predicted for one in row.values()), default=0)

@@ -20,8 +20,8 @@ from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
 from poqi_traces.causes import causes
 from poqi_traces.drawings.presentation import with_attributes
-from poqi_traces.text.run import meaning, reason
-from poqi_traces.text.steps import Step, describe_steps
+from poqi_traces.text.run import describe_steps, meaning, reason
+from poqi_traces.text.steps import Step
 from poqi_traces.text.words import letter
 from poqi_traces.trace import Trace
 

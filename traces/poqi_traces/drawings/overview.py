@@ -1,38 +1,43 @@
-"""A long counterexample as a slide: a table with a row for each node and a column for each view.
+"""A long counterexample as a slide: a table with a column for each view, and rows of nodes.
 
-An arrow for each of a hundred messages would be too small to read.  So a liar's cell names the
-kinds of messages that it sent.  An honest node's cell has the proposal that it got, its commit, and
-its result with the quorum behind it.
+An arrow for each of a hundred messages would be too small to read.  So the liars' row lists what
+they sent to whom, and leaves nothing out.  An honest node's row has its answers, and its result
+with the quorum behind it.  Nodes with the same entries share a row.
 """
 
-from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+import textwrap
+from collections.abc import Collection, Iterator, Sequence
+from typing import NamedTuple, TypeAlias
 
 from poqi_common.words import counted
+from poqi_core.messages.events import Event, Received
 from poqi_core.messages.message_types import (
+    EVIDENCE_MESSAGES,
+    LABEL_MESSAGES,
+    BallotChange,
     Commit,
+    Evidence,
+    EvidenceCommit,
+    EvidencePrepare,
     Message,
     PrePrepare,
-    Proposal,
     Relay,
-    SignedPrediction,
+    ViewChange,
 )
 from poqi_core.node.step_outputs import Conflicted, Decided, Output, Rejected
+from poqi_traces.blame import blame
 from poqi_traces.drawings.diagram import svg_line, svg_text
-from poqi_traces.drawings.frame import CHARACTER, FOOT, INKS, MARGIN, NAMES, Frame, tag
-from poqi_traces.text.episodes import Episode, message_label
+from poqi_traces.drawings.frame import CHARACTER, FOOT, INKS, MARGIN, Frame, Slide, numbers, tag
+from poqi_traces.text.episodes import Episode, evidence_of, message_label
+from poqi_traces.text.explanation import stuck_nodes
 from poqi_traces.text.steps import name_in_words
-from poqi_traces.text.words import letter
+from poqi_traces.text.words import evidence_in_words, letter
 from poqi_traces.trace import Trace
 
-_LINE = 22
+_LINE = 20
 """The height of a line in a cell, in pixels."""
-_HEAD = 66
-"""The height of the columns' headings, in pixels."""
-_MOST_KINDS = 3
-"""The number of lines in a liar's cell; further kinds of messages are only counted."""
-_MOST_SENDERS = 9
-"""The size up to which a quorum is listed node by node."""
+_WRAPS = 110, 80, 56, 44, 36, 30, 24, 18
+"""The lengths at which lines are broken; the one that leaves the largest letters is used."""
 
 
 class _Entry(NamedTuple):
@@ -43,131 +48,236 @@ class _Entry(NamedTuple):
     says: str = ""
 
 
+_Cell: TypeAlias = tuple[_Entry, ...]
+_Row: TypeAlias = tuple[_Cell, ...]
+
+
 class Overview:
-    """The cells of the table, and their positions."""
+    """The rows of the table.
 
-    def __init__(self, trace: Trace, story: Sequence[Episode], sentences: Sequence[str]) -> None:
-        self._trace = trace
-        self._story = story
-        self._nodes = range(trace.run.config.nodes)
-        self._cells = [[self._cell(episode, node) for episode in story] for node in self._nodes]
-        entries = [entry for row in self._cells for cell in row for entry in cell]
-        contents = sorted({entry.says for entry in entries if entry.says})
-        self._inks = {says: f"ink{place % INKS}" for place, says in enumerate(contents)}
-        heights = [max(2, *map(len, row)) * _LINE + 6 for row in self._cells]
-        widths = [self._width_of(column) for column in range(len(story))]
-        self._frame = Frame(trace, sentences, sum(widths), _HEAD + sum(heights))
-        self._lefts = _edges(MARGIN + NAMES, widths, self._frame.width - MARGIN)
-        self._tops = _edges(self._frame.top + _HEAD - 20, heights, self._frame.height - FOOT)
+    Attributes:
+        merges: True if some row stands for several nodes that do something.
+    """
 
-    def _cell(self, episode: Episode, node: int) -> list[_Entry]:
-        kinds = [name_in_words(type(message)) for liar, _, message in episode.lies if liar == node]
-        if kinds := list(dict.fromkeys(kinds)):
-            return [_Entry("lie", line) for line in _in_few_lines(kinds)]
-        entries = [_Entry("label", f"got {says}", says) for says in _proposals(episode, node)]
+    def __init__(self, trace: Trace, story: Sequence[Episode]) -> None:
+        self._trace, self._story = trace, story
+        run = trace.run
+        proofs = [(lie.node, one) for lie in blame(trace) for one in lie.proof]
+        self._proofs: set[Event] = {Received(node, one.message) for node, one in proofs}
+        # A signature of the proof may have come inside another message.
+        self._proofs |= {run.deliveries[one.step - 1].event for _, one in proofs}
+        liars = sorted({liar for episode in story for liar, _, _ in episode.lies})
+        alike: dict[tuple[object, _Row], list[int]] = {}
+        for node in range(run.config.nodes):
+            if node not in liars:
+                row = tuple(tuple(self._honest_cell(episode, node)) for episode in story)
+                # Evidence spells out who predicted what, and an idle node's label does not matter.
+                has_label = any(row) and not any(map(evidence_of, story))
+                labels = tuple(one.get(node) for one in run.predicted) if has_label else ()
+                alike.setdefault(((node in run.honest, labels), row), []).append(node)
+        lies = [(liars, tuple(tuple(self._lies(episode, liars)) for episode in story))]
+        others = [(nodes, row) for (_, row), nodes in alike.items()]
+        others.sort(key=lambda one: (one[0][0] in run.honest, not any(one[1])))
+        self._rows = [*(lies if liars else ()), *others]
+        active = (nodes for nodes, row in self._rows if any(row) and nodes[0] in run.running)
+        self.merges = any(len(nodes) > 1 for nodes in (liars, *active))
+
+    def _lies(self, episode: Episode, liars: Sequence[int]) -> Iterator[_Entry]:
+        """Yield each message with its receivers; senders are named unless all sent it."""
+        receivers: dict[tuple[str, int], set[int]] = {}
+        proved: set[str] = set()
+        for liar, receiver, message in sorted(episode.lies, key=lambda lie: _place(lie[2])):
+            what = _lie_in_words(message, episode)
+            receivers.setdefault((what, liar), set()).add(receiver)
+            if Received(liar, message) in self._proofs:
+                proved.add(what)
+        senders: dict[tuple[str, str], list[int]] = {}
+        for (what, liar), nodes in receivers.items():
+            senders.setdefault((what, numbers(nodes)), []).append(liar)
+        for (what, to), nodes in senders.items():
+            by = "" if len(nodes) == len(liars) else f" (from {numbers(nodes)})"
+            yield _Entry("lie proved" if what in proved else "lie", f"{what} to {to}{by}")
+
+    def _honest_cell(self, episode: Episode, node: int) -> Iterator[_Entry]:
         results = episode.results.get(node, [])
         if self._trace.run.config.uses_evidence:
-            results = [output for output in results if not isinstance(output, Rejected)]
-        if node in episode.commits:
-            commit, says = message_label(episode.commits[node])
-            entries.append(_Entry("label", f"sent {commit}", says))
-        elif not episode.results and node in episode.last_sent:
-            entries.append(_Entry("", f"last sent {message_label(episode.last_sent[node])[0]}"))
-        if node in episode.counted_for:
-            entries.append(_Entry("name", f"counted for sample {episode.counted_for[node]}"))
-        entries += map(self._result, results)
+            yield from self._about_evidence(episode, node)
+            # These protocols only compute their views and conflicts from the evidence.
+            results = [one for one in results if not isinstance(one, Rejected | Conflicted)]
+        else:
+            yield from _about_labels(episode, node)
+        yield from map(self._result, results)
         if quorum := episode.quorums.get(node):
-            listed = f"commits of {' '.join(map(str, quorum))}"
-            few = len(quorum) <= _MOST_SENDERS
-            entries.append(_Entry("note", listed if few else f"on {len(quorum)} commits"))
+            yield _Entry("note", f"on commits of {numbers(quorum)}")
+        if node not in self._trace.run.running and episode is self._story[0]:
+            yield _Entry("lie", "sends nothing")
         if node in episode.crashed:
-            entries.append(_Entry("lie", "crashes"))
-        return entries
+            yield _Entry("lie", "crashes")
+        if episode is self._story[-1] and node in stuck_nodes(self._trace):
+            yield _Entry("name", "waits forever")
+
+    def _about_evidence(self, episode: Episode, node: int) -> Iterator[_Entry]:
+        sent = episode.sent.get(node, [])
+        prepare = next((one for one in sent if isinstance(one, EvidencePrepare)), None)
+        if prepare is not None:
+            commits = any(isinstance(one, EvidenceCommit) for one in sent)
+            did = "prepares and commits" if commits else "prepares"
+            which = _name_of(prepare.evidence, episode) or "the evidence"
+            yield _Entry("label", f"{did} {which}", evidence_in_words(prepare.evidence))
+            if (ballot := self._lock_against(prepare)) is not None:
+                yield _Entry("name", f"despite its lock of ballot {ballot}")
+        settled = episode.settled.get(node)
+        if settled is not None and (prepare is None or prepare.evidence != settled):
+            says = evidence_in_words(settled)
+            is_listed = settled in evidence_of(episode)
+            which = (_name_of(settled, episode) or "the evidence") if is_listed else says
+            yield _Entry("label", f"accepts {which}", says)
+
+    def _lock_against(self, prepare: EvidencePrepare) -> int | None:
+        """Return the ballot in which the node last committed, if that was on other evidence."""
+        locks = [
+            one
+            for episode in self._story
+            for one in episode.sent.get(prepare.node, ())
+            if isinstance(one, EvidenceCommit)
+            and one.sample == prepare.sample
+            and one.ballot < prepare.ballot
+        ]
+        return locks[-1].ballot if locks and locks[-1].evidence != prepare.evidence else None
 
     def _result(self, output: Output) -> _Entry:
         match output:
             case Decided(sample, label):
-                which = f" for {sample}" if len(self._trace.run.predicted) > 1 else ""
+                which = f" for sample {sample}" if len(self._trace.run.predicted) > 1 else ""
                 return _Entry("decision", f"decides {letter(label)}{which}", letter(label))
             case Rejected():
-                return _Entry("", "rejects")
+                return _Entry("name", "rejects the primary")
             case Conflicted():
                 return _Entry("", "conflict")
-        return _Entry("", "undecided")
+        return _Entry("name", "leaves it without a label")
 
-    def _width_of(self, column: int) -> int:
-        words = [entry.words for row in self._cells for entry in row[column]]
-        return CHARACTER * max(map(len, [*words, *_headings(self._story[column])])) + 16
+    def _heading(self, episode: Episode) -> Iterator[_Entry]:
+        run = self._trace.run
+        place = [f"sample {episode.sample}"] if len(run.predicted) > 1 or not episode.name else []
+        yield _Entry("name", ", ".join(filter(None, [*place, episode.name])))
+        if episode.leader is not None:
+            style = "note" if episode.leader in run.honest else "lie"
+            yield _Entry(style, f"{episode.role}: node {episode.leader}")
+        for evidence in evidence_of(episode):
+            says = evidence_in_words(evidence)
+            yield _Entry(
+                "label", f"{_name_of(evidence, episode) or 'evidence'}: {says[1:-1]}", says
+            )
 
-    def document(self) -> str:
-        """Return the slide as an SVG document."""
-        legend = (
-            "A liar's row has the kinds of messages that it sent. An honest node's row has the "
-            "proposal that it got, its commit, and its result."
-        )
-        shapes = [*self._columns(), *self._rows()]
-        shapes.append(svg_text("note", MARGIN, self._frame.height - FOOT + 20, legend))
+    def slide(self, sentences: Sequence[str]) -> Slide:
+        """Lay the table out below ``sentences``."""
+        heading = tuple(tuple(self._heading(episode)) for episode in self._story)
+        rows = [([], heading), *self._rows]
+        tables = (_Table(self._trace, sentences, rows, wrap) for wrap in _WRAPS)
+        table = min(tables, key=lambda one: one.frame.zoom)
+        legend = "Numbers are nodes."
+        if any(episode.lies for episode in self._story):
+            legend += " The first row has the messages of the liars."
+        if any("proved" in entry.style for _, row in rows for cell in row for entry in cell):
+            legend += " Its bold lines prove the lie."
+        shapes = [*table.shapes(), svg_text("note", MARGIN, table.frame.height - FOOT + 20, legend)]
         summed_up = f"{counted(self._trace.steps, 'step')} are summed up; --all draws each"
-        return self._frame.document(shapes, summed_up)
+        return Slide(table.frame, shapes, summed_up)
 
-    def _columns(self) -> Iterator[str]:
-        top, previous = self._frame.top - 10, None
-        for left, episode in zip(self._lefts, self._story, strict=False):
-            yield svg_line("border", left, top, left, self._tops[-1])
-            sample, name, leader = _headings(episode)
-            if episode.sample != previous:
-                yield svg_text("note", left + 8, top + 12, sample)
-            previous = episode.sample
-            is_honest = episode.leader in self._trace.run.honest
-            yield svg_text("name", left + 8, top + 30, name)
-            yield svg_text("note" if is_honest else "lie", left + 8, top + 48, leader)
 
-    def _rows(self) -> Iterator[str]:
-        for node in self._nodes:
-            top, bottom = self._tops[node : node + 2]
+def _name_of(evidence: Evidence, episode: Episode) -> str:
+    """Return the name under which a column's heading spells ``evidence``; empty if it is alone."""
+    every = evidence_of(episode)
+    return f"evidence #{every.index(evidence) + 1}" if len(every) > 1 else ""
+
+
+def _place(message: Message) -> int:
+    """Return the place of a message in the order of the protocol."""
+    return (BallotChange, *LABEL_MESSAGES, *EVIDENCE_MESSAGES, Relay).index(type(message))
+
+
+def _lie_in_words(message: Message, episode: Episode) -> str:
+    if isinstance(message, ViewChange):
+        return "vote against the primary" if message.objection else "view-change with vo = 0"
+    if isinstance(message, Relay):
+        return f"{message_label(message)[0]} of node {message.prediction.node}"
+    if hasattr(message, "evidence"):
+        which = _name_of(message.evidence, episode)
+        return name_in_words(type(message)) + (which and f" of {which}")
+    return message_label(message)[0]
+
+
+def _about_labels(episode: Episode, node: int) -> Iterator[_Entry]:
+    sent = episode.sent.get(node, [])
+    commits = [one for one in sent if isinstance(one, Commit)]
+    got = [one for one in episode.received.get(node, []) if isinstance(one, PrePrepare)]
+    for says in () if commits else dict.fromkeys(message_label(one)[1] for one in got):
+        yield _Entry("label", f"gets proposal {says}", says)
+    if any(isinstance(one, ViewChange) for one in sent):
+        yield _Entry("", "votes against")
+    elif sent and not commits and not episode.results.get(node):
+        yield _Entry("", f"sends {message_label(sent[-1])[0]}")
+    for commit in commits[-1:]:
+        says = message_label(commit)[1]
+        yield _Entry("label", f"commits {says}", says)
+    if node in episode.counted_for:
+        yield _Entry("name", f"which counts for sample {episode.counted_for[node]}")
+
+
+class _Table:
+    """The positions of the cells, whose lines have at most ``wrap`` letters."""
+
+    def __init__(
+        self,
+        trace: Trace,
+        sentences: Sequence[str],
+        rows: Sequence[tuple[Collection[int], _Row]],
+        wrap: int,
+    ) -> None:
+        self._nodes = [nodes for nodes, _ in rows]
+        self._cells = [[list(_wrapped(cell, wrap)) for cell in row] for _, row in rows]
+        entries = [entry for row in self._cells for cell in row for entry in cell]
+        contents = sorted({entry.says for entry in entries if entry.says})
+        self._inks = {says: f"ink{place % INKS}" for place, says in enumerate(contents)}
+        heights = [max(2, *map(len, row)) * _LINE + 10 for row in self._cells]
+        widths = [
+            CHARACTER * max(len(entry.words) for cell in column for entry in cell) + 20
+            for column in zip(*self._cells, strict=True)
+        ]
+        self.frame = frame = Frame(trace, sentences, self._nodes[1:], sum(widths), sum(heights))
+        self._lefts = _edges(frame.left, widths, frame.width - MARGIN)
+        self._tops = [frame.top - 6, *_edges(frame.top + heights[0], heights[1:], frame.bottom)]
+
+    def shapes(self) -> Iterator[str]:
+        for left in self._lefts[:-1]:
+            yield svg_line("border", left, self._tops[0], left, self._tops[-1])
+        for place, (nodes, row) in enumerate(zip(self._nodes, self._cells, strict=True)):
+            top, bottom = self._tops[place : place + 2]
             middle = (top + bottom) // 2
-            yield svg_line("lane", MARGIN, top, self._lefts[-1], top)
-            yield from self._frame.name_of(node, middle - 3)
-            for left, cell in zip(self._lefts, self._cells[node], strict=False):
+            if nodes:
+                yield svg_line("lane", MARGIN, top, self._lefts[-1], top)
+                yield from self.frame.name_of(nodes, middle - 3)
+            for left, cell in zip(self._lefts, row, strict=False):
+                lines = len(cell) if nodes else max(map(len, row))
                 for line, entry in enumerate(cell):
-                    y = middle + (2 * line + 1 - len(cell)) * _LINE // 2
-                    yield self._entry(entry, left, y)
+                    yield self._entry(entry, left, middle + (2 * line + 1 - lines) * _LINE // 2)
 
     def _entry(self, entry: _Entry, left: int, y: int) -> str:
         if entry.style == "decision":
-            right = left + len(entry.words) * CHARACTER + 14
-            return tag(f"decision {self._inks[entry.says]}", right, y, entry.words)
+            return tag(f"decision {self._inks[entry.says]}", left + 6, y, entry.words, is_left=True)
         if entry.says:
             text = svg_text("name", left + 8, y + 6, entry.words)
             return f'<g class="label {self._inks[entry.says]}">{text}</g>\n'
         return svg_text(entry.style, left + 8, y + 6, entry.words)
 
 
-def _in_few_lines(kinds: Sequence[str]) -> Sequence[str]:
-    """Shorten the kinds of messages of a liar; a commit stays, as it is part of a quorum."""
-    if len(kinds) <= _MOST_KINDS:
-        return kinds
-    commit = [kind for kind in kinds if kind == name_in_words(Commit)]
-    others = [kind for kind in kinds if kind not in commit]
-    named = _MOST_KINDS - 1 - len(commit)
-    return [*others[:named], f"{len(others) - named} more kinds", *commit]
-
-
-def _proposals(episode: Episode, node: int) -> list[str]:
-    """Return the contents that were proposed to a node, or in a broadcast signed by a liar."""
-    messages: list[Message]
-    if episode.leader is None:
-        lies = [message for _, receiver, message in episode.lies if receiver == node]
-        messages = [lie for lie in lies if isinstance(lie, SignedPrediction | Relay)]
-    else:
-        received = episode.received.get(node, [])
-        messages = [message for message in received if isinstance(message, PrePrepare | Proposal)]
-    return list(dict.fromkeys(message_label(message)[1] for message in messages))
-
-
-def _headings(episode: Episode) -> tuple[str, str, str]:
-    leader = "" if episode.leader is None else f"{episode.role} {episode.leader}"
-    return f"sample {episode.sample}", episode.name, leader
+def _wrapped(cell: _Cell, wrap: int) -> Iterator[_Entry]:
+    for entry in cell:
+        lines = textwrap.wrap(
+            entry.words, wrap, subsequent_indent="\u00a0\u00a0", break_on_hyphens=False
+        )
+        for line in [entry.words] if entry.style == "decision" else lines:
+            yield entry._replace(words=line)
 
 
 def _edges(start: int, sizes: Sequence[int], end: int) -> list[int]:

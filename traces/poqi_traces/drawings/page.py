@@ -4,6 +4,7 @@ A page explains the protocol's terms, and loads nothing from the network.  Text 
 escaped, and only the page's own script can run.
 """
 
+import re
 from base64 import b64encode
 from collections.abc import Iterable, Iterator, Sequence
 from hashlib import sha256
@@ -13,6 +14,7 @@ from poqi_common.output import MARK
 from poqi_core.history import Record
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.drawings.diagram import HEAD, Drawing, SequenceDiagram, as_html, asset
+from poqi_traces.drawings.slide import slide_of
 from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.text.explanation import explanation
 from poqi_traces.text.run import COMMAND, headline, meaning, opening, run_settings
@@ -45,18 +47,26 @@ def html(trace: Trace, *, everything: bool = False) -> str:
     promised = "" if trace.breach is None else f"Promised: {meaning(trace)}."
     outcome, views = opening(trace, executed.steps, drawn.steps)
     why = explanation(trace, executed.steps, drawn.steps)
-    sentences = [*filter(None, (outcome, why, *views, promised, executed.caveat))]
+    cause = [*filter(None, (outcome, why, promised, executed.caveat))]
     above = [
-        *(f"<p>{as_html(sentence)}</p>" for sentence in sentences),
-        *_explained(" ".join(sentences)),
+        slide_of(trace, executed.steps, drawn.steps, ()).in_a_page(),
+        *(f"<p>{as_html(sentence)}</p>" for sentence in cause),
+        *_folded("What happens, in words", (f"<p>{as_html(view)}</p>" for view in views)),
+        *_folded("What the words mean", _explained(" ".join([*cause, *views]))),
         *settings(trace),
     ]
     told_steps = [
         part for step in drawn.steps if step.needed or everything for part in _in_words(step)
     ]
-    return stepping_page(
-        drawn, headline(trace), above, told_steps, cards(trace, executed.steps), "node"
-    )
+    states = cards(trace, executed.steps)
+    # The slide and the diagram have classes of the same names.
+    style = re.sub(r"(^|, )(?=[.a-z])", r"\1.slide ", asset("slide.css"), flags=re.M)
+    return stepping_page(drawn, headline(trace), above, told_steps, states, "node", style=style)
+
+
+def _folded(title: str, parts: Iterable[str]) -> list[str]:
+    inner = list(parts)
+    return [f"<details><summary>{title}</summary>", *inner, "</details>"] if inner else []
 
 
 def stepping_page(
@@ -66,6 +76,8 @@ def stepping_page(
     in_words: Iterable[str],
     states: Iterable[str],
     kind: str,
+    *,
+    style: str = "",
 ) -> str:
     """Build a page on which readers can step through a drawing.
 
@@ -76,6 +88,7 @@ def stepping_page(
         in_words: the text of each step as HTML, for small screens.
         states: the state of each process after each step, as HTML (:func:`state_cards`).
         kind: the word for a process, such as "node".
+        style: CSS rules for what is above the drawing.
     """
     body = [
         f"<header><h1>{as_html(title)}</h1>",
@@ -91,7 +104,7 @@ def stepping_page(
     # Small screens show only the lanes, so the style sheet needs the width of the whole drawing.
     lanes = f".picture {{ --whole: {drawn.width / drawn.lanes:.4f}; }}\n"
     script = asset("page.js").replace("Every node", f"Every {kind}")
-    return page(title, body, script=script, style=lanes)
+    return page(title, body, script=script, style=lanes + style)
 
 
 def _in_words(step: Step) -> Iterator[str]:

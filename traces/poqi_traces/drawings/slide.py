@@ -14,20 +14,23 @@ from poqi_core.node.step_outputs import Conflicted, Decided, Rejected, Undecided
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.causes import causes
 from poqi_traces.drawings.diagram import Drawing, svg_document, svg_line, svg_text
-from poqi_traces.drawings.frame import CHARACTER, FOOT, INKS, MARGIN, NAMES, Frame, tag
+from poqi_traces.drawings.frame import CHARACTER, INKS, MARGIN, Frame, Slide, tag
 from poqi_traces.drawings.overview import Overview
 from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.text.episodes import episodes, message_label
-from poqi_traces.text.explanation import explanation
-from poqi_traces.text.run import headline, short_summary, violation_summary
-from poqi_traces.text.steps import describe_steps
+from poqi_traces.text.explanation import explanation, stuck_nodes
+from poqi_traces.text.lies import proved_lies
+from poqi_traces.text.run import describe_steps, headline, violation_summary
+from poqi_traces.text.steps import Step
 from poqi_traces.text.words import letter
 from poqi_traces.trace import Trace
 
-_LANE = 96
+_LANE = 90
 """The least distance between two lanes, in pixels."""
-_MOST_ZOOM = 1.6
-"""A slide with arrows may be this many times larger than usual; its labels then have 9 pixels."""
+_MOST_ZOOM = 1.4
+"""A slide with arrows may be this many times larger than usual; its labels then have 11 pixels."""
+_MANY_NODES = 7
+"""From this number on, nodes that act alike are drawn as one, which only the table does."""
 
 
 class _Fact(NamedTuple):
@@ -71,17 +74,32 @@ def svg(trace: Trace, *, everything: bool = False) -> str:
     executed = recorded_steps(trace)
     trace = executed.trace
     steps = describe_steps(trace, executed.steps)
-    why = explanation(trace, executed.steps, steps)
-    sentences = violation_summary(trace, steps), why, executed.caveat
+    summary = violation_summary(trace, executed.steps, steps)
+    sentences = [summary, explanation(trace, executed.steps, steps), executed.caveat]
     if everything:
         drawn = Drawing(trace, executed.steps, everything=True)
         return svg_document(drawn, headline(trace), sentences)
+    proved = proved_lies(trace, executed.steps)
+    if proved not in summary:
+        sentences.insert(2, f"Proof: {proved[0].lower()}{proved[1:].replace(' lied: it', '')}.")
+    return slide_of(trace, executed.steps, steps, sentences).document()
+
+
+def slide_of(
+    trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[Step], sentences: Sequence[str]
+) -> Slide:
+    """Draw the steps that matter below ``sentences``: as arrows if legible, or as a table."""
     needed = [step.number - 1 for step in steps if step.needed]
-    slide = _Slide(trace, _marks(trace, executed.steps, needed), sentences)
-    story = episodes(trace, executed.steps, steps)
-    if slide.frame.zoom <= _MOST_ZOOM or not story:
-        return slide.document()
-    return Overview(trace, story, (short_summary(trace), why, executed.caveat)).document()
+    marks = _marks(trace, executed, needed)
+    arrows, story = _Arrows(trace, marks, sentences), episodes(trace, executed, steps)
+    if not story:
+        return arrows.slide()
+    table = Overview(trace, story)
+    is_crowded = trace.run.config.nodes >= _MANY_NODES and table.merges
+    # Arrows cannot show that nothing happens.
+    if is_crowded or arrows.frame.zoom > _MOST_ZOOM or stuck_nodes(trace):
+        return table.slide(sentences)
+    return arrows.slide()
 
 
 def _marks(trace: Trace, steps: Sequence[ExecutedStep], needed: Sequence[int]) -> dict[int, _Mark]:
@@ -136,12 +154,12 @@ def _facts(step: ExecutedStep, *, names_samples: bool) -> Iterator[_Fact]:
                 yield _Fact("undecided")
 
 
-class _Slide:
+class _Arrows:
     """The positions of lanes and columns, and the shapes that are drawn at them."""
 
     def __init__(self, trace: Trace, marks: Mapping[int, _Mark], sentences: Sequence[str]) -> None:
         self._trace, self._marks = trace, marks
-        self._nodes = _lanes(trace, marks)
+        self._lanes = _lanes(trace, marks)
         lies_first = sorted(marks.values(), key=lambda mark: not mark.is_lie)
         contents = dict.fromkeys(mark.says for mark in lies_first if mark.says)
         self._inks = {says: f"ink{place % INKS}" for place, says in enumerate(contents)}
@@ -149,16 +167,16 @@ class _Slide:
         for mark in marks.values():
             letters = max(map(len, (mark.label, *(fact.text for fact in mark.facts))))
             widths[mark.column] = max(widths[mark.column], (letters + 3) * CHARACTER)
-        self.frame = Frame(trace, sentences, sum(widths) + MARGIN, _LANE * len(self._nodes))
-        self._top, self._bottom = self.frame.top, self.frame.height - FOOT
-        left = MARGIN + NAMES
+        height = _LANE * len(self._lanes)
+        self.frame = Frame(trace, sentences, self._lanes, sum(widths) + MARGIN, height)
+        self._top, self._bottom, left = self.frame.top, self.frame.bottom, self.frame.left
         spare = (self.frame.width - left - sum(widths) - 2 * MARGIN) // max(len(widths), 1)
         self._edges = [left]
         """The x coordinates between the columns.  A step is at the right edge of its column."""
         for width in widths:
             self._edges.append(self._edges[-1] + width + min(spare, 2 * _LANE))
 
-    def document(self) -> str:
+    def slide(self) -> Slide:
         tips = "".join(
             f'<marker id="tip-{ink}" class="{ink}" viewBox="0 0 8 7" refX="12" refY="3.5" '
             'markerWidth="13" markerHeight="12" markerUnits="userSpaceOnUse" orient="auto">'
@@ -174,14 +192,15 @@ class _Slide:
             *self._legend(),
         ]
         drawn = f"{len(self._marks)} of {counted(self._trace.steps, 'step')} are drawn"
-        return self.frame.document(shapes, drawn)
+        return Slide(self.frame, shapes, drawn)
 
     def _x(self, column: int) -> int:
         return self._edges[column + 1] - 16
 
     def _y(self, node: int) -> int:
-        distance = (self._bottom - self._top) / len(self._nodes)
-        return round(self._top + distance * (self._nodes.index(node) + 0.5))
+        distance = (self._bottom - self._top) / len(self._lanes)
+        place = next(place for place, nodes in enumerate(self._lanes) if node in nodes)
+        return round(self._top + distance * (place + 0.5))
 
     def _rounds(self) -> Iterator[str]:
         if self._trace.run.network == "asynchronous":
@@ -196,10 +215,10 @@ class _Slide:
 
     def _names(self) -> Iterator[str]:
         run = self._trace.run
-        for node in self._nodes:
-            y, style = self._y(node), "" if node in run.honest else " byzantine"
+        for nodes in self._lanes:
+            y, style = self._y(nodes[0]), "" if nodes[0] in run.honest else " byzantine"
             yield svg_line(f"lane{style}", self._edges[0] - 12, y, self.frame.width - MARGIN, y)
-            yield from self.frame.name_of(node, y)
+            yield from self.frame.name_of(nodes, y)
 
     def _start(self, mark: _Mark) -> tuple[int, int]:
         """Return where the arrow to a step begins; a lie begins at the edge of its column."""
@@ -239,10 +258,10 @@ class _Slide:
             x += 76 + len(words) * 8
 
 
-def _lanes(trace: Trace, marks: Mapping[int, _Mark]) -> list[int]:
-    """Return the nodes that take part, from the top: the faulty ones between the honest ones."""
+def _lanes(trace: Trace, marks: Mapping[int, _Mark]) -> list[list[int]]:
+    """Return the nodes of each lane: the faulty ones between the honest, and the silent in one."""
     run = trace.run
-    involved = {mark.node for mark in marks.values()} | {*run.faulty}
+    involved = {mark.node for mark in marks.values()}
     involved |= {mark.sender for mark in marks.values() if mark.sender is not None}
     involved |= {node % run.config.nodes for node in trace.breach.nodes} if trace.breach else set()
     honest = sorted(
@@ -250,4 +269,6 @@ def _lanes(trace: Trace, marks: Mapping[int, _Mark]) -> list[int]:
         key=lambda node: ([labels.get(node, 0) for labels in run.predicted], node),
     )
     middle = (len(honest) + 1) // 2
-    return [*honest[:middle], *sorted(involved.difference(run.honest)), *honest[middle:]]
+    lanes = [*honest[:middle], *sorted(involved.difference(run.honest)), *honest[middle:]]
+    silent = [node for node in run.faulty if node not in involved]
+    return [*([node] for node in lanes), *([silent] if silent else ())]

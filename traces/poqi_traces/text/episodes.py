@@ -1,7 +1,8 @@
 """A long run as a short story, with a sentence for each view.
 
 An *episode* is a view of the published protocol, a ballot of the repaired one, or a sample where
-predictions are broadcast.  A step belongs to the episode that its node was in before the step.
+predictions are broadcast.  A step belongs to the episode that its node was in before the step,
+or to the ballot that its message names.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -9,9 +10,17 @@ from dataclasses import dataclass, field
 from typing import TypeVar
 
 from poqi_common.words import joined
+from poqi_core.bit_masks import nodes_of
 from poqi_core.config import Config
 from poqi_core.messages.events import Crash, Received
-from poqi_core.messages.message_types import BallotChange, Commit, Message, ViewChange
+from poqi_core.messages.message_types import (
+    BallotChange,
+    Commit,
+    DecisionProof,
+    Evidence,
+    Message,
+    ViewChange,
+)
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import (
     Conflicted,
@@ -20,12 +29,13 @@ from poqi_core.node.step_outputs import (
     Output,
     Rejected,
     Send,
+    Settled,
     Undecided,
 )
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.text.explanation import miscounts, quorum_of
 from poqi_traces.text.steps import Step, message_in_short, name_in_words
-from poqi_traces.text.words import letter, node_names
+from poqi_traces.text.words import evidence_in_words, letter, node_names
 from poqi_traces.trace import Trace
 
 _Key = TypeVar("_Key")
@@ -48,9 +58,9 @@ class Episode:
         lies: ``(liar, receiver, message)``, in the order of arrival.
         received: node -> the messages that it received, also those of honest nodes.
         results: node -> what it concluded, such as a decision or a rejection.
-        last_sent: node -> the last message that it sent.
+        sent: node -> the messages that it sent, oldest first.
         crashed: the nodes that crashed.
-        commits: node -> the commit that it sent, in the published protocol.
+        settled: node -> the evidence from which it computed the label.
         quorums: node -> the nodes on whose commits it decided.
         counted_for: node -> another sample, towards which a peer counted its commit.
     """
@@ -62,9 +72,9 @@ class Episode:
     lies: list[tuple[int, int, Message]] = field(default_factory=list)
     received: dict[int, list[Message]] = field(default_factory=dict)
     results: dict[int, list[Output]] = field(default_factory=dict)
-    last_sent: dict[int, Message] = field(default_factory=dict)
+    sent: dict[int, list[Message]] = field(default_factory=dict)
     crashed: list[int] = field(default_factory=list)
-    commits: dict[int, Commit] = field(default_factory=dict)
+    settled: dict[int, Evidence] = field(default_factory=dict)
     quorums: dict[int, tuple[int, ...]] = field(default_factory=dict)
     counted_for: dict[int, int] = field(default_factory=dict)
 
@@ -75,10 +85,18 @@ def episodes(
     """Group the steps that the violation needs into episodes, in the protocol's order."""
     config = trace.run.config
     found: dict[tuple[int, int], Episode] = {}
+
+    def episode_of(state: NodeState, about: object) -> Episode:
+        number, empty = _episode_of(config, state, about)
+        return found.setdefault((empty.sample, number), empty)
+
     for step, taken in zip(steps, executed, strict=True):
         if step.needed:
-            number, empty = _episode_of(config, taken.before)
-            _add(found.setdefault((empty.sample, number), empty), step, taken, config)
+            event = taken.delivery.event
+            _add(episode_of(taken.before, getattr(event, "message", event)), step, taken, config)
+            for send in (output for output in taken.outputs if isinstance(output, Send)):
+                sent = episode_of(taken.before, send.message).sent
+                sent.setdefault(step.node % config.nodes, []).append(send.message)
     for miscount in miscounts(trace, executed, steps):
         if isinstance(miscount.message, Commit):
             if episode := found.get((miscount.sent_for, miscount.message.view)):
@@ -86,11 +104,13 @@ def episodes(
     return [found[key] for key in sorted(found)]
 
 
-def _episode_of(config: Config, state: NodeState) -> tuple[int, Episode]:
+def _episode_of(config: Config, state: NodeState, about: object) -> tuple[int, Episode]:
+    """Return the episode of the event or message ``about``, at a node in ``state``."""
     if config.has_ballots:
-        ballot = state.ballots.ballot
-        leader = config.leader(state.sample, ballot)
-        return ballot, Episode(state.sample, f"ballot {ballot}", "leader", leader)
+        sample = getattr(about, "sample", state.sample)
+        ballot = getattr(about, "ballot", state.ballots.ballot if sample == state.sample else 0)
+        leader = config.leader(sample, ballot)
+        return ballot, Episode(sample, f"ballot {ballot}", "leader", leader)
     if config.has_broadcast:
         return 0, Episode(state.sample, "", "", None)
     primary = config.primary(state.view)
@@ -110,10 +130,10 @@ def _add(episode: Episode, step: Step, taken: ExecutedStep, config: Config) -> N
     for output in taken.outputs:
         if isinstance(output, Decided | Rejected | Conflicted | Undecided):
             episode.results.setdefault(node, []).append(output)
-        elif isinstance(output, Send):
-            episode.last_sent[node] = output.message
-            if isinstance(output.message, Commit):
-                episode.commits[node] = output.message
+        elif isinstance(output, Settled):
+            episode.settled[node] = output.evidence
+        elif isinstance(output, Send) and isinstance(output.message, DecisionProof):
+            episode.quorums[node] = nodes_of(output.message.signers)
 
 
 def message_label(message: Message) -> tuple[str, str]:
@@ -122,7 +142,7 @@ def message_label(message: Message) -> tuple[str, str]:
         return "view-change", "vote against the primary"
     kind = name_in_words(type(message))
     if isinstance(message, BallotChange):  # Its summary would only repeat the kind.
-        return kind, kind
+        return f"{kind} {'with' if message.lock else 'without'} a lock", kind
     says = " ".join(message_in_short(message)).removeprefix("evidence ")
     says = says.replace(" with final decision ", ", final ")
     return f"{kind} {says}", says
@@ -138,6 +158,8 @@ def sentences(trace: Trace, story: Sequence[Episode]) -> Iterator[str]:
         if episode.leader is not None:
             fault = "" if episode.leader in trace.run.honest else f" ({trace.run.fault.adjective})"
             place.append(f"{episode.role} {episode.leader}{fault}")
+        if len(evidence := evidence_of(episode)) == 1:
+            place.append(f"evidence {evidence_in_words(evidence[0])}")
         clauses = [*_lies(episode), *_results(episode, trace.run.config, has_samples=has_samples)]
         if episode.crashed:
             clauses.append(f"{node_names(sorted(episode.crashed))} crashed")
@@ -145,11 +167,26 @@ def sentences(trace: Trace, story: Sequence[Episode]) -> Iterator[str]:
         yield f"{heading[0].upper()}{heading[1:]}: {'; '.join(clauses) or 'nodes waited'}."
 
 
+def evidence_of(episode: Episode) -> list[Evidence]:
+    """Return the different evidence in the messages of an episode."""
+    messages = (
+        one for some in (*episode.received.values(), *episode.sent.values()) for one in some
+    )
+    return list(dict.fromkeys(one.evidence for one in messages if hasattr(one, "evidence")))
+
+
+def _named(message: Message, episode: Episode) -> str:
+    """Return a message in a few words; without its evidence, if the episode has no other."""
+    if hasattr(message, "evidence") and len(evidence_of(episode)) == 1:
+        return name_in_words(type(message))
+    return message_label(message)[0]
+
+
 def _lies(episode: Episode) -> Iterator[str]:
     """Yield what the liars sent; liars that sent the same to the same nodes share a clause."""
     receivers: dict[tuple[int, str], set[int]] = {}
     for liar, receiver, message in episode.lies:
-        receivers.setdefault((liar, message_label(message)[0]), set()).add(receiver)
+        receivers.setdefault((liar, _named(message, episode)), set()).add(receiver)
     sent: dict[int, str] = {}
     for liar in sorted({liar for liar, _ in receivers}):
         own = {what: node_names(sorted(to)) for (by, what), to in receivers.items() if by == liar}
@@ -168,8 +205,8 @@ def _results(episode: Episode, config: Config, *, has_samples: bool) -> Iterator
         if node in episode.quorums:
             did[node] += f" on the commits of {node_names(episode.quorums[node])}"
     if not did:  # The view did not end, so the reader wants to know how far it got.
-        for node, message in sorted(episode.last_sent.items()):
-            did[node] = f"last sent {message_label(message)[0]}"
+        for node, (*_, message) in sorted(episode.sent.items()):
+            did[node] = f"last sent {_named(message, episode)}"
             if node in episode.counted_for:
                 did[node] += f" (counted towards sample {episode.counted_for[node]})"
     for what, nodes in _keys_by_value(did).items():

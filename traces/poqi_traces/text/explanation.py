@@ -1,11 +1,15 @@
-"""Why a counterexample of the published protocol works, as far as its steps show it.
+"""Why a counterexample works, as far as its steps show it.
 
-Each of these reasons gets a sentence:
+In the published protocol, each of these reasons gets a sentence:
 
 - two quorums share no honest node;
+- a node obeys its primary, without a quorum;
 - one node rejects a view in which another decides;
 - two nodes decide a conflict sample differently, each by itself;
-- a message for one sample counts towards another.
+- a message for one sample counts towards another;
+- nodes wait for a proposal, or for a quorum, that never comes.
+
+The repaired protocols have theirs in :mod:`.evidence`.
 """
 
 from collections.abc import Iterator, Sequence
@@ -13,15 +17,19 @@ from itertools import combinations
 from operator import itemgetter
 from typing import NamedTuple
 
+from poqi_common.words import counted
 from poqi_core.bit_masks import nodes_of
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_types import Commit, Message
 from poqi_core.messages.prediction import label_of
 from poqi_core.node.counted_messages import senders
-from poqi_core.node.step_outputs import Decided, DecisionRule, Rejected, Send
+from poqi_core.node.rule_names import Clause
+from poqi_core.node.state import NodeState, finished
+from poqi_core.node.step_outputs import AppliedRule, Decided, DecisionRule, Rejected, Send
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.causes import causes
+from poqi_traces.text.evidence import why_decided
 from poqi_traces.text.steps import Step, name_in_words
 from poqi_traces.text.words import letter, node_names
 from poqi_traces.trace import Trace
@@ -91,13 +99,59 @@ def explanation(trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[
     needed = [taken for step, taken in zip(steps, executed, strict=True) if step.needed]
     involved = trace.breach.nodes
     own = [taken for taken in needed if taken.delivery.node in involved]
+    if trace.run.config.uses_evidence:
+        return _waiting(trace) or why_decided(trace, needed)
     reasons = [
+        _waiting(trace),
+        _obedience(own),
         next(_quorums_apart(trace, own), ""),
         next(_rejections_of_decisions(trace, own), ""),
         next(_conflicts_apart(own), ""),
         _samples_mixed(miscounts(trace, executed, steps)),
     ]
     return " ".join(filter(None, reasons))
+
+
+def stuck_nodes(trace: Trace) -> dict[int, NodeState]:
+    """Return the last states of the nodes that wait forever; empty if the run is not stuck."""
+    breach, last = trace.breach, trace.snapshots[-1].nodes
+    if breach is None or breach.property != "termination" or trace.unknown_settings:
+        return {}
+    waiting = (node for node in breach.nodes if node in last)
+    return {node: last[node] for node in waiting if not finished(trace.run.config, last[node])}
+
+
+def _waiting(trace: Trace) -> str:
+    """Say what the nodes of a stuck run wait for, if they all are in one view or ballot."""
+    config, states = trace.run.config, list(stuck_nodes(trace).values())
+    if len({(one.sample, one.view, one.ballots.ballot) for one in states}) != 1:
+        return ""
+    first, waiting = states[0], node_names([one.node for one in states]).capitalize()
+    if config.has_ballots:
+        leader = config.leader(first.sample, first.ballots.ballot)
+        role = f"leader of ballot {first.ballots.ballot}"
+        has_heard = any(one.ballots.candidate is not None for one in states)
+    else:
+        leader, role = config.primary(first.view), f"primary of view {first.view}"
+        has_heard = any(one.log.heard for one in states)
+    timer = ", and no timer ends the wait" if config.readings.timeout == "none" else ""
+    if not (has_heard or config.has_broadcast):
+        return f"{waiting} got no proposal from node {leader}, the {role}{timer}."
+    if config.uses_evidence:
+        return ""
+    against = counted(max(one.log.objectors.bit_count() for one in states), "vote")
+    commits = max((one.senders.bit_count() for at in states for one in at.log.commits), default=0)
+    return (
+        f"In view {first.view}, no waiting node has more than {against} against the primary "
+        f"({(config.nodes + 1) // 2} reject it) or {counted(commits, 'commit')} "
+        f"({config.quorum} decide){timer}."
+    )
+
+
+def _obedience(steps: Sequence[ExecutedStep]) -> str:
+    nodes = {step.delivery.node for step in steps if AppliedRule(Clause.OBEY) in step.outputs}
+    who = node_names(sorted(nodes)).capitalize()
+    return f"{who} obeyed the primary, and counted no commits (decide = obey)." if nodes else ""
 
 
 def _quorums(trace: Trace, steps: Sequence[ExecutedStep]) -> list[Quorum]:

@@ -18,13 +18,16 @@ from poqi_core.properties import property_named
 from poqi_core.readings import PAPER, PROFILES
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
+from poqi_traces.blame import blame
+from poqi_traces.causes import steps_behind_violation
 from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.itf.migrations import NOT_READINGS
 from poqi_traces.text.episodes import episodes, sentences
 from poqi_traces.text.explanation import explanation
+from poqi_traces.text.lies import proved_lies
 from poqi_traces.text.steps import (
     Step,
-    describe_steps,
+    describe_step,
     learned_in_view,
     message_in_short,
     node_in_words,
@@ -53,39 +56,55 @@ def headline(trace: Trace) -> str:
     return f"{trace.breach.property} is violated after {steps}"
 
 
-def violation_summary(trace: Trace, steps: Sequence[Step]) -> str:
+def violation_summary(trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[Step]) -> str:
     """Describe the violation in one sentence: what faulty nodes did, and what followed.
 
-    The result is empty if the trace shows no violation.
+    A few lies of the published protocol are listed.  Otherwise the sentence has the lie that
+    :func:`.blame` proves.  It is empty if the trace shows no violation.
     """
-    run = trace.run
-    if trace.breach is None:
-        return ""
-    if not run.faulty or not run.fault.forges:
+    liars = _liars(trace)
+    if trace.breach is None or not liars:
         return short_summary(trace)
-    did = "; ".join(_lies_in_words(node, trace, steps) for node in run.faulty)
-    return f"{did[0].upper()}{did[1:]}, so {reason(trace)}."
+    if len(liars) <= 2 and not (_is_long(steps) or trace.run.config.uses_evidence):
+        told = filter(None, (_lies_in_words(node, trace, steps) for node in liars))
+        if did := "; ".join(told):
+            return f"{did[0].upper()}{did[1:]}, so {reason(trace)}."
+    if proved := proved_lies(trace, executed):
+        return f"{proved}, so {reason(trace)}."
+    return short_summary(trace)
 
 
 def short_summary(trace: Trace) -> str:
     """Describe the violation in one sentence, without the lies; empty if there is no violation."""
-    run = trace.run
+    run, liars = trace.run, _liars(trace)
     if trace.breach is None:
         return ""
     if not run.faulty:
         return f"No node lied, yet {reason(trace)}."
     were = "was" if len(run.faulty) == 1 else "were"
-    did = "lied" if run.fault.forges else f"{were} {run.fault.adjective}"
-    return f"{node_names(run.faulty).capitalize()} {did}, so {reason(trace)}."
+    did = (
+        "lied" if liars else "sent nothing" if run.fault.forges else f"{were} {run.fault.adjective}"
+    )
+    return f"{node_names(liars or run.faulty).capitalize()} {did}, so {reason(trace)}."
+
+
+def _liars(trace: Trace) -> list[int]:
+    """Return the Byzantine nodes that have sent something."""
+    run, events = trace.run, (delivery.event for delivery in trace.run.deliveries)
+    senders = {one.sender % run.config.nodes for one in events if isinstance(one, Received)}
+    return [node for node in run.faulty if run.fault.forges and node in senders]
+
+
+def _is_long(steps: Sequence[Step]) -> bool:
+    return sum(step.needed for step in steps) > _LONG
 
 
 def opening(
     trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[Step]
 ) -> tuple[str, list[str]]:
     """Return the summary of the violation, and for a long run a sentence for each view."""
-    if trace.breach is None or sum(step.needed for step in steps) <= _LONG:
-        return violation_summary(trace, steps), []
-    return short_summary(trace), list(sentences(trace, episodes(trace, executed, steps)))
+    story = episodes(trace, executed, steps) if trace.breach and _is_long(steps) else []
+    return violation_summary(trace, executed, steps), list(sentences(trace, story))
 
 
 def _lies_in_words(node: int, trace: Trace, steps: Sequence[Step]) -> str:
@@ -99,7 +118,7 @@ def _lies_in_words(node: int, trace: Trace, steps: Sequence[Step]) -> str:
         receivers.setdefault(_claims_in(messages), []).append(receiver)
     parts = [f"{joined(claims)} to {node_names(nodes)}" for claims, nodes in receivers.items()]
     sent = ("; " if any(len(claims) > 1 for claims in receivers) else " and ").join(parts)
-    return f"node {node} lied: it sent {sent}" if sent else f"node {node} sent nothing"
+    return f"node {node} lied: it sent {sent}" if sent else ""
 
 
 def _claims_in(messages: set[Message]) -> tuple[str, ...]:
@@ -239,6 +258,16 @@ PLAIN = Style()
 """The style without colours."""
 ANSI = Style(faulty="\x1b[31m", fact="\x1b[1m", faint="\x1b[2m", reset="\x1b[0m")
 """The style with colours, for terminals."""
+
+
+def describe_steps(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> tuple[Step, ...]:
+    """Describe every step of ``trace``, given the steps of its replay."""
+    needed = {*steps_behind_violation(trace, executed_steps)}
+    needed |= {one.step - 1 for lie in blame(trace) for one in lie.proof}
+    return tuple(
+        describe_step(trace.run, index, executed, needed=index in needed)
+        for index, executed in enumerate(executed_steps)
+    )
 
 
 def story(trace: Trace) -> tuple[Step, ...]:

@@ -73,9 +73,7 @@ from poqi_core.node.step_outputs import (
 )
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery, Run
-from poqi_traces.causes import steps_behind_violation
-from poqi_traces.text.words import evidence_letters, letter, letters, node_names
-from poqi_traces.trace import Trace
+from poqi_traces.text.words import answer_in_words, evidence_in_words, letter, letters, node_names
 
 
 def prediction_in_words(prediction: Prediction | Batch) -> str:
@@ -103,7 +101,7 @@ def labels_in_words(label: Label, final: Prediction) -> str:
 def lock_in_words(lock: PreparedCertificate) -> str:
     """Describe a lock: its evidence, its ballot and its signers."""
     signers = node_names(nodes_of(lock.signers))
-    return f"evidence {evidence_letters(lock.evidence)} of ballot {lock.ballot} by {signers}"
+    return f"evidence {evidence_in_words(lock.evidence)} of ballot {lock.ballot} by {signers}"
 
 
 def message_in_short(message: Message) -> tuple[str, ...]:
@@ -112,9 +110,9 @@ def message_in_short(message: Message) -> tuple[str, ...]:
         case Prepare() | Commit():
             return (labels_in_words(message.label, message.final),)
         case SignedPrediction():
-            return (letters(message.label),)
+            return (answer_in_words(message.label),)
         case Relay():
-            return (letters(message.prediction.label),)
+            return (answer_in_words(message.prediction.label),)
         case ViewChange():
             return ("a vote against the primary",)
         case BallotChange():
@@ -122,7 +120,7 @@ def message_in_short(message: Message) -> tuple[str, ...]:
     if isinstance(message, LabelMessage):
         return tuple(letter(label_of(getattr(message, name))) for name in LABELS_IN[type(message)])
     if hasattr(message, "evidence"):
-        return (f"evidence {evidence_letters(message.evidence)}",)
+        return (f"evidence {evidence_in_words(message.evidence)}",)
     return (name_in_words(type(message)),)
 
 
@@ -145,9 +143,9 @@ def message_in_words(message: Message, sender: int) -> str:
             labels = labels_in_words(message.label, message.final)
             return f"{name} {labels}, view {message.view}{relay}"
         case SignedPrediction():
-            return f"signed prediction {letters(message.label)}, sample {message.sample}"
+            return f"signed prediction {_answer(message)}, sample {message.sample}"
         case Relay(_, prediction, signers):
-            text = f"prediction {letters(prediction.label)} of node {prediction.node}"
+            text = f"prediction {_answer(prediction)} of node {prediction.node}"
             return f"{text}, sample {prediction.sample}, signed by {node_names(nodes_of(signers))}"
         case BallotChange(_, sample, ballot, lock):
             locked = "without a lock" if lock is None else f"locked on {lock_in_words(lock)}"
@@ -157,7 +155,7 @@ def message_in_words(message: Message, sender: int) -> str:
         return f"{' '.join([name, *values])}, view {message.view}"
     about = f"sample {message.sample}, ballot {message.ballot}"
     if hasattr(message, "evidence"):
-        about = f"evidence {evidence_letters(message.evidence)}, {about}"
+        about = f"evidence {evidence_in_words(message.evidence)}, {about}"
     match message:
         case Proposal(lock=lock):
             locked = "" if lock is None else f", for the lock on {lock_in_words(lock)}"
@@ -165,6 +163,11 @@ def message_in_words(message: Message, sender: int) -> str:
         case DecisionProof():
             return f"proof of {about}: commits by {node_names(nodes_of(message.signers))}"
     return f"{name} of {about}"
+
+
+def _answer(signed: SignedPrediction) -> str:
+    words = answer_in_words(signed.label)
+    return f"({words})" if " " in words else words
 
 
 def node_in_words(node: int, run: Run) -> str:
@@ -232,16 +235,7 @@ class Step(NamedTuple):
     sent: tuple[str, ...]
     """The messages that the node sent, each with its recipients."""
     needed: bool
-    """True if the violation depends on the step, or if the trace shows no violation."""
-
-
-def describe_steps(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> tuple[Step, ...]:
-    """Describe every step of ``trace``, given the steps of its replay."""
-    needed = steps_behind_violation(trace, executed_steps)
-    return tuple(
-        describe_step(trace.run, index, executed, needed=index in needed)
-        for index, executed in enumerate(executed_steps)
-    )
+    """True if the violation depends on the step, if it proves a lie, or if nothing is violated."""
 
 
 def describe_step(run: Run, index: int, executed: ExecutedStep, *, needed: bool) -> Step:
@@ -252,20 +246,28 @@ def describe_step(run: Run, index: int, executed: ExecutedStep, *, needed: bool)
     """
     delivery, event, node = executed.delivery, executed.delivery.event, executed.delivery.node
     from_faulty = isinstance(event, Received) and event.sender not in run.honest
-    return Step(
-        index + 1,
-        delivery.round,
-        node,
-        event.sender if isinstance(event, Received) and from_faulty else None,
-        delivery_in_words(delivery, run),
-        tuple(changes(run.config, executed.before, executed.after, executed.outputs)),
-        tuple(
-            f"{message_in_words(output.message, node)} -> {_recipients(output, run.config.nodes)}"
-            for output in executed.outputs
-            if isinstance(output, Send)
-        ),
-        needed,
-    )
+    changed = list(changes(run.config, executed.before, executed.after, executed.outputs))
+    sent = [
+        f"{message_in_words(output.message, node)} -> {_recipients(output, run.config.nodes)}"
+        for output in executed.outputs
+        if isinstance(output, Send)
+    ]
+    what, *rest = _spelled_once([delivery_in_words(delivery, run), *changed, *sent])
+    sender = event.sender if isinstance(event, Received) and from_faulty else None
+    changed, sent = rest[: len(changed)], rest[len(changed) :]
+    return Step(index + 1, delivery.round, node, sender, what, (*changed,), (*sent,), needed)
+
+
+def _spelled_once(phrases: Sequence[str]) -> Iterator[str]:
+    """Write ``this evidence`` for evidence that is the last one to have been spelled out."""
+    last = ""
+
+    def shortened(found: re.Match[str]) -> str:
+        nonlocal last
+        is_repeated, last = found[0] == last, found[0]
+        return "this evidence" if is_repeated else last
+
+    return (re.sub(r"evidence \[[^]]*\]", shortened, phrase) for phrase in phrases)
 
 
 def _recipients(send: Send, nodes: int) -> str:
@@ -394,7 +396,7 @@ def _facts(config: Config, outputs: Sequence[Output]) -> Iterator[str]:
                 agreed = ", as agreed" if output.agreed else ""
                 yield f"leaves sample {output.sample} undecided{agreed}"
             case Settled():
-                evidence = evidence_letters(output.evidence)
+                evidence = evidence_in_words(output.evidence)
                 yield f"computes the outcome from evidence {evidence} {_why_settled(config, cited)}"
             case Send() | IgnoredEvent() | AppliedRule() | RewardsSoFar():
                 pass
@@ -461,15 +463,16 @@ def _in_the_ballots(config: Config, before: NodeState, after: NodeState) -> Iter
         yield f"waits for node {leader}, the leader of ballot {new.ballot}"
     if new.collected and new.collected != old.collected:
         predictions = counted(len(new.collected), "signed prediction")
-        letters = evidence_letters(new.collected)
-        yield f"has {predictions} ({letters}) and needs {config.evidence_size}"
+        collected = evidence_in_words(new.collected)
+        yield f"has {predictions} {collected} and needs {config.evidence_size}"
     if new.changes and new.changes != old.changes:
         yield from _changed(config, new)
     if new.candidate is not None:
         same_ballot = new.ballot == old.ballot
         yield from _prepared(config, new, old.candidate if same_ballot else None)
     if new.lock is not None and new.lock != old.lock:
-        yield f"is locked on {lock_in_words(new.lock)}"
+        is_current = new.candidate is not None and new.lock.ballot == new.ballot
+        yield f"is locked on {'it' if is_current else lock_in_words(new.lock)}"
 
 
 def _changed(config: Config, log: BallotLog) -> Iterator[str]:
@@ -491,10 +494,10 @@ def _prepared(config: Config, log: BallotLog, then: Candidate | None) -> Iterato
     """Describe what evidence the node has prepared, and who else has prepared or committed it."""
     now = log.candidate
     assert now is not None
-    evidence = f"evidence {evidence_letters(now.evidence)}"
+    evidence = "this evidence"  # The step's message, or the first phrase, spells it out.
     if then is None:
         then = Candidate(now.evidence)
-        yield f"prepares {evidence} in ballot {log.ballot}"
+        yield f"prepares evidence {evidence_in_words(now.evidence)} in ballot {log.ballot}"
     elif then.evidence != now.evidence:  # Nodes of older versions could prepare several.
         then = Candidate(now.evidence)
     if now.committed and not then.committed:
@@ -513,7 +516,7 @@ def _in_the_broadcast(config: Config, before: NodeState, after: NodeState) -> It
         contradicting = nodes_of(new.equivocators & ~old.equivocators)
         yield f"has two predictions of {node_names(contradicting)} and counts neither"
     if new.accepted and new.accepted != old.accepted:
-        yield f"has accepted {evidence_letters(new.accepted)}"
+        yield f"has accepted {evidence_in_words(new.accepted)}"
     if new.round != old.round:
         yield f"goes on to round {new.round} of {config.broadcast_rounds}"
 

@@ -19,6 +19,7 @@ from poqi_core.messages.prediction import (
     Batch,
     Label,
     LabelOrBatch,
+    labels_of,
 )
 
 
@@ -96,6 +97,20 @@ def _label(item: str) -> Label | None:
     return ord(item) - ord("A")
 
 
+def answer_in_words(answer: LabelOrBatch) -> str:
+    """Return what a node signs as its prediction: its letters, or ``no answer``."""
+    return "no answer" if set(labels_of(answer)) == {ABSTAINS} else letters(answer)
+
+
+def evidence_in_words(evidence: Evidence) -> str:
+    """Spell evidence out, such as ``[A from nodes 0 and 2; no answer from node 1]``."""
+    signers: dict[str, list[int]] = {}
+    for signed in evidence[:_MOST_NODES]:
+        signers.setdefault(answer_in_words(signed.label), []).append(signed.node)
+    parts = [f"{answer} from {node_names(signers[answer])}" for answer in sorted(signers)]
+    return f"[{'; '.join(briefly(parts)) or 'nothing'}]"
+
+
 def evidence_letters(evidence: Evidence) -> str:
     """Return the label of each node in ``evidence``, such as ``A-BB``; ``-`` for a missing node.
 
@@ -126,7 +141,7 @@ GLOSSARY: Mapping[str, str] = {
     "quorum": "the number of nodes that must say the same before a node acts on it",
     "reward": "what a node has earned as primary; it counts where votes settle no label",
     "conflict sample": "a sample for which every primary was rejected",
-    "evidence": "signed predictions that decide the label: a letter for each node, - for none",
+    "evidence": "the signed predictions from which every node computes the label",
     "ballot": "an attempt to agree on evidence, which one node leads",
     "leader": "the node that proposes evidence in a ballot",
     "locked": "having committed evidence, a node keeps to it in later ballots",

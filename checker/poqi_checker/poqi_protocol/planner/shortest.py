@@ -1,6 +1,6 @@
-"""How long to search for a shorter counterexample, and a readable order for its events.
+"""Shorten the counterexamples of an answer, for a bounded amount of work.
 
-The ``composed`` engine finds a counterexample quickly, but not always a shortest one.
+Every run is shrunk first.  Then a search looks for a shortest one, as far as its work allows.
 """
 
 import time
@@ -16,15 +16,18 @@ from poqi_checker.poqi_protocol.compositional.conditions import composes
 from poqi_checker.poqi_protocol.compositional.counterexamples import shorten
 from poqi_checker.poqi_protocol.compositional.replay import in_rounds
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
-from poqi_checker.poqi_protocol.results.counterexamples import confirm, without_needless_events
-from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
+from poqi_checker.poqi_protocol.results.counterexamples import confirm, in_readable_order, shrunk
+from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.progress import Progress
 from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_core.properties import Property
-from poqi_traces.shrink import with_fewest_switches
 
 FEW_NODES = 5
 """The maximum number of nodes for which a shortest counterexample is usually found in seconds."""
+
+
+_GRACE = 0.5
+"""The seconds for shrinking if the time limit leaves less."""
 
 
 def work_for_shortest(nodes: int) -> int:
@@ -39,57 +42,40 @@ def shortened(
     report: Callable[[Progress], None] | None,
 ) -> QuestionResult:
     """Return ``found`` with shorter counterexamples, after a bounded amount of work."""
-    results = (
-        replace(one, run=without_needless_events(one.run, entry))
-        if one.run is not None and not one.shortest
-        else one
-        for entry, one in zip(question.properties, found.results, strict=True)
-    )
-    found = replace(found, results=tuple(results))
-    if question.instances_count <= MOST_INSTANCES:
-        found = with_shorter_runs(question, found, limits, report)
-    return in_readable_order(question, found)
-
-
-def in_readable_order(question: Question, found: QuestionResult) -> QuestionResult:
-    """Reorder the events of each shortest counterexample to switch between nodes less often."""
-    results = []
-    for entry, result in zip(question.properties, found.results, strict=True):
-        if result.run is not None and result.shortest:
-            deliveries = with_fewest_switches(result.run, result.run.deliveries, entry)
-            result = replace(result, run=replace(result.run, deliveries=deliveries))
-        results.append(result)
-    return replace(found, results=tuple(results))
-
-
-def with_shorter_runs(
-    question: Question,
-    found: QuestionResult,
-    limits: Limits,
-    report: Callable[[Progress], None] | None,
-) -> QuestionResult:
-    """Run a second search to shorten the ``composed`` engine's counterexamples in ``found``.
-
-    The search may take :attr:`.Limits.shortest_work` and :attr:`.Limits.shortest`.  Without either,
-    it runs only for questions with at most :data:`FEW_NODES` nodes.  A slow search is left out if
-    the runs are not shown (:attr:`.Limits.shows_runs`).
-    """
-    if limits.shortest_work == 0:
-        return found
-    if not (limits.shows_runs or can_be_bounded(question) or found.instances == 1):
-        # Without a lower bound that picks the instances, the search would only use up its work.
-        return found
-    few = question.engine == "auto" and question.nodes <= FEW_NODES
-    is_limited = limits.shortest is not None or limits.shortest_work is not None
-    if found.exhausted not in (None, Resource.PROPERTIES) or not (few or is_limited):
+    started = time.monotonic() - found.seconds
+    left = limits.since(started).seconds
+    budget = Budget(seconds=None if left is None else max(left, _GRACE))
+    budget.stop(Resource.CTRL_C if found.exhausted is Resource.CTRL_C else None)
+    found = shrunk(question, found, budget)
+    found = replace(found, seconds=time.monotonic() - started)
+    if budget.exhausted is not None or not _is_worth_a_search(question, found, limits):
         return found
     shortening = _Shortening(question, found, limits, report)
-    with suppress(ExhaustedError):
+    with suppress(ExhaustedError, KeyboardInterrupt):
         lengths = shortening.lengths()
         ascending = sorted(lengths, key=lambda entry: lengths[entry])
-        for some in [ascending] if few else [[entry] for entry in ascending]:
+        for some in [ascending] if _is_small(question) else [[entry] for entry in ascending]:
             shortening.shorten({entry: lengths[entry] for entry in some})
-    return replace(shortening.found, seconds=shortening.seconds)
+    return replace(in_readable_order(question, shortening.found), seconds=shortening.seconds)
+
+
+def _is_small(question: Question) -> bool:
+    return question.engine == "auto" and question.nodes <= FEW_NODES
+
+
+def _is_worth_a_search(question: Question, found: QuestionResult, limits: Limits) -> bool:
+    """Return whether to search for shortest runs; without a limit, only in a small question."""
+    if limits.shortest_work == 0 or question.instances_count > MOST_INSTANCES:
+        return False
+    if found.exhausted not in (None, Resource.PROPERTIES):
+        return False
+    lies_freely = question.fault.forges and question.adversary_evidence is None
+    if question.config.uses_evidence and question.has_faulty_nodes and lies_freely:
+        return False  # Even to list the lies about evidence takes longer.
+    if not (limits.shows_runs or can_be_bounded(question) or found.instances == 1):
+        # Without a lower bound that picks the instances, the search would only use up its work.
+        return False
+    return _is_small(question) or (limits.shortest, limits.shortest_work) != (None, None)
 
 
 class _Shortening:
@@ -134,11 +120,15 @@ class _Shortening:
             ExhaustedError: the allowance is used up.
         """
         question = self._question
+        # Only the engine ``composed`` is sure to end soon.
+        is_limited = (self._limits.shortest, self._limits.shortest_work) != (None, None)
         with bounded_by(Budget(seconds=self._left().seconds)):
             return {
                 entry: result.steps
                 for entry, result in zip(question.properties, self.found.results, strict=True)
-                if result.steps is not None and composes(question, entry)
+                if result.steps is not None
+                and not result.shortest
+                and (is_limited or composes(question, entry))
             }
 
     def shorten(self, known: Mapping[Property, int]) -> None:
@@ -148,7 +138,8 @@ class _Shortening:
             ExhaustedError: the allowance is used up.
         """
         lengths = dict(known)
-        if self._question.network == "rounds" and self._question.samples == 1:
+        question = self._question
+        if question.network == "rounds" and question.samples == 1:
             self._by_asynchronous_runs(lengths)
         # The lower bound is usually tight, so first look for runs of exactly that length.
         for by_bound in (True, False):
@@ -160,11 +151,13 @@ class _Shortening:
                 sweep = InstanceSweep(own, among, self._left(), self._tell, wanted)
                 searched = sweep.answer()
                 self._work_of_sweeps += sweep.work
-                shorter = {one.name: one for one in searched.results if one.run is not None}
+                shorter = {one.name for one in searched.results if one.run is not None}
                 lengths = {
                     entry: most for entry, most in lengths.items() if entry.name not in shorter
                 }
-                self.found = _with_shorter(self.found, searched, shorter)
+                self.found = _with_shorter(self.found, searched)
+                if searched.exhausted is Resource.CTRL_C:
+                    raise ExhaustedError
 
     def _by_asynchronous_runs(self, lengths: dict[Property, int]) -> None:
         """Replay the shortest asynchronous runs in rounds, and update ``lengths``.
@@ -172,7 +165,7 @@ class _Shortening:
         They are far quicker to find.  Every run in rounds is an asynchronous one, too, so a run in
         rounds of their length is a shortest one.
         """
-        safety = {entry: most for entry, most in lengths.items() if not entry.when_stuck}
+        safety = {entry: most for entry, most in lengths.items() if self._is_composed_safety(entry)}
         if not safety:
             return
         question = replace(self._question, network="asynchronous", properties=tuple(safety))
@@ -209,7 +202,7 @@ class _Shortening:
         searches: dict[tuple[Instance, ...], dict[str, int]] = {}
         for entry, most in list(lengths.items()):
             among = instances
-            if can_be_bounded(self._question) and not entry.when_stuck:
+            if can_be_bounded(self._question) and self._is_composed_safety(entry):
                 least = bounds.least_length(instances, entry) if by_bound else 0
                 if least == most:
                     self.found = _shown_shortest(self.found, entry.name)
@@ -223,6 +216,9 @@ class _Shortening:
             if among:  # Edited rules can have a random run that the bounds rule out.
                 searches.setdefault(among, {})[entry.name] = most
         return searches
+
+    def _is_composed_safety(self, entry: Property) -> bool:
+        return not entry.when_stuck and composes(self._question, entry)
 
     def _left(self) -> Limits:
         """Return what is left of the limits.
@@ -248,26 +244,18 @@ class _Shortening:
             self._report(replace(progress, done=cases, instances=cases, states=states))
 
 
-def _with_shorter(
-    found: QuestionResult, searched: QuestionResult, shorter: Mapping[str, PropertyResult]
-) -> QuestionResult:
-    """Return ``found`` with the ``shorter`` counterexamples from a second search.
-
-    The state and transition counts of that search, ``searched``, are added to the totals.
-    """
+def _with_shorter(found: QuestionResult, searched: QuestionResult) -> QuestionResult:
+    """Return ``found`` with the runs and the counts of a second search."""
+    results = {one.name: one for one in found.results}
+    for new in (one for one in searched.results if one.run is not None):
+        old = replace(results[new.name], predictions=new.predictions, byzantine=new.byzantine)
+        results[new.name] = replace(old, run=new.run, shortest=new.shortest)
     return replace(
         found,
-        results=tuple(
-            _with_run_of(shorter.get(result.name, result), result) for result in found.results
-        ),
+        results=tuple(results.values()),
         states=found.states + searched.states,
         transitions=found.transitions + searched.transitions,
     )
-
-
-def _with_run_of(new: PropertyResult, old: PropertyResult) -> PropertyResult:
-    case = replace(old, predictions=new.predictions, byzantine=new.byzantine)
-    return replace(case, run=new.run, shortest=new.shortest)
 
 
 def _shown_shortest(found: QuestionResult, name: str) -> QuestionResult:

@@ -5,21 +5,20 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import NamedTuple
 
-from poqi_checker.budget import ExhaustedError, check_budget
-from poqi_checker.instance import QuestionError
+from poqi_checker.budget import Budget, ExhaustedError, Resource, bounded_by, check_budget
+from poqi_checker.instance import QuestionError, pattern_text
+from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
+from poqi_checker.question import Question
 from poqi_core.messages.events import Received
 from poqi_core.properties import Property
 from poqi_core.runs.possible_events import DepartureError, Execution
 from poqi_core.runs.run import Delivery, Run
 from poqi_core.step import step
-from poqi_traces.poqi_run import PoqiRun
-from poqi_traces.shrink import Shrinker, with_fewest_switches
+from poqi_traces.shrink import RunShrinker
+from poqi_traces.shrinking.freedom import Freedom
 
-_SHRINKING = 20_000
-"""The steps of all attempts to shorten one run; ``poqi trace shrink`` has no such limit."""
-
-_READABLE = 40
-"""The most steps for which an order with fewer switches between nodes is sought."""
+_MOST_EVENTS = 8_000
+"""How many events are tried to shrink all counterexamples of an answer; about a second."""
 
 _REPEATS = 200
 """How often each step of a run that does not replay is repeated, to see whether chance decides."""
@@ -89,22 +88,48 @@ def _require_determinism(run: Run) -> None:
             execution.perform(delivery)
 
 
-def without_needless_events(run: Run, entry: Property) -> Run:
-    """Shorten a counterexample to ``entry``, with a fixed effort or until a limit is reached."""
-    shrinker, left = Shrinker(PoqiRun(run, [entry]), run.deliveries, entry.name), _SHRINKING
+def shrunk(question: Question, found: QuestionResult, budget: Budget) -> QuestionResult:
+    """Shrink the counterexamples in ``found`` for a fixed amount of work, or until ``budget`` ends.
 
-    def after_attempt() -> None:
-        nonlocal left
+    Each stays a run of ``question``.  The shorter ones come first, and pass on the work they leave.
+    """
+    has_all_lies = (question.adversary_labels, question.adversary_evidence) == (None, None)
+    is_open = has_all_lies and question.predictions is None
+    freedom = Freedom(is_open, is_open and question.byzantine is None, has_all_lies)
+    results = dict(zip(question.properties, found.results, strict=True))
+    runs = [(entry, one.run) for entry, one in results.items() if one.run is not None]
+    runs.sort(key=lambda pair: len(pair[1].deliveries))
+    tried = most = 0
+
+    def spend() -> None:
+        nonlocal tried
+        tried += 1
         check_budget()
-        left -= len(shrinker.steps)
-        if left < 0:
+        if tried > most:
             raise ExhaustedError
 
-    with suppress(ExhaustedError):  # The shortest run so far is kept.
-        shrinker.remove_needless(after_attempt)
-        if run.network == "asynchronous" and len(shrinker.steps) <= _READABLE:
-            shrinker.steps = with_fewest_switches(run, shrinker.steps, entry)
-    return replace(run, deliveries=shrinker.steps)
+    for place, (entry, run) in enumerate(runs):
+        most = tried + (_MOST_EVENTS - tried) // (len(runs) - place)
+        shrinker = RunShrinker(run, entry, freedom, spend)
+        try:
+            if not results[entry].shortest and budget.exhausted is None:
+                with bounded_by(budget), suppress(ExhaustedError):  # The best run so far is kept.
+                    shrinker.shrink()
+        except KeyboardInterrupt:
+            budget.stop(Resource.CTRL_C)
+        best = shrinker.in_readable_order()
+        confirm(best, entry)
+        rows = [tuple(map(row.get, range(question.nodes))) for row in best.predicted]
+        predictions = tuple(map(pattern_text, rows[: question.samples]))
+        results[entry] = replace(
+            results[entry], run=best, predictions=predictions, byzantine=best.faulty
+        )
+    return replace(found, results=tuple(results.values()))
+
+
+def in_readable_order(question: Question, found: QuestionResult) -> QuestionResult:
+    """Reorder the steps of each counterexample to switch between nodes as rarely as possible."""
+    return shrunk(question, found, Budget(exhausted=Resource.TURN))
 
 
 class Rank(NamedTuple):
