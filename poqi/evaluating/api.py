@@ -1,4 +1,4 @@
-"""Functions :func:`poqi.certify` and :func:`poqi.robustness`: worst-case harm by liars."""
+"""Functions :func:`poqi.certify`, :func:`poqi.witness` and :func:`poqi.robustness`."""
 
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, replace
@@ -14,11 +14,15 @@ from poqi.evaluating.certification import (
     about_other_f,
     certified_answer,
     certify_protocol,
+    certify_published,
 )
 from poqi.evaluating.report import honest_vote
 from poqi.evaluating.robustness import Robustness
 from poqi.evaluating.robustness import robustness as robustness_of
+from poqi.evaluating.witness import Witness, Witnesses, broken_by_the_sample_before
+from poqi_checker.poqi_protocol.analyses.attacks import DAMAGES
 from poqi_common.resources import cores
+from poqi_common.words import percent
 from poqi_core.readings import profile_named
 from poqi_runner.agreement.export import Results, save
 from poqi_runner.kinds.classes.numbering import GivenClasses
@@ -41,12 +45,16 @@ class Certification:
     Attributes:
         certified: true for samples that get their true label whatever the liars do, without a
             tie; bool, shape (samples,).  Under the published protocol, they may also get none.
-        breakable: true for samples that the liars can give a wrong label; bool, shape (samples,).
+        breakable: true for samples that the liars may give a wrong label; bool, shape (samples,).
+            It is an upper bound, and :func:`poqi.witness` has the runs.
             Both leave out samples without a true label; ``vote.samples`` names those that stay.
         faults: f, the number of models that lie.
         nodes: the number of models.
         profile: the protocol.
         vote: the vote without liars, for the report; None in results of earlier releases.
+        certified_if_named: for the published protocol, ``certified`` if messages name their sample
+            (the reading ``name_sample=yes``); otherwise None.
+        known_to_break: those of these samples that a run has broken from the sample before.
     """
 
     certified: NDArray[np.bool_]
@@ -55,6 +63,8 @@ class Certification:
     nodes: int
     profile: str = "hardened"
     vote: VoteFindings | None = None
+    certified_if_named: NDArray[np.bool_] | None = None
+    known_to_break: NDArray[np.bool_] | None = None
 
     def save(self, path: str | Path) -> None:
         """Write the report to an ``.html`` file.
@@ -74,6 +84,12 @@ class Certification:
     def _answer(self) -> ShortAnswer:
         who = f"any {self.faults} of {self.nodes} models"
         remark = about_other_f(self.faults, self.nodes)
+        if self.certified_if_named is not None and self.known_to_break is not None:
+            share, known = float(self.certified_if_named.mean()), self.known_to_break.sum()
+            remark = (
+                f" If messages named their sample, {percent(share)}% would be certified; an attack "
+                f"from the sample before is known to break {known:,} of these.{remark}"
+            )
         return certified_answer(
             self.faults, who, self.profile, self.certified, self.breakable, remark
         )
@@ -97,8 +113,8 @@ def certify(
 ) -> Certification:
     """Determine for each sample whether lying models can cause a wrong label.
 
-    Liars can send anything, equivocate, and delay the messages of other models.  The command
-    ``poqi certify`` does the same computation.
+    Liars can send anything, equivocate, and delay the messages of other models.  The samples are
+    decided one after the other.  The command ``poqi certify`` does the same computation.
 
     Args:
         answers: the answers of each model, as for :func:`poqi.agree`.
@@ -122,14 +138,69 @@ def certify(
         array([ True, False, False])
     """
     reading = _reading_of(answers, truth, kind, classes, schema)
+    request, readings = _request_of(reading, faults), profile_named(profile)
+    faults, if_named, known = request.faults, None, None
+    if readings.agree_on == "evidence":
+        harm = certify_protocol(request, readings, request.placements)(faults)
+    else:
+        harm, named = (
+            one(faults) for one in certify_published(request, readings, request.placements)
+        )
+        if_named = named.certified
+        known = broken_by_the_sample_before(request, readings, if_named & ~harm.certified)
+    about = faults, request.outputs.nodes, profile, honest_vote(reading, faults)
+    return Certification(harm.certified, harm.breakable, *about, if_named, known)
+
+
+def witness(
+    answers: Networks,
+    truth: Truth = None,
+    faults: int = 1,
+    *,
+    sample: Hashable,
+    damage: str = "breakable",
+    profile: str = "hardened",
+    kind: str | None = None,
+    classes: GivenClasses = (),
+    schema: GivenSchema | None = None,
+) -> Witness:
+    """Run the protocol on the models' answers, with liars that attack one sample.
+
+    The command ``poqi certify --witness`` does the same.
+
+    Args:
+        answers: the answers of each model, as for :func:`poqi.certify`.
+        truth: the true labels, as for :func:`poqi.certify`.
+        faults: f, the number of models that lie, and that the vote tolerates.
+        sample: the name of the sample; its number from 0 if the samples have no names.
+        damage: ``breakable`` for a wrong label, ``differ`` for honest nodes with different labels,
+            or ``blocked`` for one that waits forever.
+        profile: the protocol, ``hardened`` or ``paper``.
+        kind: ``votes``, ``probabilities``, ``logits``, or None to infer it.
+        classes: the names of the classes; empty if the answers contain them.
+        schema: where things are in tables, as for :func:`poqi.agree`.
+
+    Raises:
+        ValueError: the answers or labels are invalid, or there is no such sample or damage.
+
+    Example:
+        >>> import poqi
+        >>> votes = {"ann": ["dog"], "bob": ["dog"], "eve": ["dog"], "joe": ["fox"]}
+        >>> poqi.witness(votes, ["dog"], sample=0).verdict
+        'violated'
+    """
+    if damage not in DAMAGES:
+        raise ValueError(f"damage must be one of {', '.join(DAMAGES)}, not {damage!r}")
+    reading = _reading_of(answers, truth, kind, classes, schema)
+    witnesses = Witnesses(_request_of(reading, faults), reading, profile)
+    return witnesses.of(witnesses.number_of(sample), damage)
+
+
+def _request_of(reading: LoadedAnswers, faults: int) -> CertificationRequest:
     outputs = reading.labelled_scores()
     if faults not in range(outputs.nodes):
         raise ValueError(f"faults must be from 0 to {outputs.nodes - 1}, not {faults}")
-    faults = int(faults)
-    request = CertificationRequest(outputs, faults, faults, cores())
-    harm = certify_protocol(request, profile_named(profile), request.placements)(faults)
-    vote = honest_vote(reading, faults)
-    return Certification(harm.certified, harm.breakable, faults, outputs.nodes, profile, vote)
+    return CertificationRequest(outputs, int(faults), int(faults), cores())
 
 
 def robustness(

@@ -2,10 +2,10 @@
 
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
-from functools import cached_property, partial
+from functools import cache, cached_property, partial
 from itertools import combinations
 from math import comb
-from typing import TypeAlias
+from typing import NamedTuple, TypeAlias
 
 import numpy as np
 
@@ -50,6 +50,18 @@ Method: TypeAlias = Callable[[Liars], Harm]
 """A way to agree, as a function from the liars to the worst that they can do."""
 
 
+class Published(NamedTuple):
+    """The worst cases of the published protocol over the whole sequence of samples.
+
+    Attributes:
+        as_read: with the given readings.
+        if_named: if messages name their sample (``name_sample=yes``).
+    """
+
+    as_read: Method
+    if_named: Method
+
+
 class SearchTooLargeError(QuestionError):
     """Error for rules that need a search, if that search would take too long."""
 
@@ -83,6 +95,11 @@ class CertificationRequest:
         return least_favourable_labels(self.outputs.vectors, self.outputs.truth, may_abstain=True)
 
     @cached_property
+    def labels(self) -> Integers:
+        """The same as :attr:`answers` for the published protocol, which has no abstentions."""
+        return least_favourable_labels(self.outputs.vectors, self.outputs.truth, may_abstain=False)
+
+    @cached_property
     def margins(self) -> Margins:
         """The counted answers."""
         return Margins(self.answers, self.outputs.truth, number_of(self.liars))
@@ -101,14 +118,14 @@ def certified_answer(
 ) -> ShortAnswer:
     """Say what a number of ``liars`` can do, such as "any 2 of 7 models"; add a ``remark``."""
     # Under the published protocol, a silent liar can keep any sample from getting a label.
-    promise = "get the right label all the same"
+    promise, bound = "get the right label all the same", ""
     if profile != "hardened":
-        promise = f"can get no label but the right one (profile {profile})"
+        promise, bound = f"can get no label but the right one (profile {profile})", "at most "
     share = f"{percent(float(certified.mean()))}"
     return ShortAnswer(
         f"{share} %",
         f"If {who} {'lies' if liars == 1 else 'lie'}, {share}% of {len(certified):,} samples "
-        f"{promise}, and {percent(float(breakable.mean()))}% can get a wrong one.{remark}",
+        f"{promise}, and {bound}{percent(float(breakable.mean()))}% can get a wrong one.{remark}",
         question="" if liars == 1 else f"What if {liars} lie?",
     )
 
@@ -125,12 +142,7 @@ def certify_protocol(
     """
     nodes, faults = request.outputs.nodes, request.faults
     if readings.agree_on != "evidence":
-        _check_size(nodes, placements)
-        # The published protocol has no abstentions.
-        answers = least_favourable_labels(
-            request.outputs.vectors, request.outputs.truth, may_abstain=False
-        )
-        return _searched(request, PublishedProtocol(nodes, faults, readings), answers, placements)
+        return certify_published(request, readings, placements).as_read
     protocol, config = RepairedProtocol(nodes, faults, readings), Config(nodes, faults, readings)
     if not protocol.takes_most_votes:
         _check_size(nodes, placements)
@@ -139,6 +151,60 @@ def certify_protocol(
         raise QuestionError(f"{faulty} nodes are faulty, more than f = {faults}")
     late = nodes - config.evidence_size
     return partial(request.margins.harm_between_nodes, support=config.support(nodes), late=late)
+
+
+def certify_published(
+    request: CertificationRequest, readings: Readings, placements: Sequence[Placement]
+) -> Published:
+    """Prepare the worst cases of the published protocol, as :func:`certify_protocol` does.
+
+    Its messages name no sample.  So from the first sample on that can bring the nodes out of step,
+    nothing is guaranteed (``docs/design/reductions.md``, "Certificates").
+
+    Raises:
+        QuestionError: the checker cannot compute the result for these rules, or so many models.
+    """
+    outputs = request.outputs
+    _check_size(outputs.nodes, placements)
+    protocol = PublishedProtocol(outputs.nodes, request.faults, readings)
+    alone, keeps_in_step = (
+        _searched(request, protocol, request.labels, placements),
+        cache(protocol.keeps_in_step),
+    )
+
+    @cache
+    def in_step(liars: Placement) -> int:
+        """Return for how many samples from the first the nodes are sure to stay in step."""
+        # The answers to a sample that was left out are unknown, as is the label of equal scores.
+        known = min(outputs.after_gaps, default=outputs.samples)
+        for sample in range(known):
+            scores = np.delete(outputs.vectors[:, sample], liars, axis=0)
+            pattern = with_liars(request.labels[:, sample].tolist(), liars)
+            has_tie = (scores == scores.max(axis=1, keepdims=True)).sum() > len(scores)
+            if has_tie or not keeps_in_step(protocol.canonical(pattern)[0]):
+                return sample
+        return known
+
+    def harm(liars: Liars, *, is_named: bool) -> Harm:
+        certified, breakable, differ, blocked, conflict = alone(liars)
+        assert blocked is not None
+        assert conflict is not None
+        first = min(map(in_step, placements if isinstance(liars, int) else [liars]))
+        is_later = np.arange(outputs.samples) >= first
+        # A node that is left behind also waits for all later samples, and lacks in their quorums.
+        blocked = np.logical_or.accumulate(blocked | is_later)
+        mixed = is_later & (not is_named)
+        return Harm(
+            certified & ~mixed, breakable | mixed, differ | mixed, blocked, conflict | mixed
+        )
+
+    as_read = partial(harm, is_named=readings.name_sample == "yes")
+    return Published(as_read, partial(harm, is_named=True))
+
+
+def with_liars(labels: Sequence[int], liars: Placement) -> Pattern:
+    """Return the pattern of the models' ``labels``, with None for the ``liars``."""
+    return tuple(None if node in liars else label for node, label in enumerate(labels))
 
 
 def _check_size(nodes: int, placements: Sequence[Placement]) -> None:
@@ -175,10 +241,7 @@ def _searched(
     patterns: dict[Placement, list[Pattern]] = {}
     with TaskProgress("comparing the answers of the models"):
         for faulty in placements:
-            patterns[faulty] = [
-                tuple(None if node in faulty else label for node, label in enumerate(labels))
-                for labels in rows[:, :-1].tolist()
-            ]
+            patterns[faulty] = [with_liars(labels, faulty) for labels in rows[:, :-1].tolist()]
             for pattern in {*patterns[faulty]} - alike.keys():
                 alike[pattern] = protocol.canonical(pattern)
                 asked.add(alike[pattern][0])

@@ -59,4 +59,10 @@ def with_class_names(agreement: Agreement, arguments: argparse.Namespace) -> Agr
     """Name the classes of the outputs that come with PoQI; their saved labels stay numbers."""
     if arguments.outputs is not None or agreement.classes:
         return agreement
-    return replace(agreement, classes=(*CLASS_NAMES[arguments.data_set or SHIPPED[0]].split(),))
+    return replace(agreement, classes=class_names(arguments))
+
+
+def class_names(arguments: argparse.Namespace) -> tuple[str, ...]:
+    """Return the names of the classes in the outputs that come with PoQI; none for others."""
+    is_bundled = arguments.outputs is None
+    return (*CLASS_NAMES[arguments.data_set or SHIPPED[0]].split(),) if is_bundled else ()

@@ -32,6 +32,18 @@ class Delivery(NamedTuple):
     round: int = 0
 
 
+class Names(NamedTuple):
+    """What the nodes, samples and labels of a run on real data stand for.
+
+    Attributes:
+        classes: ``(label, name)`` for the labels that occur in the run.
+    """
+
+    models: tuple[str, ...]
+    samples: tuple[str, ...]
+    classes: tuple[tuple[Label, str], ...]
+
+
 @dataclass(frozen=True)
 class _Later(Sequence[Mapping[int, Label]]):
     """Predictions from the sample ``start`` on.  The empty ones before it take no memory."""
@@ -72,6 +84,8 @@ class Run:
         start_sample: the number of the sample with which every node begins.
         start_rewards: the rewards with which every node begins; None for the default initial
             rewards.
+        truth: ``(sample, true label)`` for the samples that the property ``true-label`` judges.
+        names: the names for a run on real data; they have no effect on it.
     """
 
     config: Config
@@ -87,6 +101,8 @@ class Run:
     partition: Partition | None = None
     start_sample: int = 0
     start_rewards: tuple[Fraction, ...] | None = None
+    truth: tuple[tuple[int, Label], ...] = ()
+    names: Names | None = None
 
     @cached_property
     def predicted_by_sample(self) -> Sequence[Mapping[int, Label]]:

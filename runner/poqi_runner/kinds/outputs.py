@@ -43,11 +43,15 @@ class LabelledScores(NamedTuple):
         names: the names of the models.
         vectors: the ``vectors`` of :meth:`LoadedAnswers.scores`.
         truth: the position of each sample's true class in its vectors.
+        kept: the ``kept`` of :meth:`LoadedAnswers.scores`.
+        after_gaps: the samples directly before which others were left out.
     """
 
     names: tuple[str, ...]
     vectors: NDArray[np.float64]
     truth: NDArray[np.int64]
+    kept: NDArray[np.int64] | None = None
+    after_gaps: tuple[int, ...] = ()
 
     @property
     def nodes(self) -> int:
@@ -81,6 +85,7 @@ class LoadedAnswers:
         versions: name of each model that PoQI has asked -> which model that was.
         caveats: those of the warnings that must stand beside every guarantee.
         has_invalid_answers: True if some model has lost a vote because its answer is invalid.
+        after_gaps: the samples directly before which :meth:`labelled` has left others out.
     """
 
     answers: NodeAnswers
@@ -99,6 +104,7 @@ class LoadedAnswers:
     versions: Mapping[str, str] = field(default_factory=dict)
     caveats: tuple[str, ...] = ()
     has_invalid_answers: bool = False
+    after_gaps: tuple[int, ...] = ()
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -189,7 +195,8 @@ class LoadedAnswers:
         kept = np.flatnonzero(self.truth.values != ABSTAINS)
         if len(kept) == self.samples:
             return self
-        return self.of_samples(kept).with_warning(
+        after_gaps = tuple(np.flatnonzero(np.diff(kept, prepend=-1) > 1).tolist())
+        return replace(self.of_samples(kept), after_gaps=after_gaps).with_warning(
             f"only {len(kept):,} of {self.samples:,} samples have a true label; the others are "
             "left out"
         )
@@ -229,4 +236,5 @@ class LoadedAnswers:
                 f"{setting('truth')}"
             )
         scores = self.scores()
-        return LabelledScores(self.names, scores.vectors, scores.indexes_of(self.truth.values))
+        truth = scores.indexes_of(self.truth.values)
+        return LabelledScores(self.names, scores.vectors, truth, scores.kept, self.after_gaps)

@@ -15,7 +15,7 @@ from typing import BinaryIO, NamedTuple, TypeVar
 from poqi_common.output import MARK
 from poqi_core.config import Config
 from poqi_core.messages.prediction import Label
-from poqi_core.properties import EVERY_PROPERTY
+from poqi_core.properties import IN_TRACES
 from poqi_core.readings import PROFILES, ReadingError, Readings, with_changes
 from poqi_core.runs.faults_and_networks import (
     FAULTS,
@@ -24,7 +24,7 @@ from poqi_core.runs.faults_and_networks import (
     check_network,
     parse_partition,
 )
-from poqi_core.runs.run import Run
+from poqi_core.runs.run import Names, Run
 from poqi_core.version import too_new_error
 from poqi_traces.custom.trace import OWN, OwnTrace, own_from_text
 from poqi_traces.itf.codec import Json, decode, encode, outline, parse, unexpected, written
@@ -80,6 +80,8 @@ class Header(NamedTuple):
     losses: int
     partition: str | None
     proofs: int
+    truth: tuple[tuple[int, Label], ...] = ()
+    names: Names | None = None
 
 
 def is_too_large(run: Run) -> bool:
@@ -98,11 +100,15 @@ def write(trace: Trace) -> str:
     header = _header_of(trace)
     if _run_without_deliveries(header)[0] != replace(trace.run, deliveries=()):
         raise TraceError("a trace file cannot hold a run that begins in the middle")
+    fields = json.loads(json.dumps(encode(Header, header)), object_hook=_with_json_number)
+    for name, default in Header._field_defaults.items():
+        if getattr(header, name) == default:
+            del fields[name]
     meta: Json = {
         "format": "ITF",
         "format-description": _ADR,
         "description": f"{MARK}: {headline(trace)}",
-        "poqi": json.loads(json.dumps(encode(Header, header)), object_hook=_with_json_number),
+        "poqi": fields,
     }
     return written(meta, trace.snapshots)
 
@@ -149,6 +155,8 @@ def _header_of(trace: Trace) -> Header:
         if run.partition is None
         else run.partition.text(),
         proofs=config.proofs,
+        truth=run.truth,
+        names=run.names,
     )
 
 
@@ -312,7 +320,7 @@ def _run_without_deliveries(header: Header) -> tuple[Run, dict[str, str]]:
         if value not in known:
             unknown[name] = value
     if header.violated is not None:
-        if header.violated.property not in [entry.name for entry in EVERY_PROPERTY]:
+        if header.violated.property not in [entry.name for entry in IN_TRACES]:
             unknown["property"] = header.violated.property
     for name, value in unknown.items():
         if len(name) + len(value) > _LONGEST_SETTING:
@@ -341,6 +349,8 @@ def _run_without_deliveries(header: Header) -> tuple[Run, dict[str, str]]:
         FAULTS.get(header.fault) or Fault(header.fault, "faulty", "of an earlier version"),
         header.losses,
         partition,
+        truth=header.truth,
+        names=header.names,
     )
     return run, unknown
 

@@ -5,7 +5,9 @@ every order of messages in the asynchronous network.  A lock-step network allows
 
 *Published protocol:* the analysis follows the sample view by view, until it is decided or every
 primary has been rejected (a *conflict*).  The label that is decided after a conflict depends on
-rewards and on the next sample.  So the analysis assumes that it can be any proposed label.
+rewards and on the next sample.  So the analysis assumes that it can be any proposed label, and
+all damage is an upper bound.  In a sequence of samples, the result is true if messages name their
+sample, or while the nodes stay in step (``docs/design/reductions.md``, "Certificates").
 
 *Repaired protocol* (profile ``hardened``): all honest nodes compute the label from the same
 evidence.  Their agreement on the evidence is proved for N >= 3f+1 (``docs/design/hardened.md``).
@@ -27,6 +29,7 @@ from poqi_checker.poqi_protocol.analyses.outcomes import counts_answers, possibl
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
 from poqi_checker.poqi_protocol.compositional.conditions import obstacle_to_composition
 from poqi_checker.poqi_protocol.compositional.liveness import BlockedNodes
+from poqi_checker.poqi_protocol.compositional.nodes import OneSampleViews
 from poqi_checker.poqi_protocol.compositional.search import OneSampleSearch
 from poqi_checker.poqi_protocol.compositional.view import ExploredViews
 from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
@@ -167,7 +170,30 @@ class PublishedProtocol:
             worst = combined((worst, self.worst_case_from_view_0(plain).renamed(names)))
             if worst == everything:
                 break
-        return worst
+        # In a sequence, nodes can begin the sample in different views and with different rewards.
+        has_several = worst.every_label or worst.conflict or len(worst.labels) > 1
+        has_peers = len(pattern) - pattern.count(None) > 1
+        return replace(worst, differ=worst.differ or (has_several and has_peers))
+
+    def keeps_in_step(self, pattern: Pattern) -> bool:
+        """Return whether no view of a sample lets one node decide, and another reject the primary.
+
+        Nodes that begin such a sample in the same view also begin the next one in the same view.
+        """
+        for plain, _ in rotations(pattern):
+            instance, explored_views, _ = self._explored(plain)
+            everybody = sum(1 << node for node in instance.honest)
+            results = OneSampleViews(explored_views, instance).results(0, everybody)
+            if any(result.deciding and result.rejecting for result in results):
+                return False
+        return True
+
+    def _explored(self, pattern: Pattern) -> tuple[Instance, ExploredViews, BlockedNodes]:
+        instance = Instance(self._config, (pattern,), self._config.conflict_after)
+        if instance.labels not in self._known:
+            explored_views = ExploredViews(self._config, instance.labels)
+            self._known[instance.labels] = explored_views, BlockedNodes(explored_views)
+        return instance, *self._known[instance.labels]
 
     def worst_case_from_view_0(self, pattern: Pattern) -> WorstCase:
         """Return what faulty nodes can do if the sample begins in view 0.
@@ -176,11 +202,7 @@ class PublishedProtocol:
         already be renumbered by :func:`by_frequency`.
         """
         after = self._config.conflict_after
-        instance = Instance(self._config, (pattern,), after)
-        if instance.labels not in self._known:
-            explored_views = ExploredViews(self._config, instance.labels)
-            self._known[instance.labels] = explored_views, BlockedNodes(explored_views)
-        explored_views, undecided = self._known[instance.labels]
+        instance, explored_views, undecided = self._explored(pattern)
         search = OneSampleSearch(explored_views, instance)
         decided: set[Label] = set()
         # If all nodes can reach a conflict, skip the search: a liar can then give each any label.

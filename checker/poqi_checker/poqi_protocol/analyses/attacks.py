@@ -1,0 +1,389 @@
+"""Attacks on one sample of real data, as plans that the random runs' player follows.
+
+A plan only says what the liars try.  Whether it does any damage is decided by playing it on the
+protocol's code (:func:`play`), so a wrong plan can hide damage, but never claim any.
+
+The published protocol is attacked in the lock-step rounds that it assumes, from a view that the
+liars choose.  ``hardened`` is attacked in the asynchronous network, where answers can be late.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from itertools import chain, combinations, count, product
+from random import Random
+from typing import NamedTuple, TypeAlias
+
+from poqi_checker.instance import Instance, Pattern, faulty_in
+from poqi_checker.poqi_protocol.adversary.inputs import Inputs
+from poqi_checker.poqi_protocol.adversary.phases import Adversary, Timing, play_by_phases
+from poqi_checker.poqi_protocol.adversary.player import Player
+from poqi_core.config import Config
+from poqi_core.messages.events import Received, Sample
+from poqi_core.messages.message_content import (
+    MessageContent,
+    is_from_primary,
+    message_of,
+    with_value,
+)
+from poqi_core.messages.message_types import (
+    Commit,
+    Message,
+    NodePrediction,
+    Prepare,
+    PrePrepare,
+    SignedPrediction,
+    ViewChange,
+)
+from poqi_core.messages.prediction import ABSTAINS, Label, Prediction, Softmax
+from poqi_core.node.state import NodeState, finished
+from poqi_core.runs.possible_events import ExecutedStep
+from poqi_core.runs.run import Run
+
+DAMAGES = {"breakable": "true-label", "differ": "agreement", "blocked": "termination"}
+"""Column of ``poqi certify`` -> the property that a run with this damage violates."""
+
+Scores: TypeAlias = Callable[[int, int], Prediction]
+"""``(sample, node)`` -> what the node's model answers; samples count from the attack's first."""
+
+_TIE_BREAKING = 4
+"""Over how many earlier samples the liars collect rewards, to win a tie of ``hardened``."""
+
+
+class Target(NamedTuple):
+    """A sample under attack, and its neighbours.  The liars are None in each pattern.
+
+    Attributes:
+        wrong: a wrong label for the liars to use.
+        before: the samples directly before it, in their order.
+        after: the samples directly after it.
+    """
+
+    pattern: Pattern
+    truth: Label
+    wrong: Label
+    before: tuple[Pattern, ...] = ()
+    after: tuple[Pattern, ...] = ()
+
+
+class ViewPlan(NamedTuple):
+    """What the liars do in one view of the published protocol.
+
+    Attributes:
+        deciding: node -> the label that the liars help it to decide.  Once these nodes have left
+            the view, the liars vote against the primary.
+        proposed: node -> what a lying primary proposes to it.
+        proposed_late: the same, but only after the deciding nodes have left.
+    """
+
+    deciding: Mapping[int, Label] = {}
+    proposed: Mapping[int, Label] = {}
+    proposed_late: Mapping[int, Label] = {}
+
+
+class Attack(NamedTuple):
+    """A plan for a run over a few samples.
+
+    Attributes:
+        target: which of the samples in ``predicted`` is attacked.
+        truth: its true label.
+        views: the plan of each view from ``start_view`` on; later the liars are silent.
+        evidence: for each sample, the labels that reach the leader of ``hardened``, by node.
+    """
+
+    predicted: tuple[Pattern, ...]
+    target: int
+    truth: Label
+    start_view: int = 0
+    views: tuple[ViewPlan, ...] = ()
+    evidence: tuple[Mapping[int, Label], ...] = ()
+
+    @property
+    def labels(self) -> list[Label]:
+        """The labels that occur in the plan, in ascending order."""
+        by_node = *chain.from_iterable(self.views), *self.evidence
+        found = {self.truth, *chain(*self.predicted, *(each.values() for each in by_node))}
+        return sorted(label for label in found if label is not None and label != ABSTAINS)
+
+    def renamed(self, labels: Mapping[Label, Label]) -> "Attack":
+        """Return the same plan with other ``labels``."""
+
+        def each(by_node: Mapping[int, Label]) -> dict[int, Label]:
+            return {node: labels.get(label, label) for node, label in by_node.items()}
+
+        return self._replace(
+            predicted=tuple(
+                tuple(None if label is None else labels.get(label, label) for label in pattern)
+                for pattern in self.predicted
+            ),
+            truth=labels[self.truth],
+            views=tuple(ViewPlan(*map(each, plan)) for plan in self.views),
+            evidence=tuple(map(each, self.evidence)),
+        )
+
+
+class PlayedAttack(NamedTuple):
+    """The run of an attack.
+
+    Attributes:
+        damages: the keys of :data:`DAMAGES` that the run shows for the attacked sample.
+    """
+
+    run: Run
+    damages: frozenset[str]
+
+
+def play(config: Config, attack: Attack, scores: Scores | None = None) -> PlayedAttack:
+    """Run the protocol's code under ``attack``; without ``scores``, nodes have bare labels."""
+    config = replace(config, samples=len(attack.predicted))
+    instance = Instance(
+        config, attack.predicted, config.conflict_after, attack.start_view, config.nodes + 1
+    )
+    run = instance.run("asynchronous" if config.has_ballots else "rounds", ())
+    player = Player(replace(run, truth=((attack.target, attack.truth),)), ())
+    kind = _LateAnswers if config.has_ballots else _PlannedViews
+    play_by_phases(player, kind(instance, _Answers(instance, scores), attack))
+    execution = player.execution
+    labels = {
+        label
+        for record in execution.records.values()
+        for sample, label in record.history
+        if sample == attack.target
+    }
+    waits = any(state.sample == attack.target for state in execution.states.values())
+    shown = {
+        "breakable": bool(labels - {attack.truth}),
+        "differ": len(labels) > 1,
+        "blocked": waits and next(execution.honest_steps(), None) is None,
+    }
+    run = replace(execution.run, deliveries=tuple(player.deliveries))
+    return PlayedAttack(run, frozenset(name for name in shown if shown[name]))
+
+
+def within_the_sample(config: Config, target: Target, damage: str) -> Iterator[Attack]:
+    """Yield the attacks in which no message counts towards another sample than its own."""
+    if config.has_ballots:
+        yield from _late_answers(config, target) if damage == "breakable" else ()
+    elif damage == "blocked":
+        for view in faulty_in(target.pattern)[:1] or range(config.nodes):
+            yield Attack((target.pattern,), 0, target.truth, view)
+    else:
+        yield from _small_quorums(config, target, damage)
+        yield from _conflict(config, target, damage)
+
+
+def from_the_sample_before(config: Config, target: Target, damage: str) -> list[Attack]:
+    """Return attacks that let one node go ahead, and then count commits for the sample before.
+
+    Those with the fewest views come first.
+    """
+    if config.uses_evidence or damage == "blocked" or not target.before:
+        return []
+    before, found = target.before[-1], []
+    liars, honest = faulty_in(before), _honest(before)
+    for label, victim in product(_labels(before), honest):
+        behind = [node for node in honest if node != victim]
+        voters = _voters(config, before, label, behind)
+        if voters is None or (label == target.truth and damage == "breakable"):
+            continue
+        for view in (*liars, *(node for node in behind if before[node] == label)):
+            objectors = len(before) - before.count(label)
+            if view in liars:
+                objectors = len(before) - len(voters) - 1
+            elif before.count(label) >= config.quorum:
+                continue  # All would decide without the liars.
+            if not config.rejects(objectors):
+                continue
+            others = {node: _other_label(before[node], target) for node in honest}
+            early = {victim: others[victim], **dict.fromkeys(voters, label)}
+            views = [ViewPlan({victim: label}, early, others)]
+            views += _until_decided(config, view + 1, before, label, behind, honest)
+            if damage == "differ":
+                own = Counter(target.pattern[node] for node in behind).most_common(1)[0][0]
+                assert own is not None
+                start = view + len(views)
+                views += _until_decided(config, start, target.pattern, own, behind, behind)
+            found.append(Attack((before, target.pattern), 1, target.truth, view, tuple(views)))
+    return sorted(found, key=lambda attack: len(attack.views))
+
+
+def _honest(pattern: Pattern) -> list[int]:
+    return [node for node, label in enumerate(pattern) if label is not None]
+
+
+def _labels(pattern: Pattern) -> list[Label]:
+    """Return the labels of honest nodes, the most frequent first."""
+    counts = Counter(label for label in pattern if label is not None and label != ABSTAINS)
+    return [label for label, _ in counts.most_common()]
+
+
+def _other_label(own: Label | None, target: Target) -> Label:
+    """Return a label against which a node votes that predicts ``own``; a wrong one if possible."""
+    return target.truth if own == target.wrong else target.wrong
+
+
+def _voters(
+    config: Config, pattern: Pattern, label: Label, nodes: Sequence[int]
+) -> list[int] | None:
+    """Return the fewest ``nodes`` that form a quorum for ``label`` with the liars, or None."""
+    lacking = max(0, config.quorum - pattern.count(None))
+    voters = [node for node in nodes if pattern[node] == label][:lacking]
+    return voters if len(voters) == lacking else None
+
+
+def _until_decided(
+    config: Config,
+    view: int,
+    pattern: Pattern,
+    label: Label,
+    present: Sequence[int],
+    deciding: Sequence[int],
+) -> Iterator[ViewPlan]:
+    """Plan views from ``view`` on, until a liar or a ``present`` node can propose ``label``."""
+    voters = [node for node in present if pattern[node] == label]
+    for primary in map(config.primary, range(view, view + config.nodes)):
+        if pattern[primary] is None or primary in voters:
+            yield ViewPlan(dict.fromkeys(deciding, label), dict.fromkeys(voters, label))
+            return
+        yield ViewPlan()
+
+
+def _small_quorums(config: Config, target: Target, damage: str) -> Iterator[Attack]:
+    """Yield attacks in which the liars complete the quorum of a wrong label, or of two labels."""
+    pattern, honest = target.pattern, _honest(target.pattern)
+    quorums = {
+        label: voters
+        for label in (*_labels(pattern), target.wrong, target.truth)
+        if (voters := _voters(config, pattern, label, honest)) is not None
+    }
+    wanted: Iterator[tuple[Label, ...]] = combinations(quorums, 2)
+    if damage == "breakable":
+        wanted = ((label,) for label in quorums if label != target.truth)
+    for labels in wanted:
+        proposed = {node: label for label in labels for node in quorums[label]}
+        deciding = dict(zip(honest, labels, strict=False))
+        view = (*faulty_in(pattern), *proposed)[0]
+        yield Attack((pattern,), 0, target.truth, view, (ViewPlan(deciding, proposed),))
+
+
+def _conflict(config: Config, target: Target, damage: str) -> Iterator[Attack]:
+    """Yield the attack that rejects every primary, until a liar leads the next decision.
+
+    That liar then has the highest reward, so each node adopts what the liar had proposed to it.
+    """
+    liars, honest = faulty_in(target.pattern), _honest(target.pattern)
+    predicted, views = (target.pattern, *target.after), list[ViewPlan]()
+    for number, pattern in enumerate(predicted if liars else ()):
+        usual = _labels(pattern)[0]
+        if number and _voters(config, pattern, usual, honest) is not None:
+            views += _until_decided(config, liars[0] + len(views), pattern, usual, honest, honest)
+            yield Attack(predicted[: number + 1], 0, target.truth, liars[0], tuple(views))
+            return
+        if not config.rejects(len(pattern) - pattern.count(usual)):
+            return
+        proposed = {node: _other_label(pattern[node], target) for node in honest}
+        if damage == "differ" and not number and len({*proposed.values()}) == 1:
+            proposed[honest[0]] = _other_label(proposed[honest[0]], target)
+        views += [ViewPlan(proposed=proposed)] * config.conflict_after
+
+
+def _late_answers(config: Config, target: Target) -> Iterator[Attack]:
+    """Yield attacks in which the liars sign the strongest wrong label, and right answers are late.
+
+    If that gives a tie, right nodes must first earn less than the others, on earlier samples.
+    """
+    pattern, truth = target.pattern, target.truth
+    late = config.nodes - config.evidence_size
+    rival = next((label for label in _labels(pattern) if label != truth), target.wrong)
+    right = [node for node, label in enumerate(pattern) if label == truth]
+
+    def signed(pattern: Pattern, absent: Sequence[int], lie: Label | None) -> dict[int, Label]:
+        present = tuple(label for node, label in enumerate(pattern) if node not in absent)
+        lie = next(iter(_labels(present)), rival) if lie is None else lie
+        own = (lie if label is None else label for label in pattern)
+        return {node: label for node, label in enumerate(own) if node not in absent}
+
+    last = signed(pattern, right[:late], rival)
+    is_tie = [*last.values()].count(truth) == [*last.values()].count(rival)
+    for earlier in range(1 + min(len(target.before), _TIE_BREAKING) * is_tie):
+        before = target.before[len(target.before) - earlier :]
+        evidence = *(signed(one, right[late:][:late], None) for one in before), last
+        yield Attack((*before, pattern), earlier, truth, evidence=evidence)
+
+
+class _Answers(Inputs):
+    """The answers of the models: their real scores, or else their labels."""
+
+    def __init__(self, instance: Instance, scores: Scores | None) -> None:
+        super().__init__(instance, Random(0), has_batches=False)
+        self._scores = scores
+
+    def events(self, state: NodeState) -> Iterator[Sample]:
+        for event in super().events(state):
+            index = event.index
+            yield event if self._scores is None else Sample(index, self._scores(index, state.node))
+
+
+class _PlannedViews(Adversary):
+    """Liars that follow a :class:`ViewPlan` in each view."""
+
+    def __init__(self, instance: Instance, inputs: Inputs, attack: Attack) -> None:
+        super().__init__(instance, inputs, Random(0))
+        self._plans = dict(enumerate(attack.views, attack.start_view))
+        self._views = dict.fromkeys(instance.honest, attack.start_view)
+
+    def observe(self, executed: ExecutedStep) -> None:
+        self._views[executed.after.node] = executed.after.view
+
+    def lies(self, state: NodeState) -> Iterator[Received]:
+        primary, own = self.config.primary(state.view), state.prediction
+        about = primary, state.view, self.config.named(state.sample)
+        for content, liar in product(self._contents(state), self.liars):
+            if liar == primary or not is_from_primary(content.form):
+                message = message_of(content, liar, *about)
+                if isinstance(own, Softmax):  # A primary averages only vectors with its own.
+                    certain = tuple(float(at == own.label) for at in range(len(own.vector)))
+                    message = with_value(message, "prediction", Softmax(own.label, certain))
+                yield Received(liar, message)
+
+    def _contents(self, state: NodeState) -> Iterator[MessageContent]:
+        plan, node = self._plans.get(state.view), state.node
+        if plan is None:
+            return
+        own = self.instance.predicted_by_honest[state.sample][node]
+        have_left = all(self._views[one] > state.view for one in plan.deciding)
+        proposed = {**plan.proposed_late, **plan.proposed} if have_left else plan.proposed
+        if node in proposed:
+            yield MessageContent(PrePrepare, (proposed[node],))
+        if own in plan.deciding.values():
+            yield MessageContent(NodePrediction, (own,))
+            yield MessageContent(Prepare, (own, own))
+        if node in plan.deciding:
+            yield MessageContent(Commit, (plan.deciding[node],))
+        elif have_left:
+            yield MessageContent(ViewChange, objects=True)
+
+
+class _LateAnswers(Adversary):
+    """Liars and a network that let an honest leader collect just the planned evidence."""
+
+    def __init__(self, instance: Instance, inputs: Inputs, attack: Attack) -> None:
+        super().__init__(instance, inputs, Random(0))
+        self._evidence = attack.evidence
+
+    def _collects(self, state: NodeState) -> bool:
+        """Return whether the node is in the first ballot whose leader is honest and not late."""
+        present = self._evidence[state.sample].keys() - self.liars
+        first = next(one for one in count() if self.config.leader(state.sample, one) in present)
+        return state.ballots.ballot == first
+
+    def arrival(self, state: NodeState, message: Message) -> Timing:
+        if not isinstance(message, SignedPrediction) or finished(self.config, state):
+            return Timing.NOW
+        is_planned = message.node in self._evidence[message.sample] and self._collects(state)
+        return Timing.NOW if is_planned else Timing.WITHHELD
+
+    def lies(self, state: NodeState) -> Iterator[Received]:
+        for liar in self.liars if self._collects(state) else ():
+            label = self._evidence[state.sample][liar]
+            yield Received(liar, SignedPrediction(liar, state.sample, label))
