@@ -80,6 +80,14 @@ def test_a_budget_of_states_that_runs_out_leaves_a_property_undetermined(engine:
     assert all(result["vacuous"] or result["verdict"] != "holds" for result in results.values())
 
 
+@pytest.mark.slow
+def test_a_budget_of_states_ends_a_search_that_is_stuck_in_the_lies_for_one_state() -> None:
+    question = "-n 5 -f 2 --profile synchronous --network rounds --property agreement"
+    fields = report(f"{question} --engine reduced --max-states 100")
+    assert (fields["verdict"], fields["exhausted"]) == ("undetermined", "states")
+    assert fields["states"] < 100
+
+
 @pytest.mark.parametrize("workers", [1, 2])
 def test_a_budget_of_time_that_runs_out_leaves_a_property_undetermined(workers: int) -> None:
     fields = report("-n 4 -f 1 --property agreement --max-seconds 1e-6", workers)

@@ -50,9 +50,9 @@ def other_readings():
 @pytest.mark.parametrize(
     "question",
     [
-        Question(4, 1),
+        pytest.param(Question(4, 1), marks=slow),
         pytest.param(Question(5, 1), marks=slow),
-        pytest.param(Question(4, 1, EXPERIMENTS), marks=slow),
+        Question(4, 1, EXPERIMENTS),
         pytest.param(Question(4, 1, byzantine=(1, 2), views=2), marks=slow),
         pytest.param(Question(4, 1, byzantine=(), labels=3), marks=slow),
         pytest.param(Question(4, 1, adversary_labels=1, start_view=2), marks=slow),
@@ -71,6 +71,7 @@ def test_single_views_settle_only_what_holds_in_each_case(question: Question) ->
     assert settled.items() <= case_by_case(question).items()
 
 
+@slow
 def test_single_views_settle_agreement_only_if_quorums_meet() -> None:
     asked = properties_named(["agreement", "decided-validity"])
     assert set(by_single_views(Question(4, 1, properties=asked))) == {one.name for one in asked}
@@ -111,7 +112,9 @@ def repaired(nodes: int, faults: int, readings=HARDENED, **options) -> Question:
     "question",
     [
         repaired(4, 1, samples=2, byzantine=(1,)),
-        repaired(3, 1, SYNCHRONOUS, samples=2),
+        pytest.param(repaired(3, 1, SYNCHRONOUS, samples=2), marks=slow),
+        repaired(3, 1, SYNCHRONOUS, abstentions=True),
+        pytest.param(repaired(4, 1, samples=2, byzantine=(1,), abstentions=True), marks=long),
         *(
             pytest.param(repaired(*size, replace(readings, outcome=outcome), **more), marks=long)
             for readings, sizes in (
@@ -120,7 +123,7 @@ def repaired(nodes: int, faults: int, readings=HARDENED, **options) -> Question:
             )
             for size in sizes
             for outcome in ("plurality", "median")
-            for more in ({"labels": 3}, {"samples": 2})
+            for more in ({"labels": 3}, {"samples": 2}, {"abstentions": True})
         ),
         pytest.param(repaired(4, 1, samples=3), marks=long),
         pytest.param(repaired(7, 2), marks=long),

@@ -140,7 +140,7 @@ def test_the_output_says_if_a_run_may_not_be_a_shortest_one(
 def test_violated_comes_before_undetermined(capsys: Capture) -> None:
     """One property is violated and the others are undetermined, so the answer is ``violated``."""
     question = "-n 4 -f 1 --profile literal --predictions ?AAB --max-states 40 --workers 1"
-    answer = ask(capsys, question, 1)
+    answer = ask(capsys, f"{question} --engine reduced", 1)
     assert answer["verdict"] == "violated"
     assert {"violated", "undetermined"} <= {result["verdict"] for result in answer["results"]}
 

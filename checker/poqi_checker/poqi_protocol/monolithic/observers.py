@@ -153,7 +153,7 @@ class SignedObserver:
 
     def broken(self, seen: Sequence[Statements], *, stuck: bool) -> Sequence[str]:
         """Return the names of the properties that the honest nodes violate."""
-        signed = dict(zip(self._honest, seen, strict=True))
+        signed = dict(zip(self._honest, seen, strict=False))  # Nodes that can crash come last.
         if not self.could_fail and self._occurs(signed):
             self.could_fail.add(self._name)
         found = None if stuck else self._violation(self._config, signed)
