@@ -218,7 +218,8 @@ LOCKED = "lock on this evidence of ballot 0 by nodes 0, 1 and 3"
         ),
         (
             DecisionProof(2, 0, 0, evidence("AAA"), 0b111),
-            "proof of evidence [A from nodes 0, 1 and 2], sample 0, ballot 0: commits by nodes 0, 1 and 2",
+            "proof of evidence [A from nodes 0, 1 and 2], sample 0, ballot 0: "
+            "commits by nodes 0, 1 and 2",
         ),
     ],
 )

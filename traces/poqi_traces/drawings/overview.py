@@ -5,8 +5,10 @@ they sent to whom, and leaves nothing out.  An honest node's row has its answers
 with the quorum behind it.  Nodes with the same entries share a row.
 """
 
+import re
 import textwrap
 from collections.abc import Collection, Iterator, Sequence
+from itertools import chain
 from typing import NamedTuple, TypeAlias
 
 from poqi_common.words import counted
@@ -36,7 +38,7 @@ from poqi_traces.trace import Trace
 
 _LINE = 20
 """The height of a line in a cell, in pixels."""
-_WRAPS = 110, 80, 56, 44, 36, 30, 24, 18
+_WRAPS = 110, 80, 56, 44, 36, 30, 24, 18, 15
 """The lengths at which lines are broken; the one that leaves the largest letters is used."""
 
 
@@ -150,8 +152,8 @@ class Overview:
             case Decided(sample, label):
                 which = f" for sample {sample}" if len(self._trace.run.predicted) > 1 else ""
                 return _Entry("decision", f"decides {letter(label)}{which}", letter(label))
-            case Rejected():
-                return _Entry("name", "rejects the primary")
+            case Rejected(view=view):
+                return _Entry("name", f"rejects view {view}")
             case Conflicted():
                 return _Entry("", "conflict")
         return _Entry("name", "leaves it without a label")
@@ -213,9 +215,11 @@ def _about_labels(episode: Episode, node: int) -> Iterator[_Entry]:
     got = [one for one in episode.received.get(node, []) if isinstance(one, PrePrepare)]
     for says in () if commits else dict.fromkeys(message_label(one)[1] for one in got):
         yield _Entry("label", f"gets proposal {says}", says)
-    if any(isinstance(one, ViewChange) for one in sent):
+    results = episode.results.get(node, [])
+    is_rejected = any(isinstance(one, Rejected) for one in results)
+    if any(isinstance(one, ViewChange) for one in sent) and not is_rejected:
         yield _Entry("", "votes against")
-    elif sent and not commits and not episode.results.get(node):
+    elif sent and not commits and not results:
         yield _Entry("", f"sends {message_label(sent[-1])[0]}")
     for commit in commits[-1:]:
         says = message_label(commit)[1]
@@ -235,13 +239,18 @@ class _Table:
         wrap: int,
     ) -> None:
         self._nodes = [nodes for nodes, _ in rows]
-        self._cells = [[list(_wrapped(cell, wrap)) for cell in row] for _, row in rows]
+        # A decision is never broken, so the other lines of its column can be as long.
+        wraps = [
+            max([wrap, *(len(one.words) for one in chain(*column) if one.style == "decision")])
+            for column in zip(*(row for _, row in rows), strict=True)
+        ]
+        self._cells = [list(map(_wrapped, row, wraps)) for _, row in rows]
         entries = [entry for row in self._cells for cell in row for entry in cell]
         contents = sorted({entry.says for entry in entries if entry.says})
         self._inks = {says: f"ink{place % INKS}" for place, says in enumerate(contents)}
-        heights = [max(2, *map(len, row)) * _LINE + 10 for row in self._cells]
+        heights = [max(2, *map(len, row)) * _LINE + 8 for row in self._cells]
         widths = [
-            CHARACTER * max(len(entry.words) for cell in column for entry in cell) + 20
+            CHARACTER * max(len(entry.words) for cell in column for entry in cell) + 10
             for column in zip(*self._cells, strict=True)
         ]
         self.frame = frame = Frame(trace, sentences, self._nodes[1:], sum(widths), sum(heights))
@@ -271,13 +280,16 @@ class _Table:
         return svg_text(entry.style, left + 8, y + 6, entry.words)
 
 
-def _wrapped(cell: _Cell, wrap: int) -> Iterator[_Entry]:
-    for entry in cell:
-        lines = textwrap.wrap(
-            entry.words, wrap, subsequent_indent="\u00a0\u00a0", break_on_hyphens=False
-        )
-        for line in [entry.words] if entry.style == "decision" else lines:
-            yield entry._replace(words=line)
+def _wrapped(cell: _Cell, wrap: int) -> list[_Entry]:
+    wrapper = textwrap.TextWrapper(
+        wrap, subsequent_indent="\u00a0\u00a0", break_on_hyphens=False, break_long_words=False
+    )
+    # A number stays on the line of the word before it.
+    return [
+        entry._replace(words=line.replace("\0", " "))
+        for entry in cell
+        for line in wrapper.wrap(re.sub(r"(?<=[a-z]) (?=\d)", "\0", entry.words))
+    ]
 
 
 def _edges(start: int, sizes: Sequence[int], end: int) -> list[int]:

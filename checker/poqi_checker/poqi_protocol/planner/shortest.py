@@ -31,8 +31,8 @@ _GRACE = 0.5
 
 
 def work_for_shortest(nodes: int) -> int:
-    """Return the work for finding a shorter counterexample once one is known."""
-    return 15_000_000 if nodes <= FEW_NODES else 2_000_000
+    """Return the work of the search for shortest runs; that takes about a second or less."""
+    return 1_000_000 if nodes <= FEW_NODES else 400_000
 
 
 def shortened(

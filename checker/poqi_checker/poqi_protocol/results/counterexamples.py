@@ -17,7 +17,7 @@ from poqi_core.step import step
 from poqi_traces.shrink import RunShrinker
 from poqi_traces.shrinking.freedom import Freedom
 
-_MOST_EVENTS = 8_000
+_MOST_EVENTS = 6_000
 """How many events are tried to shrink all counterexamples of an answer; about a second."""
 
 _REPEATS = 200
