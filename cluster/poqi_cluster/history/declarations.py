@@ -2,7 +2,8 @@
 
 A node signs a declaration at its start and when it changes its model, and sends it to its peers.
 The leader attaches those that the history lacks to its next batch, so they need no decision of
-their own.  Until then the node abstains, as the history would name its earlier model for the vote.
+their own.  A node refuses a batch without its new declaration, as the history would name its
+earlier model for the vote.  If it has voted on the sample before the change, it abstains instead.
 A declaration proves what a node has claimed to run, not what it has run.
 """
 
@@ -97,6 +98,11 @@ class Declarations:
         named = _latest(one for one in known if one.sample <= sample)
         return any(_model_in(one) != _model_in(self.latest.get(node, one)) for one in named)
 
+    def is_omitted(self, sample: int, parts: Iterable[BatchPart]) -> bool:
+        """Return whether a batch lacks a declaration with which this node could vote on it."""
+        own = self.latest.get(self._folder.number)
+        return own is not None and own.sample <= sample and self.misnames_vote(sample, parts)
+
     def attached_to(self, parts: tuple[BatchPart, ...]) -> tuple[BatchPart, ...]:
         """Return a batch with the declarations that the history lacks."""
         new = [
@@ -104,6 +110,6 @@ class Declarations:
             for node, one in self.latest.items()
             if node not in self._recorded or _model_in(self._recorded[node]) != _model_in(one)
         ]
-        if not new or not parts:
+        if not parts or set(new) <= set(parts[0].models):
             return parts
         return structs.replace(parts[0], models=tuple(new[:MOST_DECLARATIONS])), *parts[1:]

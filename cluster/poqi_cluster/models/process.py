@@ -97,6 +97,7 @@ class FunctionProcess(Generic[Argument, Returned]):
     Attributes:
         timeout: the seconds that one call may take.
         version: what the loader has said about the function at the latest start.
+        is_retired: True once :meth:`retire` has been called.
     """
 
     def __init__(
@@ -122,6 +123,7 @@ class FunctionProcess(Generic[Argument, Returned]):
         self._guard: subprocess.Popen[bytes] | None = None
         self._connection: Connection[Argument, _Reply] | None = None
         self.version: str | None = ""
+        self.is_retired = False
 
     async def start(self) -> None:
         """Start the process, and wait until the function is loaded.
@@ -175,9 +177,14 @@ class FunctionProcess(Generic[Argument, Returned]):
         async with self._turn:
             await self._start_if_ended()
 
+    @property
+    def is_running(self) -> bool:
+        """Whether the process has been started, and has not ended."""
+        return self._process is not None and self._process.is_alive()
+
     async def _start_if_ended(self) -> None:
         # The kernel may have killed an idle process for its memory.  No input is to blame for that.
-        if self._process is None or not self._process.is_alive():
+        if not self.is_running:
             self.stop()
             await self.start()
 
@@ -222,6 +229,7 @@ class FunctionProcess(Generic[Argument, Returned]):
 
     async def retire(self) -> None:
         """Stop the process once the calls in progress have finished."""
+        self.is_retired = True
         await asyncio.sleep(_LATE_CALLS)
         async with self._turn:
             self.stop()

@@ -54,6 +54,9 @@ is assumed to take at least ``_LEAST_SECONDS``.
 _SLOW_FOR = 600.0
 """Seconds for which a client counts as slow after its inputs took long."""
 
+_TOO_SLOW = 0.1
+"""Seconds that a call must take before the model is blamed for missing a vote."""
+
 _MOST_ANSWERED_CLIENTS = 1_000
 
 ClientId: TypeAlias = tuple[int, str]
@@ -78,7 +81,7 @@ class Request:
         must_be_alone: True if the request must not share a model call with others.
         in_parts: True if the model must get the inputs a few at a time, because some of them may
             make it hang or crash.
-        not_before: the earliest time at which this node proposes the request again (backoff).
+        backs_off: True while this node waits before it proposes the request again.
         needs_no_model: True if the node votes without its model, as on membership changes.
         is_repeated: True once the request has stayed without labels, or if a peer has revived it.
     """
@@ -93,7 +96,7 @@ class Request:
     tries: int = 0
     must_be_alone: bool = False
     in_parts: bool = False
-    not_before: float = 0.0
+    backs_off: bool = False
     needs_no_model: bool = False
     is_repeated: bool = False
 
@@ -164,6 +167,7 @@ class ModelQueue:
 
     Attributes:
         model: the model that has given the labels of all waiting requests.
+        busy_seconds: the duration of all its successful calls so far.
         failures: how often the model has failed for some or all inputs of a call.
         last_failure: the reason of the model's latest failure.
         has_answered: True if the latest call gave labels.
@@ -185,8 +189,13 @@ class ModelQueue:
         self._second = self._own = model.copy()
         self._waiting, self._answered = waiting, answered
         self._needed, self._second_needed = asyncio.Event(), asyncio.Event()
+        self._call: _Call | None = None
+        """Model call in progress for clients that are not slow, or None."""
+        self._is_too_late = False
+        """True if the model is to be started again before its next call."""
         self._slow_call: _Call | None = None
         """Model call in progress for slow clients, or None."""
+        self.busy_seconds = 0.0
         self.failures, self._warning = 0, RepeatedWarning()
         self.last_failure, self.has_answered = "", True
         self._seconds, self._inputs = _LONG, MOST_INPUTS
@@ -222,6 +231,28 @@ class ModelQueue:
         self.model = before.model
         self.failures, self.last_failure = before.failures, before.last_failure
         self.has_answered = before.has_answered
+
+    @property
+    def latest_seconds(self) -> float:
+        """The duration of the model's latest successful call."""
+        return self._seconds
+
+    @property
+    def problem(self) -> str:
+        """Why the model gives no labels at present; "" if it does."""
+        if not self.has_answered:
+            return self.last_failure
+        is_overdue = self._call is not None and self._call.seconds > self._patience(self._call)
+        return "it does not answer" if is_overdue else ""
+
+    def is_too_slow(self, others: float) -> bool:
+        """Return whether no leader would wait for the model, if ``others`` need so many seconds."""
+        seconds = max(self._seconds, self._call.seconds if self._call else 0.0)
+        return seconds > max(_TOO_SLOW, 2 * others)
+
+    def start_again(self) -> None:
+        """Load the model in a new process before its next call, as it is always too late."""
+        self._is_too_late = True
 
     def seconds(self, inputs: int) -> float:
         """Estimate how many seconds the model takes for this many inputs."""
@@ -281,12 +312,18 @@ class ModelQueue:
             await self._needed.wait()
             self._needed.clear()
             while requests := self._next(slow=False):
-                call = _Call(self._model, requests)
-                if await self._takes_long(call):
+                if self._is_too_late:
+                    await self._model.start_again("it is always too late to vote")
+                    self._is_too_late = False
+                    continue
+                call = self._call = _Call(self._model, requests)
+                takes_long, self._call = await self._takes_long(call), None
+                if takes_long:
                     self._swap_processes(call)
                 else:
                     if call.shows_speed:
                         self._seconds, self._inputs = call.seconds, call.inputs
+                        self.busy_seconds += call.seconds
                     self._end(call)
 
     async def _answer_slow_clients(self) -> None:

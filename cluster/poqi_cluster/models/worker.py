@@ -4,12 +4,17 @@ What a model can be, and how it is loaded, is in :mod:`poqi_runner.models.load`.
 
 If the model raises an exception, hangs or crashes, it is retried with fewer inputs at a time, so
 that the other inputs still get labels.  The node continues without the labels that are missing.
+
+An input can also leave the process alive but broken, as an error of a GPU does.  So after a call
+without any label, the model gets an input that it has labelled before.  If that fails too, the
+model is started again.
 """
 
 import os
 import sys
 from collections import deque
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from time import monotonic
@@ -24,6 +29,7 @@ from poqi_cluster.models.identity import DeclaredModel, with_digest
 from poqi_cluster.models.labels import Labels as Labels
 from poqi_cluster.models.labels import ModelAnswer, labels_from_numbers, read_answer
 from poqi_cluster.models.process import FunctionProcess, ProcessEndedError
+from poqi_cluster.monitoring.log import LOG
 from poqi_common.words import listed
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.models.load import load_model
@@ -223,11 +229,27 @@ def _classifier(
     return lambda inputs: answer_in_parts(classify, inputs, seconds / 2)
 
 
+_MOST_FAILED_CALLS = 8
+"""Number of failed calls after which a model is started again if it has never given a label."""
+
+_FIRST_PAUSE, _LONGEST_PAUSE = 2.0, 3600.0
+"""Seconds between restarts that may not help, such as while a model's server is down.  The pause
+doubles, and is at least ``_TIMES_LOADING`` times as long as the model takes to load."""
+
+_TIMES_LOADING = 10
+
+
 @dataclass
 class _LatestLoad:
-    """The digest that any process of a model has loaded last."""
+    """What all processes of a model share.
+
+    Attributes:
+        digest: the digest that any of them has loaded last.
+        labelled: the latest input that any of them has labelled, as a batch of one.
+    """
 
     digest: str = ""
+    labelled: Inputs | None = None
 
 
 class ModelProcess(FunctionProcess[Inputs, ModelAnswer]):
@@ -243,6 +265,7 @@ class ModelProcess(FunctionProcess[Inputs, ModelAnswer]):
     """
 
     problem, has_ended = "", False
+    _failed_calls, _pause, _paused_until = 0, 0.0, 0.0
 
     def __init__(
         self,
@@ -283,6 +306,65 @@ class ModelProcess(FunctionProcess[Inputs, ModelAnswer]):
         if self.version != self._latest.digest:
             self.stop()
         await super()._start_if_ended()
+
+    async def call(self, argument: Inputs, seconds: float | None = None) -> ModelAnswer:
+        """Call the model, and start it again if the call has left its process broken.
+
+        Raises:
+            ProcessEndedError: the process crashed, was killed on timeout, or was broken.
+            ClusterError: the model failed; the message says why.
+        """
+        try:
+            answer = await super().call(argument, seconds)
+        except ProcessEndedError:
+            raise
+        except ClusterError as error:
+            await self._replace_if_broken(str(error))
+            raise
+        first = next((at for at, label in enumerate(answer.labels) if label != ABSTAINS), None)
+        if first is not None:
+            if self._failed_calls:  # The outage is over, and the next one may have another cause.
+                self._failed_calls, self._pause, self._paused_until = 0, 0.0, 0.0
+            self._latest.labelled = argument[first : first + 1].copy()
+        elif answer.problem:
+            await self._replace_if_broken(answer.problem)
+        return answer
+
+    async def _replace_if_broken(self, reason: str) -> None:
+        """Start the model again if it fails on everything, after a call has failed for ``reason``.
+
+        Raises:
+            ProcessEndedError: the process was broken, and the new one works.
+        """
+        self._failed_calls += 1
+        is_unknown = self._latest.labelled is None and self._failed_calls < _MOST_FAILED_CALLS
+        must_wait = is_unknown or self.is_retired or monotonic() < self._paused_until
+        if must_wait or await self._labels_again():
+            return
+        await self.start_again(f"it fails on every input: {reason}")
+        if await self._labels_again():
+            self._pause = self._paused_until = 0.0
+            raise ProcessEndedError(reason)
+
+    async def _labels_again(self) -> bool:
+        """Return whether the model gives a label for an input that it has labelled before."""
+        if self._latest.labelled is not None and self.is_running:
+            with suppress(ClusterError):
+                return (await super().call(self._latest.labelled)).labels != (ABSTAINS,)
+        return False
+
+    async def start_again(self, reason: str) -> None:
+        """Load the model in a new process, unless that was tried a short time ago."""
+        began = monotonic()
+        if began < self._paused_until:
+            return
+        LOG.warning("the model is started again, as %s", reason)
+        self.stop()
+        with suppress(ClusterError):  # The next call tries again, and reports the reason.
+            await self.be_ready()
+        least = max(_FIRST_PAUSE, _TIMES_LOADING * (monotonic() - began))
+        self._pause = min(max(2 * self._pause, least), _LONGEST_PAUSE)
+        self._paused_until = monotonic() + self._pause
 
     @property
     def loaded(self) -> DeclaredModel:

@@ -4,62 +4,36 @@ A ballot is one attempt to decide a batch.  Its leader chooses and announces the
 signed predictions of all nodes that are not slow, and proposes them as the *evidence* from which
 the labels are computed.  If the leader fails, the next leader can announce another batch.
 
+A node votes only on inputs that it holds, and only with what its model has returned for them.  It
+cannot leave a ballot before it has voted.  So if it cannot vote on the leader's batch in time, it
+votes on a batch of its own.
+
 After a decision, nodes wait a moment for more requests: clients that were just answered often ask
 again at once, and a large batch takes hardly longer than a small one.
 """
 
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
+from typing import TypeAlias
 
 from poqi_cluster.inputs import MOST_INPUTS, batch_digest
 from poqi_cluster.membership.changes import ACCEPTED
+from poqi_cluster.models.queue import Request
+from poqi_cluster.models.worker import Labels
 from poqi_cluster.network.wire import BatchFrame, BatchPart
+from poqi_cluster.node.peers import SpeedOfNodes
 from poqi_cluster.node.replica import CoreAndJournal
 from poqi_cluster.node.requests import RequestPool
 from poqi_cluster.storage.records import ClassifiedEntry, TimerEntry
 from poqi_core.messages.prediction import ABSTAINS, Batch
 from poqi_core.node.state import has_begun
 
-_OUTLIER_MARGIN = 0.3
-"""Margin, in seconds, that limits how much one slow decision raises :attr:`SpeedOfNodes.usual`.
+_Check: TypeAlias = Callable[[tuple[BatchPart, ...]], bool]
 
-That attribute is the moving average of the time per decision.  A decision enters it with at most
-twice the current average plus this margin, because a long outage says little about the next batch.
-"""
-
-
-class SpeedOfNodes:
-    """One node's measurements of decision latency and of slow peers.
-
-    Attributes:
-        slow: the peers that have timed out, and have not voted, led or reconnected since.
-        usual: the moving average of a decision's duration, in seconds.
-    """
-
-    def __init__(self, peers: Collection[int], faults: int) -> None:
-        self._peers, self._faults = set(peers), faults
-        self.slow: set[int] = set()
-        self.usual = 0.0
-
-    def absent(self, connected: Collection[int]) -> set[int]:
-        """Return the disconnected or slow peers, which this node does not wait for.
-
-        If more than f peers are disconnected or slow, return an empty set: the remaining nodes are
-        too few to decide, so this node has to wait.
-        """
-        absent = self._peers.difference(connected) | self.slow
-        return absent if len(absent) <= self._faults else set()
-
-    def note_decision(self, began: float) -> None:
-        """Update the moving average with the duration of the latest decision.
-
-        ``began`` is the time at which the node got the batch; 0 if it did not get it.
-        """
-        if began:
-            # Clip the duration: a long outage says little about the next batch.
-            seconds = min(time.monotonic() - began, 2 * self.usual + _OUTLIER_MARGIN)
-            self.usual += (seconds - self.usual) / 8
+_MOST_OFFERS = 2
+"""Number of batches that a node takes from the leader in one ballot.  An honest leader announces a
+second one if it cannot vote on its first."""
 
 
 @dataclass
@@ -67,19 +41,34 @@ class _BatchInProgress:
     """Progress of one node with the current batch.
 
     Attributes:
-        parts: the requests of the batch; empty until the node knows the batch.
-        digest: the hash of the batch (:func:`.batch_digest`).
-        followed_ballot: the last ballot in which the node adopted the leader's batch; -1 if none.
-        refused_ballot: the last ballot in which the node refused the leader's batch; -1 if none.
+        parts: the requests on which the node votes; empty until it has such a batch.
+        digest: the hash of that batch (:func:`.batch_digest`).
         began: the time at which the node first had a batch to decide, after the previous decision.
-            The time stays the same if another batch replaces that one.
     """
 
     parts: tuple[BatchPart, ...] = ()
     digest: int = 0
-    followed_ballot: int = -1
-    refused_ballot: int = -1
     began: float = 0.0
+
+
+@dataclass
+class _Offer:
+    """What the leader of one ballot has announced.
+
+    Attributes:
+        count: the number of batches that it has announced.
+        parts: the latest of them.
+        is_on_time: True if its time was right when it arrived.
+        is_open: True while the node waits for its inputs or their labels.
+        is_refused: True if the node will not vote on it.
+    """
+
+    ballot: int = -1
+    count: int = 0
+    parts: tuple[BatchPart, ...] = ()
+    is_on_time: bool = False
+    is_open: bool = False
+    is_refused: bool = False
 
 
 class CurrentBatch:
@@ -87,9 +76,8 @@ class CurrentBatch:
 
     Attributes:
         announced: the latest batch that each node has announced as a leader.
-        must_vote: True if the node must vote now, even if its model has not answered or inputs are
-            missing.
-        lacks_inputs: True if the node must ask for missing inputs.
+        is_overdue: True if the node has waited too long to vote, so any batch will do.
+        lacking: the names of the requests in the leader's batch that this node does not hold.
     """
 
     def __init__(
@@ -116,7 +104,9 @@ class CurrentBatch:
     def end(self) -> None:
         """Forget the batch after its decision."""
         self._current = _BatchInProgress()
-        self.must_vote = self.lacks_inputs = False
+        self._offer = _Offer()
+        self.is_overdue = False
+        self.lacking: list[bytes] = []
 
     @property
     def parts(self) -> tuple[BatchPart, ...]:
@@ -125,8 +115,8 @@ class CurrentBatch:
 
     @property
     def names(self) -> list[bytes]:
-        """Hashes that identify the requests of the current batch."""
-        return [part.request for part in self.parts]
+        """Hashes that identify the requests of the current batch, and of the leader's."""
+        return [part.request for part in (*self.parts, *self._offer.parts)]
 
     @property
     def began(self) -> float:
@@ -134,53 +124,82 @@ class CurrentBatch:
         return self._current.began
 
     @property
+    def offer(self) -> tuple[int, int, int]:
+        """A value that identifies the leader's latest announcement."""
+        return self._core.state.sample, self._offer.ballot, self._offer.count
+
+    @property
     def is_refused(self) -> bool:
         """Whether the node does not vote on the batch of this ballot's leader."""
-        return self._current.refused_ballot == self._core.state.ballots.ballot
+        return self._offer.is_refused and self._offer.ballot == self._core.state.ballots.ballot
 
-    def follow(self, leader: int, accepts: Callable[[tuple[BatchPart, ...]], bool]) -> None:
-        """Adopt the batch that this ballot's ``leader`` has announced, if the node ``accepts`` it.
+    def follow(self, leader: int, is_on_time: _Check, names_model: _Check) -> None:
+        """Adopt the batch of this ballot's ``leader``, once this node's model has answered it.
 
-        Once every node has led in vain, any batch will do, so wrong clocks cannot stop a cluster.
+        The node refuses a batch with wrong sizes.  It also refuses one with a wrong time, or
+        without its new model, until every node has led in vain: wrong clocks cannot stop a cluster.
         """
+        self._enter_ballot()
         announced, state = self.announced.get(leader), self._core.state
-        if announced is None or announced.sample != state.sample:
+        offer, self.lacking = self._offer, []
+        if announced is not None and announced.sample == state.sample:
+            if announced.parts != offer.parts and offer.count < _MOST_OFFERS:
+                offer = self._offer = _Offer(offer.ballot, offer.count + 1, announced.parts)
+                # The others may decide it even if this node does not vote.
+                self._core.batches[batch_digest(offer.parts)] = offer.parts
+                self._current.began = self._current.began or time.monotonic()
+                offer.is_open, offer.is_on_time = True, is_on_time(offer.parts)
+        if not offer.is_open:
             return
-        ballot, parts = state.ballots.ballot, announced.parts
-        if self._current.followed_ballot < ballot:
-            self._current.followed_ballot = ballot
-            if ballot >= self._core.config.nodes or parts == self.parts or accepts(parts):
-                self.begin(parts)
-            else:  # The others may decide it all the same.
-                self._current.refused_ballot = ballot
-                self._core.batches[batch_digest(parts)] = parts
+        is_any = offer.ballot >= self._core.config.nodes or offer.parts == self.parts
+        is_wrong = not is_any and not (offer.is_on_time and names_model(offer.parts))
+        if is_wrong or self._requests.has_wrong_size(offer.parts):
+            offer.is_open, offer.is_refused = False, True
+        elif self._labels(offer.parts) is None:
+            self.lacking = self.lacks(offer.parts)
+        else:
+            offer.is_open = False
+            self.begin(offer.parts)
 
     def renew(self, completed: Callable[[tuple[BatchPart, ...]], tuple[BatchPart, ...]]) -> None:
-        """Give the batch of a failed ballot the present time, as the leader of a later one."""
-        log = self._core.state.ballots
-        if self._current.followed_ballot < log.ballot and log.ballot and log.candidate is None:
-            self._current.followed_ballot = log.ballot
+        """Give the batch the present time and models, as a leader.
+
+        That is due in a later ballot, and if the node's model has changed since it chose the batch.
+        """
+        state, self.lacking = self._core.state, []
+        log = state.ballots
+        is_later = self._enter_ballot() and log.ballot > 0
+        is_changed = not self.has_voted and self._is_misnamed(state.sample, self.parts)
+        if log.candidate is None and (is_later or is_changed):
             self.begin(completed(self.parts))
+
+    def _enter_ballot(self) -> bool:
+        """Forget the announcement of an earlier ballot; return whether this ballot is new."""
+        state, before = self._core.state, self._offer.ballot
+        if before == state.ballots.ballot:
+            return False
+        # It would count as the first announcement when its sender leads again.
+        leader = self._core.config.leader(state.sample, before)
+        known = self.announced.get(leader)
+        if before >= 0 and known is not None and known.sample == state.sample:
+            del self.announced[leader]
+        self._offer = _Offer(state.ballots.ballot)
+        return True
 
     def begin(self, parts: tuple[BatchPart, ...]) -> None:
         """Make the requests ``parts`` the current batch, on which the node will vote."""
-        if not parts:
-            return
         current = self._current
-        if parts != current.parts:
+        if parts and parts != current.parts:
             digest, answers = batch_digest(parts), self._core.answers
-            if _requests_in(parts) != _requests_in(current.parts):
-                self.must_vote = False
-            elif current.digest in answers:  # Only the time differs, so the vote need not wait.
-                answers.setdefault(digest, answers[current.digest])
+            if (labels := self._given(parts)) is not None:
+                answers[digest] = labels
             current.parts, current.digest = parts, digest
             self._core.batches[current.digest] = parts
             current.began = current.began or time.monotonic()
-        self.lacks_inputs = bool(self.request_model())
 
-    def request_model(self) -> list[bytes]:
-        """Queue the batch for the model; return the names of the requests that this node lacks."""
-        return self._requests.release(self.names)
+    def lacks(self, parts: tuple[BatchPart, ...]) -> list[bytes]:
+        """Let the requests of a batch wait for a decision; return the names of unknown ones."""
+        return self._requests.release(part.request for part in parts)
 
     @property
     def has_voted(self) -> bool:
@@ -188,18 +207,36 @@ class CurrentBatch:
         said = self._core.state.prediction
         return isinstance(said, Batch) and said.digest == self._current.digest
 
-    def vote(self) -> bool:
-        """Vote on the batch if the model has labelled it; return whether a vote was cast.
+    @property
+    def needs_other(self) -> bool:
+        """Whether the node has waited too long for a batch on which it can vote."""
+        if not self.is_overdue or self.has_voted:
+            return False
+        return not self.parts or self._labels(self.parts) is None
 
-        If ``must_vote`` is set, the node votes at once, and abstains on inputs without a label.
-        """
+    def _given(self, parts: tuple[BatchPart, ...]) -> Labels | None:
+        """Return the node's earlier vote on this batch, or on one that differs only in its time."""
+        answers = self._core.answers
+        if answers and (digest := batch_digest(parts)) in answers:
+            return answers[digest]
+        is_same = _requests_in(parts) == _requests_in(self.parts)
+        return answers.get(self._current.digest) if is_same else None
+
+    def _labels(self, parts: tuple[BatchPart, ...]) -> Labels | None:
+        """Return the node's vote on a batch; None while it lacks inputs or their labels."""
+        labels = self._given(parts)
+        if labels is None:
+            self.lacks(parts)
+            labels = self._requests.labels(parts)
+            if labels and self._is_misnamed(self._core.state.sample, parts):
+                labels = tuple(label if label == ACCEPTED else ABSTAINS for label in labels)
+        return labels
+
+    def vote(self) -> bool:
+        """Vote on the batch if the model has answered it; return whether a vote was cast."""
         if not self.parts or self.has_voted:
             return False
-        labels = self._core.answers.get(self._current.digest)
-        if labels is None:
-            labels = self._requests.labels(self.parts, must_vote=self.must_vote)
-            if labels and self._is_misnamed(self._core.state.sample, self.parts):
-                labels = tuple(label if label == ACCEPTED else ABSTAINS for label in labels)
+        labels = self._labels(self.parts)
         return labels is not None and self._core.process(ClassifiedEntry(self.parts, labels))
 
 
@@ -220,8 +257,9 @@ class RequestPause:
     The pause ends early once the expected number of requests has arrived.
     """
 
-    def __init__(self, speed: SpeedOfNodes) -> None:
-        self._speed, self._last = speed, 0.0
+    def __init__(self) -> None:
+        self._last = self._usual = 0.0
+        """The time of the latest decision, and the moving average of a decision's duration."""
         self._lately_waiting = self._just_answered = 0
         """Two counts that tell how many requests to expect during the pause.
 
@@ -236,7 +274,7 @@ class RequestPause:
         The usual length of the pause is multiplied by ``times``.
         """
         since = time.monotonic() - self._last
-        return times * min(self._speed.usual, _LONGEST_PAUSE) - since
+        return times * min(self._usual, _LONGEST_PAUSE) - since
 
     def all_have_asked(self, requests: int) -> bool:
         """Return whether the node should now forward its clients' new requests to its peers.
@@ -256,19 +294,26 @@ class RequestPause:
         """
         return requests >= self._lately_waiting or self.seconds_left(2) <= 0
 
-    def note_decision(self, requests: int, answered: int) -> None:
+    def note_decision(self, requests: int, answered: int, began: float) -> None:
         """Begin the pause after a decision.
 
         ``requests`` is the number of requests that waited before the decision.  ``answered`` is the
-        number of requests from this node's clients that the decision has answered.
+        number of requests from this node's clients that the decision has answered.  ``began`` is
+        the time at which the node got the batch; 0 if it did not get it.
         """
+        if began:
+            self._usual += (min(time.monotonic() - began, 2 * _LONGEST_PAUSE) - self._usual) / 8
         self._lately_waiting = max(requests, self._lately_waiting // 2)
         self._just_answered = answered
         self._last = time.monotonic()
 
 
 class Leadership:
-    """A node's part in leading ballots: choosing batches, proposing, and changing the leader."""
+    """A node's part in leading ballots: choosing batches, proposing, and changing the leader.
+
+    Attributes:
+        is_pausing: True while the node leads, and waits for more requests for its batch.
+    """
 
     def __init__(
         self,
@@ -280,29 +325,51 @@ class Leadership:
         speed: SpeedOfNodes,
         connected: Callable[[], Collection[int]],
         completed: Callable[[tuple[BatchPart, ...]], tuple[BatchPart, ...]],
-        accepts: Callable[[tuple[BatchPart, ...]], bool],
+        is_on_time: _Check,
+        names_model: _Check,
     ) -> None:
         """Prepare to lead and to follow.
 
-        ``completed`` adds the time and the declared models to a batch.  ``accepts`` returns whether
-        the time in another leader's batch is right.
+        ``completed`` adds the time and the declared models to a batch.  ``is_on_time`` and
+        ``names_model`` return whether these are right in another leader's batch.
         """
-        self._completed, self._accepts = completed, accepts
+        self._completed, self._is_on_time, self._names_model = completed, is_on_time, names_model
         self._number, self._core, self._requests, self._batch = number, core, requests, batch
         self._pause, self._speed, self._connected = pause, speed, connected
+        self.is_pausing = False
+        self._measured = -1
+        """The latest sample for which the node has measured how long the votes took."""
 
     def leader(self) -> int:
         """Return the number of the node that leads the current ballot."""
         state = self._core.state
         return self._core.config.leader(state.sample, state.ballots.ballot)
 
-    def absent(self) -> set[int]:
-        """Return the disconnected or slow peers, which this node does not wait for.
+    @property
+    def is_leader_absent(self) -> bool:
+        """Whether the leader is disconnected or suspected, so this node does not wait for it."""
+        # Once every node has led in vain, some suspicion must be wrong.
+        is_early = self._core.state.ballots.ballot < self._core.config.nodes
+        suspects = self._speed.late_leaders.current() if is_early else ()
+        return self.leader() in self._speed.absent(self._connected(), suspects)
 
-        If more than f peers are disconnected or slow, return an empty set: the remaining nodes are
-        too few to decide, so this node has to wait.
-        """
-        return self._speed.absent(self._connected())
+    @property
+    def lacks_votes(self) -> bool:
+        """Whether this node leads the first ballot, and has its own vote but too few others."""
+        state, config = self._core.state, self._core.config
+        log = state.ballots
+        is_first = log.ballot == 0 and log.candidate is None and state.prediction is not None
+        is_few = len(log.collected) < config.evidence_size
+        return is_first and is_few and self.leader() == self._number
+
+    def measure_collection(self) -> None:
+        """Measure, once in each of this node's turns, how long it waits for enough votes."""
+        state, lacks_votes = self._core.state, self.lacks_votes
+        leads = state.ballots.ballot == 0 and self.leader() == self._number
+        has_votes = leads and state.prediction is not None and not lacks_votes
+        is_new = has_votes and self._measured != state.sample
+        self._measured = state.sample if has_votes else self._measured
+        self._speed.note_collection(lacks_votes=lacks_votes, has_votes=is_new)
 
     def choose_batch(self) -> BatchFrame | None:
         """Choose the next batch as the leader, or adopt the leader's batch as a follower.
@@ -310,22 +377,29 @@ class Leadership:
         Returns the frame to announce if this node leads and has a new batch, and otherwise None.
         """
         leader, batch = self.leader(), self._batch
+        self.is_pausing = False
         if leader != self._number:
-            batch.follow(leader, self._accepts)
+            batch.follow(leader, self._is_on_time, self._names_model)
             return None
-        if not batch.parts and self._can_choose():
-            self.begin_batch()
-        if batch.parts:
-            batch.renew(self._completed)
+        if not batch.parts and len(self._requests):
+            self.is_pausing = not self._can_choose()
+            if not self.is_pausing:
+                batch.begin(self._completed(next_batch(self._requests)))
+        # After a restart, the node may have lost the inputs of its vote, and so may all others.
+        elif self._core.state.ballots.candidate is None and batch.lacks(batch.parts):
+            self.begin_answered()
+        batch.renew(self._completed)
         frame = BatchFrame(self._core.state.sample, batch.parts)
         if not batch.parts or batch.announced.get(self._number) == frame:
             return None
         batch.announced[self._number] = frame
         return frame
 
-    def begin_batch(self) -> None:
-        """Begin a batch of the requests that are next in the queue."""
-        self._batch.begin(self._completed(next_batch(self._requests)))
+    def begin_answered(self) -> bool:
+        """Begin a batch of requests that the model has answered; return False if there are none."""
+        parts = answered_batch(self._requests)
+        self._batch.begin(self._completed(parts))
+        return bool(parts)
 
     def _can_choose(self) -> bool:
         """Return whether this leader can choose a batch now, without waiting for more requests."""
@@ -335,55 +409,79 @@ class Leadership:
     def close_collection(self) -> bool:
         """Propose the collected predictions as evidence, if this node leads and has them all.
 
-        Absent peers (:meth:`absent`) are not waited for.  Returns whether the collection was
-        closed.
+        Disconnected and suspected peers are not waited for.  Returns whether it has proposed.
         """
         state = self._core.state
         log = state.ballots
         if state.prediction is None or self.leader() != self._number:
             return False
-        present = set(range(self._core.config.nodes)) - self.absent()
+        absent = self._speed.absent(self._connected(), self._speed.late_voters.current())
+        present = set(range(self._core.config.nodes)) - absent
         heard = {signed.node for signed in log.collected}
         changed = {change.node for change in log.changes if change.ballot == log.ballot}
         if not present <= heard or (log.ballot and not present <= changed):
             return False
         return self._core.process(TimerEntry(collection=True))
 
-    def propose_without_some(self) -> None:
-        """Propose the predictions collected so far as evidence, and mark missing peers as slow."""
-        heard = {signed.node for signed in self._core.state.ballots.collected}
-        everybody = set(range(self._core.config.nodes))
-        self._speed.slow |= everybody - heard - {self._number}
-        self._core.process(TimerEntry(collection=True))
+    def propose_without_some(self, timeout: float) -> None:
+        """Propose the predictions collected so far, and suspect the peers that have sent none.
 
-    def leave_ballot(self) -> bool:
-        """Move to the next ballot after a timeout.
-
-        If too few nodes have entered the current ballot so far, stay in it and return False.
+        ``timeout`` is that of a first ballot.
         """
+        heard = {signed.node for signed in self._core.state.ballots.collected}
+        if self._core.process(TimerEntry(collection=True)):
+            for peer in set(self._connected()) - heard:
+                self._speed.late_voters.add(peer, timeout)
+
+    @property
+    def can_leave(self) -> bool:
+        """Whether enough nodes take part in the ballot, so that it can time out."""
         # A node that left a ballot before the others entered it would stay ahead of them forever.
-        if not has_begun(self._core.config, self._core.state.ballots):
+        # A leader with a quick model would desert peers that are about to vote.
+        return has_begun(self._core.config, self._core.state.ballots) and not self.lacks_votes
+
+    def leave_ballot(self, timeout: float) -> bool:
+        """Move to the next ballot; return False if too few nodes take part in this one so far.
+
+        ``timeout`` is that of a first ballot.
+        """
+        if not self.can_leave:
             return False
-        self._speed.slow |= {self.leader()} - {self._number}
+        if self.leader() in self._connected() and not self._batch.is_refused:
+            self._speed.late_leaders.add(self.leader(), timeout)
         self._core.process(TimerEntry(collection=False))
         return True
 
 
 def next_batch(requests: RequestPool) -> tuple[BatchPart, ...]:
-    """Return the requests for the next batch, in the order of the queue."""
-    parts: list[BatchPart] = []
-    left, unanswered, queue = MOST_INPUTS, 0, requests.model_queue
+    """Return the requests for the next batch: those that the model has answered, or soon will."""
+    return _batch_of(_answered(requests, or_soon=True))
+
+
+def answered_batch(requests: RequestPool) -> tuple[BatchPart, ...]:
+    """Return the requests for a batch on which the node can vote at once."""
+    return _batch_of(_answered(requests, or_soon=False))
+
+
+def _answered(requests: RequestPool, *, or_soon: bool) -> Iterable[tuple[bytes, Request]]:
+    unanswered, queue = 0, requests.model_queue
     for name, request in requests.in_order():
-        if request.not_before > time.monotonic():
+        if request.backs_off:
             continue
-        inputs = len(request.inputs)
         if request.labels is None:
-            unanswered += inputs
-            if not queue.answers_soon(request, unanswered):
+            unanswered += len(request.inputs)
+            if not (or_soon and queue.answers_soon(request, unanswered)):
                 queue.wake()
                 continue
-        left -= inputs
+        yield name, request
+
+
+def _batch_of(requests: Iterable[tuple[bytes, Request]]) -> tuple[BatchPart, ...]:
+    """Return as many of the first ``requests`` as fit into a batch."""
+    parts, left = list[BatchPart](), MOST_INPUTS
+    for name, request in requests:
+        left -= len(request.inputs)
         if left < 0:
             break
-        parts.append(BatchPart(name, inputs))
+        parts.append(BatchPart(name, len(request.inputs)))
     return tuple(parts)

@@ -109,6 +109,11 @@ class InputSender:
             else:  # Nodes of release 0.1 do not understand the frame, and need the inputs.
                 self._send_inputs(awaited, [peer])
 
+    def relay(self, names: list[bytes]) -> None:
+        """List the requests of a batch that this node began alone, as peers may lack them."""
+        self.relayed = names
+        self.announce()
+
     def ask_to_join(self, names: list[bytes], sample: int) -> None:
         """Ask the peers to decide these waiting requests, even if they have answered them."""
         if names:
@@ -177,7 +182,7 @@ class InputSender:
                 undecided.append(name)
             if answer is not None:
                 answers[answer.signature] = answer
-        lacking = self._requests.release(undecided)
+        lacking = self._requests.release(undecided, peer)
         if lacking:
             self._connections.send(peer, packed(FetchFrame(tuple(lacking[:MOST_INPUTS]))))
         return answers.values()
@@ -198,9 +203,12 @@ class InputSender:
         """
         self._requests.drop_unwanted(source, {*kept, *self._answers.awaited()})
 
-    def fetch(self, names: Collection[bytes], leader: int) -> None:
-        """Ask the ``leader`` for the inputs of some requests, unless they are on their way."""
+    def not_coming(self, names: Iterable[bytes]) -> list[bytes]:
+        """Return the ``names`` of those requests that no peer says it is still sending."""
         coming = frozenset[bytes]().union(*self._arriving.values())
-        lacking = tuple(name for name in names if name not in coming)
-        if lacking:
-            self._connections.send(leader, packed(FetchFrame(lacking)))
+        return [name for name in names if name not in coming]
+
+    def fetch(self, names: Collection[bytes], leader: int) -> None:
+        """Ask the ``leader`` for the inputs of some requests."""
+        if names:
+            self._connections.send(leader, packed(FetchFrame(tuple(names))))

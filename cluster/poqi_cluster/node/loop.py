@@ -74,15 +74,15 @@ from poqi_cluster.network.wire import (
     packed,
     unpacked,
 )
-from poqi_cluster.node.batching import CurrentBatch, Leadership, RequestPause, SpeedOfNodes
+from poqi_cluster.node.batching import CurrentBatch, Leadership, RequestPause
 from poqi_cluster.node.catchup import JournalCheck, Lag, MissedDecisions
 from poqi_cluster.node.forwarding import InputSender
+from poqi_cluster.node.peers import SpeedOfNodes, Turns
 from poqi_cluster.node.reconfiguration import SENDING_LAST_MESSAGES, VotesOnChanges
 from poqi_cluster.node.replica import CoreAndJournal
 from poqi_cluster.node.replies import AfterDecision, ClientAnswers, OldClients
 from poqi_cluster.node.requests import BusyError, KeptForOthers, RequestPool
 from poqi_cluster.node.timeouts import DelayedActions, Timeouts
-from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.node.state import NodeState
 
 _STALLED_AFTER = 20.0
@@ -125,8 +125,9 @@ class ClusterNode:
         self._sender = InputSender(
             self._peers, others, self.connections, self._requests, self._answers, self._wake
         )
-        self._speed = SpeedOfNodes(self._peers, self.config.faults)
-        self._pause = RequestPause(self._speed)
+        self._speed = SpeedOfNodes(self.number, self.config)
+        self._turns = Turns(self.config, self._requests.model_queue)
+        self._pause = RequestPause()
         self._timers = DelayedActions(self._run_steps, self._wake)
         self._core = CoreAndJournal(folder, self._send, self._on_decision, kept)
         self._missed = MissedDecisions(self._core, self.connections, self._count_refused)
@@ -143,6 +144,7 @@ class ClusterNode:
             lambda: self.connections.connected,
             self._completed,
             lambda parts: self.history is None or self.history.clock.accepts(parts),
+            self._names_model,
         )
         self._timeouts = Timeouts(
             number=self.number,
@@ -260,6 +262,10 @@ class ClusterNode:
             self.end_epoch(self._changes.proof())
             self._missed.answer()
             self._timers.run(self._timeouts.needed())
+            self._leadership.measure_collection()
+            self._turns.note_waiting(
+                requests=len(self._requests) > 0, own_clients=bool(self._answers.awaited())
+            )
             has_voted = self.state.prediction is not None and len(self._requests) > 0
             self._waits_since = (self._waits_since or time.monotonic()) if has_voted else None
         except Exception as error:
@@ -287,6 +293,9 @@ class ClusterNode:
         if batch := self._leadership.choose_batch():
             self._sender.send_short()
             self._send_frame(batch)
+        if self._batch.needs_other and self._leadership.begin_answered():
+            self._sender.relay([part.request for part in self._batch.parts])
+            return True
         return (
             self._missed.retry_early_messages()
             or self._batch.vote()
@@ -296,15 +305,18 @@ class ClusterNode:
     def _on_decision(self, decision: DecidedBatch) -> None:
         waiting, sources = len(self._requests), self._requests.sources(decision.parts)
         answers = decision.answers(self.config)
+        if not self.lag.samples:
+            self._after_decision.note_lateness(self.config, decision, self._turns.waited)
         self._after_decision.count_and_sign(self._core, decision, answers)
         # A vote that was withheld for the history's sake says nothing about the model.
         self._after_decision.has_voted |= self._is_misnamed(decision.sample, decision.parts)
         if self.history and decision.parts:
             self._declarations.note_decision(decision.parts, self.history.recorder.size // TILE)
             self.history.record(decision, answers)
-        self._speed.note_decision(self._batch.began)
-        self._pause.note_decision(waiting, sources.count(self.number))
-        self._missed.must_ask |= not self._batch.parts
+        self._speed.note_decision(decision)
+        self._turns.note_decision(decision, self._timeouts.timeout())
+        self._pause.note_decision(waiting, sources.count(self.number), self._batch.began)
+        self._missed.must_ask |= not self._batch.names
         self._waits_since = None
         self._batch.end()
         self._sender.end_batch()
@@ -314,8 +326,13 @@ class ClusterNode:
         able = self._running(FOURTH_FORMAT)
         if not self.history or len(able) < min(len(self._running(1)), self.config.nodes_needed):
             return parts
-        is_new = parts and not parts[0].models
-        return self.history.clock.dated(self._declarations.attached_to(parts) if is_new else parts)
+        return self.history.clock.dated(self._declarations.attached_to(parts))
+
+    def _names_model(self, parts: tuple[BatchPart, ...]) -> bool:
+        """Return False if the leader has left out this node's new model, so it could not vote."""
+        if self.history is None or self.history.clock.has_old_peers:
+            return True
+        return not self._declarations.is_omitted(self.state.sample, parts)
 
     def _declare_model(self) -> None:
         self.model = self._requests.model_queue.model
@@ -432,7 +449,6 @@ class ClusterNode:
     def _on_connection(self, peer: int) -> None:
         """Handle a new or a broken connection to another node."""
         if peer in self.connections.connected:
-            self._speed.slow.discard(peer)
             if self.connections.understands(peer, FOURTH_FORMAT):
                 self._send_frame(self._declarations.latest[self.number], peer)
                 if self.history:
@@ -557,9 +573,6 @@ class ClusterNode:
             self._wake()
 
     def _handle_message(self, sender: int, frame: MessageFrame) -> None:
-        if frame.sample == self.state.sample:
-            if frame.kind == SignedPrediction.__name__ or sender == self._leadership.leader():
-                self._speed.slow.discard(sender)
         self._journal_check.note(sender, frame)
         self.lag.note_message(sender, frame)
         if self._missed.handle(sender, frame):
@@ -576,18 +589,25 @@ class ClusterNode:
     @property
     def model_problem(self) -> str | None:
         """The reason why the model had no labels for the latest batch; None if it had some."""
-        if self._after_decision.has_voted:
-            return None
-        return self._requests.model_queue.last_failure or "it did not answer in time"
+        after, queue = self._after_decision, self._requests.model_queue
+        if after.is_always_late:
+            return queue.problem or f"it was too late for the latest {after.missed:,} batches"
+        return None if after.has_voted else queue.last_failure or "it did not answer in time"
 
     @property
     def labels_problem(self) -> str | None:
         """What shows that the cluster's models give no labels any more; None if nothing does."""
-        unlabelled, queue = self._after_decision.unlabelled, self._requests.model_queue
+        unlabelled, own = self._after_decision.unlabelled, self._requests.model_queue.problem
         if not unlabelled.are_many:
             return None
         told = f"too few models gave a label for any of the latest {unlabelled.inputs:,} inputs"
-        return told if queue.has_answered else f"{told}; this node's model: {queue.last_failure}"
+        return f"{told}; this node's model: {own}" if own else told
+
+    @property
+    def slow_leaders(self) -> dict[int, float]:
+        """Connected peer -> seconds by which it delays its turns as leader, if it does."""
+        connected = self.connections.connected
+        return {peer: seconds for peer, seconds in self._turns.slow().items() if peer in connected}
 
     @property
     def has_started(self) -> bool:

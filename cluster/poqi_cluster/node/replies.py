@@ -208,7 +208,7 @@ def decide_again(requests: RequestPool, name: bytes, inputs: int, *, answered: b
         return False
     request.tries += request.labels is not None
     if request.in_parts:  # Back off: the peers' models may need long for it too.
-        request.not_before = time.monotonic() + 2**request.tries / 2
+        requests.back_off(request, 2**request.tries / 2)
     elif not request.needs_no_model:
         request.labels = None
     requests.model_queue.wake()
@@ -267,6 +267,10 @@ _MANY_REQUESTS, _MANY_INPUTS = 3, 10
 may well be a client's mistake."""
 
 
+_MANY_LATE = 8
+"""Number of batches in a row for which a model must be too late, before that is a problem."""
+
+
 class Unlabelled(NamedTuple):
     """The requests since the last label that too few models have answered, and their inputs."""
 
@@ -286,6 +290,7 @@ class AfterDecision:
         counts: the counters of the node since its start.
         has_voted: True if the node's own model had a label for at least one decided input of the
             latest batch.
+        missed: the number of other leaders' batches in a row for which the model was too late.
         unlabelled: what has stayed without a label since the last one.
         latest: the time of the latest decision, or of the start.
     """
@@ -297,13 +302,36 @@ class AfterDecision:
         self._requests, self._answers = requests, answers
         self.counts = Counts()
         self.has_voted = True
+        self.missed = 0
         self.unlabelled = Unlabelled()
         self.latest = time.monotonic()
+        requests.dropped = self._note_dropped
 
     def continue_from(self, before: "AfterDecision") -> None:
         """Carry over the counters from ``before``, the previous epoch's handler."""
         self.counts, self.has_voted, self.latest = before.counts, before.has_voted, before.latest
-        self.unlabelled = before.unlabelled
+        self.unlabelled, self.missed = before.unlabelled, before.missed
+
+    @property
+    def is_always_late(self) -> bool:
+        """Whether the others have decided many batches in a row before this model answered."""
+        return self.missed >= _MANY_LATE
+
+    def note_lateness(self, config: Config, decision: DecidedBatch, waited: float) -> None:
+        """Count a batch for which the model was too late, and start it again after many.
+
+        ``waited`` is the time that the others took.  Call this before :meth:`count_and_sign`.
+        """
+        queue = self._requests.model_queue
+        if config.leader(decision.sample, decision.proof.ballot) == self._number:
+            return  # A leader waits for its own model, however slow.
+        if any(vote.node == self._number for vote in decision.evidence):
+            self.missed = 0
+        elif decision.labels and queue.is_too_slow(waited):
+            known = (self._requests.waiting(part.request) for part in decision.parts)
+            self.missed += any(request and request.labels is None for request in known)
+            if self.is_always_late:
+                queue.start_again()
 
     def count_and_sign(
         self, core: CoreAndJournal, decision: DecidedBatch, answers: Answers
@@ -344,11 +372,19 @@ class AfterDecision:
     def _note_unlabelled(self, name: bytes, inputs: int) -> None:
         """Count a request once, however often it is tried, if this node's model has had it."""
         request = self._requests.waiting(name)
-        if request is None or request.labels is None or request.needs_no_model:
-            return
-        if not request.is_repeated and len(request.inputs) == inputs:
+        if request is not None and request.labels is not None and len(request.inputs) == inputs:
+            self._count_unlabelled(request)
+
+    def _note_dropped(self, request: Request) -> None:
+        """Count a request whose clients have given up while this node's model gave no labels."""
+        has_label = any(label != ABSTAINS for label in request.labels or ())
+        if not has_label and self._requests.model_queue.problem:
+            self._count_unlabelled(request)
+
+    def _count_unlabelled(self, request: Request) -> None:
+        if not request.is_repeated and not request.needs_no_model:
             before, request.is_repeated = self.unlabelled, True
-            self.unlabelled = Unlabelled(before.requests + 1, before.inputs + inputs)
+            self.unlabelled = Unlabelled(before.requests + 1, before.inputs + len(request.inputs))
 
     def _count(self, config: Config, decision: DecidedBatch) -> None:
         sample, evidence, labels = decision.sample, decision.evidence, decision.labels

@@ -4,6 +4,7 @@ A request contains one or more inputs, and its *name* is their hash.  Decided re
 decisions stay in memory for a while, for peers that lag.
 """
 
+import asyncio
 from collections import Counter, deque
 from collections.abc import Callable, Container, Iterable, Sequence
 
@@ -14,7 +15,6 @@ from poqi_cluster.models.queue import ClientId, ModelQueue, Request, in_order
 from poqi_cluster.models.worker import Labels, ModelProcess
 from poqi_cluster.network.transport import PIECE
 from poqi_cluster.network.wire import BatchPart, ForwardedFrame, inputs_frame
-from poqi_core.messages.prediction import ABSTAINS
 
 _MOST, _OVERHEAD = 1 << 26, 350
 """Memory limit in bytes of :class:`KeptForOthers`, and Python's overhead in bytes per entry."""
@@ -120,12 +120,14 @@ class RequestPool:
         self._waiting: dict[bytes, Request] = {}
         self._held: dict[bytes, Request] = {}
         """Requests above 64 KiB that cannot be decided until enough peers have received them."""
-        self._kept = kept
+        self._kept, self._answered = kept, answered
         self._bytes = Counter[ClientId | int]()
         """Bytes of waiting requests, totalled per client (key: ``ClientId``) and per source node
         (key: node number)."""
         self._inputs = Counter[str]()
         """Client name -> number of its waiting inputs, summed over all nodes."""
+        self.dropped: Callable[[Request], object] = lambda _: None
+        """Called for each waiting request whose clients have given up."""
         self.model_queue = ModelQueue(model, self._waiting, answered)
 
     def __len__(self) -> int:
@@ -143,10 +145,6 @@ class RequestPool:
 
     def __contains__(self, name: object) -> bool:
         return name in self._waiting
-
-    def seconds(self, parts: Sequence[BatchPart]) -> float:
-        """Estimate how many seconds the model takes for these requests."""
-        return self.model_queue.seconds(sum(part.inputs for part in parts))
 
     def add(self, name: bytes, request: Request, *, held: bool = False) -> bool:
         """Add a request; return False if it is already waiting.
@@ -202,13 +200,18 @@ class RequestPool:
                 self.release([name])
         return name in self._waiting and len(self._waiting[name].frame) > PIECE
 
-    def release(self, names: Iterable[bytes]) -> list[bytes]:
-        """Make the named requests eligible for decision; return the names that are unknown."""
+    def release(self, names: Iterable[bytes], source: int | None = None) -> list[bytes]:
+        """Make the named requests eligible for decision; return the names that are unknown.
+
+        A request that had been dropped now belongs to the peer ``source`` that wants it, so that
+        the peer that has withdrawn it cannot do so again.
+        """
         lacking = []
         for name in names:
             if name not in self._waiting:
                 request = self._held.pop(name, None)
                 if request is None and (request := self._kept.request(name)):
+                    request.source = request.source if source is None else source
                     self._count_bytes(request)
                 if request is None:
                     lacking.append(name)
@@ -223,6 +226,8 @@ class RequestPool:
                 if request.source == source and name not in wanted:
                     del requests[name]
                     self._keep(name, request)
+                    if requests is self._waiting:
+                        self.dropped(request)
 
     def _keep(self, name: bytes, request: Request) -> None:
         """Stop counting a request as waiting; keep it only for other nodes that may ask for it."""
@@ -247,25 +252,37 @@ class RequestPool:
         known = (self._waiting.get(part.request) for part in parts)
         return [request.source for request in known if request is not None]
 
-    def labels(self, parts: Sequence[BatchPart], *, must_vote: bool) -> Labels | None:
-        """Return the model's labels for a batch, or None if the node should wait for the model.
+    def labels(self, parts: Sequence[BatchPart]) -> Labels | None:
+        """Return the model's labels for a batch; None while it has not answered all requests.
 
-        With ``must_vote``, the result is never None: unanswered inputs get -1 (abstain).
-
-        If the leader has announced the wrong number of inputs for a request, all inputs of that
-        request get -1.
+        Requests that the model has not answered move to the front of its queue.
         """
-        found: Labels = ()
+        found: list[int] = []
         for part in parts:
             request = self._waiting.get(part.request)
-            own = None if request is None else request.labels
-            if own is None and not must_vote and not (request and request.in_parts):
-                if request is not None:
-                    request.queue_time = 0.0
+            if request is None or len(request.inputs) != part.inputs:
+                return None
+            if request.labels is None:
+                request.queue_time = 0.0
                 self.model_queue.wake()
                 return None
-            found += own if own and len(own) == part.inputs else (ABSTAINS,) * part.inputs
-        return found
+            found += request.labels
+        return tuple(found)
+
+    def has_wrong_size(self, parts: Iterable[BatchPart]) -> bool:
+        """Return whether a batch has the wrong number of inputs for a waiting request."""
+        known = ((self._waiting.get(part.request), part.inputs) for part in parts)
+        return any(request and len(request.inputs) != inputs for request, inputs in known)
+
+    def back_off(self, request: Request, seconds: float) -> None:
+        """Keep a request out of this node's batches for some ``seconds``."""
+        request.backs_off = True
+
+        def end() -> None:
+            request.backs_off = False
+            self._answered()
+
+        asyncio.get_running_loop().call_later(seconds, end)
 
     def waiting(self, name: bytes) -> Request | None:
         """Return the request with this name if it waits for a decision, and None otherwise."""

@@ -1,8 +1,9 @@
 """What a node does when votes, its model, the leader or inputs take too long.
 
-For example, a node votes without its model if the model takes too long, and asks the leader for
-inputs that have not arrived.  No timeout can lead to a wrong answer, because the protocol was
-model-checked with timers that can expire at any moment.
+For example, a node asks the leader for inputs that have not arrived, and gives up its ballot if
+they do not come.  No timeout can lead to a wrong answer, because the protocol was model-checked
+with timers that can expire at any moment.  Each timeout follows from two times that no faulty peer
+chooses: the latest call of the node's own model, and :attr:`.SpeedOfNodes.usual`.
 """
 
 import asyncio
@@ -10,26 +11,20 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from poqi_cluster.node.batching import (
-    CurrentBatch,
-    Leadership,
-    RequestPause,
-    SpeedOfNodes,
-    next_batch,
-)
+from poqi_cluster.node.batching import CurrentBatch, Leadership, RequestPause, next_batch
 from poqi_cluster.node.catchup import MissedDecisions
 from poqi_cluster.node.forwarding import InputSender
+from poqi_cluster.node.peers import SpeedOfNodes
 from poqi_cluster.node.replica import CoreAndJournal
 from poqi_cluster.node.replies import ClientAnswers
 from poqi_cluster.node.requests import RequestPool
-from poqi_core.node.state import has_begun
 
 _LEAST_PATIENCE, _MOST_PATIENCE, _LATEST_BALLOT = 0.3, 60.0, 6
 """Minimum and maximum ballot timeout in seconds, and the ballot number at which the timeout stops
 doubling."""
 
 _COLLECTION = 1 / 3
-"""Fraction of the ballot timeout for which the leader waits for all nodes' votes."""
+"""Fraction of the ballot timeout for which a leader with enough votes waits for the others."""
 
 _WAIT_FOR_INPUTS = 0.02
 """Seconds to wait for the inputs of an announced batch before fetching them from the leader."""
@@ -54,9 +49,9 @@ def patience(usual: float, ballot: int, model: float) -> float:
     """Return the timeout of a ballot in seconds, which doubles with each failed ballot.
 
     Args:
-        usual: how many seconds a decision usually takes.
+        usual: how many seconds this node usually waits for enough votes, as a leader.
         ballot: how many ballots have failed already.
-        model: how many seconds the model needs for the batch.
+        model: how many seconds the latest call of this node's model took.
     """
     seconds = max(_LEAST_PATIENCE, 4 * max(usual, model))
     return min(seconds * 2.0 ** min(ballot, _LATEST_BALLOT), _MOST_PATIENCE)
@@ -130,6 +125,13 @@ class Timeouts:
     speed: SpeedOfNodes
     wake: Callable[[], object]
     count_failed: Callable[[], object]
+    _fetched: object = None
+    _fetched_all: object = None
+    """The latest announcements for which :meth:`_fetch` and :meth:`_fetch_all` have run."""
+
+    def timeout(self, ballot: int = 0) -> float:
+        """Return the seconds after which this node gives up a ``ballot``."""
+        return patience(self.speed.usual, ballot, self.requests.model_queue.latest_seconds)
 
     def needed(self) -> Iterator[DelayedAction]:
         """Yield the timers that should be running in the node's current state."""
@@ -137,56 +139,58 @@ class Timeouts:
         if core.change_decision:
             yield DelayedAction(sender.announce, core.change_decision, _ASK_FOR_PROOF_AFTER)
             return
-        state, leader, absent = core.state, leadership.leader(), leadership.absent()
-        where = state.sample, state.ballots.ballot
-        is_absent, waiting = leader in absent or batch.is_refused, len(self.requests) > 0
-        seconds = patience(
-            self.speed.usual, state.ballots.ballot, self.requests.seconds(batch.parts)
-        )
-        if sender.unsent or (leader == self.number and waiting and not batch.parts):
+        state, waiting = core.state, len(self.requests) > 0
+        where, seconds = (state.sample, state.ballots.ballot), self.timeout(state.ballots.ballot)
+        is_absent = leadership.is_leader_absent or batch.is_refused
+        if sender.unsent or leadership.is_pausing:
             pauses = 1 if sender.unsent else 2
             yield DelayedAction(self.wake, (state.sample, pauses), self.pause.seconds_left(pauses))
-        if not batch.parts and waiting:
-            yield DelayedAction(self._begin_alone, (where, is_absent), 0 if is_absent else seconds)
-        if batch.lacks_inputs:
-            yield DelayedAction(self._fetch, where, _WAIT_FOR_INPUTS)
-        if batch.parts and not batch.has_voted:
-            yield DelayedAction(self._abstain, where, seconds)
-        if state.prediction is not None:
-            if leader == self.number and state.ballots.candidate is None:
-                yield DelayedAction(leadership.propose_without_some, where, _COLLECTION * seconds)
-            begun = has_begun(core.config, state.ballots)
-            at_once = is_absent and begun
+        if waiting and not batch.has_voted and not batch.is_overdue:
+            yield DelayedAction(self._stop_waiting, (where, is_absent), 0 if is_absent else seconds)
+        if batch.lacking and self._fetched != batch.offer:
+            yield DelayedAction(self._fetch, batch.offer, _WAIT_FOR_INPUTS)
+        if batch.lacking and self._fetched_all != batch.offer:
+            yield DelayedAction(self._fetch_all, batch.offer, _COLLECTION * seconds)
+        # If nothing waits and every node has led in vain, all may have lost the inputs of their
+        # votes.  Further ballots would only lengthen the timeouts of the next request.
+        if state.prediction is not None and (waiting or state.ballots.ballot < core.config.nodes):
+            can_leave = leadership.can_leave
+            leads = leadership.leader() == self.number
+            if leads and can_leave and state.ballots.candidate is None:
+                yield DelayedAction(self._propose, where, _COLLECTION * seconds)
+            at_once = is_absent and can_leave and not core.checks_journal
             yield DelayedAction(
-                self._leave_ballot, (where, begun, at_once), 0 if at_once else seconds
+                self._leave_ballot, (where, can_leave, at_once), 0 if at_once else seconds
             )
         if self.missed.must_ask:
             yield DelayedAction(self.missed.ask, state.sample, _ASK_FOR_DECISIONS_AFTER)
         if sender.must_update or self.answers.awaited():
             yield DelayedAction(sender.announce, True, min(max(1.0, seconds), _LIST_EVERY))
 
-    def _begin_alone(self) -> None:
-        """Begin a batch without the leader, as the leader has not announced a batch in time."""
-        self.leadership.begin_batch()
-        self.sender.relayed = self.batch.names  # Other nodes may lack these requests.
-        self.sender.announce()
+    def _stop_waiting(self) -> None:
+        """Stop waiting for the leader's batch, its inputs or their labels."""
+        self.batch.is_overdue = True
 
     def _fetch(self) -> None:
-        """Ask the leader for missing inputs of the current batch."""
-        self.batch.lacks_inputs = False
-        self.sender.fetch(self.batch.request_model(), self.leadership.leader())
+        """Ask the leader for missing inputs of its batch, unless a peer is sending them."""
+        self._fetched = self.batch.offer
+        self.sender.fetch(self.sender.not_coming(self.batch.lacking), self.leadership.leader())
 
-    def _abstain(self) -> None:
-        """Vote on the batch now, and abstain on inputs for which the model has no label yet."""
-        self.batch.must_vote = True
+    def _fetch_all(self) -> None:
+        """Ask the leader for all inputs that are still missing, whatever a peer has said."""
+        self._fetched_all = self.batch.offer
+        self.sender.fetch(self.batch.lacking, self.leadership.leader())
+
+    def _propose(self) -> None:
+        self.leadership.propose_without_some(self.timeout())
 
     def _leave_ballot(self) -> None:
         """Stop waiting for the leader, and begin the next ballot.
 
-        If too few nodes have entered the current ballot, this node stays in it, resends its latest
+        If too few nodes take part in the current ballot, this node stays in it, resends its latest
         messages, and asks the others to join.
         """
-        if self.leadership.leave_ballot():
+        if self.leadership.leave_ballot(self.timeout()):
             self.count_failed()
         else:
             self.core.send_again()

@@ -21,7 +21,7 @@ CHECK_EVERY = 2.0
 
 PEERS, ADDRESS, CERTIFICATE, MODEL, DISK = "peers", "address", "certificate", "model", "disk"
 _OUTVOTED, _STUCK, _LAG, _JOURNAL = "outvoted", "stuck", "lag", "journal"
-_HISTORY, _LABELS = "history", "labels"
+_HISTORY, _LABELS, _LEADER = "history", "labels", "leader"
 
 PROBLEMS = {
     PEERS: "It cannot reach some other nodes.",
@@ -29,6 +29,7 @@ PROBLEMS = {
     CERTIFICATE: "Its tls.pem is not the certificate that cluster.toml names.",
     MODEL: "Its model gives no label for inputs that other models label.",
     _LABELS: "The latest inputs got no label, as too few models gave one.",
+    _LEADER: "Another node delays its turns as leader.",
     _OUTVOTED: "The others outvote its model most of the time.",
     _STUCK: "Requests are waiting, but nothing is being decided.",
     DISK: "Its disk is nearly full.",
@@ -42,6 +43,7 @@ _OVER = {
     ADDRESS: "the other nodes can reach this node again",
     MODEL: "the model gives labels again",
     _LABELS: "inputs get labels again",
+    _LEADER: "no node delays its turns any more",
     _STUCK: "the nodes decide again",
     DISK: "there is room on the disk again",
     _LAG: "the node has caught up",
@@ -49,7 +51,7 @@ _OVER = {
 }
 """Problem name -> line to log when the problem is over."""
 
-_CHECKS_TO_REPORT = {MODEL: 2, _LABELS: 2, ADDRESS: 5, _HISTORY: 5, _STUCK: 15}
+_CHECKS_TO_REPORT = {MODEL: 2, _LABELS: 2, _LEADER: 2, ADDRESS: 5, _HISTORY: 5, _STUCK: 15}
 """Problem name -> consecutive checks that must find it before it is reported (default 1)."""
 
 _CHECKS_TO_REPORT_PEERS = 3
@@ -98,7 +100,7 @@ def why_no_answer(node: ClusterNode) -> str:
 
 
 def problems_of(node: ClusterNode) -> dict[str, str]:
-    """Find problems with a node's address, certificate, labels, lag, journal, history or disk.
+    """Find problems with a node's address, certificate, labels, peers, journal, history or disk.
 
     The result maps the name of each problem to its description.
     """
@@ -121,6 +123,9 @@ def problems_of(node: ClusterNode) -> dict[str, str]:
         )
     if node.labels_problem is not None:
         found[_LABELS] = node.labels_problem
+    if slow := node.slow_leaders:
+        told = (f"node {one} delays its turns as leader by {slow[one]:.1f} s" for one in slow)
+        found[_LEADER] = f"{', '.join(told)}; check its model and its machine, or replace it"
     if node.lag.is_catching_up:
         found[_LAG] = f"catching up: {node.lag.samples:,} samples behind the other nodes"
     if node.has_lost_journal:

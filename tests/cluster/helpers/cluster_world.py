@@ -225,11 +225,15 @@ class Lab:
 
 
 def run_lab(
-    folder: Path, scenario: Callable[[Lab], Coroutine[None, None, None]], nodes=range(4)
+    folder: Path,
+    scenario: Callable[[Lab], Coroutine[None, None, None]],
+    nodes=range(4),
+    run=uvloop.run,
 ) -> Path:
     """Run the test function ``scenario`` with a cluster, and return the folder of the cluster.
 
-    The cluster has four nodes, and those in ``nodes`` are started first.
+    The cluster has four nodes, and those in ``nodes`` are started first.  ``run`` runs the
+    event loop.
     """
 
     async def whole() -> None:
@@ -244,7 +248,7 @@ def run_lab(
     lab = Lab(folder / "lab")
     # Use a new thread, since browser tests can leave a running event loop in this one.
     with ThreadPoolExecutor(1) as executor:
-        executor.submit(uvloop.run, whole()).result()
+        executor.submit(run, whole()).result()
     return lab.folder
 
 

@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 from cluster_world import PATIENCE, Lab, inputs, run_lab
 from histories import stop_the_clock
+from simulated_cluster import run_simulated
 
 from poqi_cluster.inputs import read_inputs, request_of
 from poqi_cluster.models.worker import Inputs, Labels
@@ -99,7 +100,7 @@ def test_wrong_sizes_do_not_move_labels_to_other_inputs(tmp_path: Path) -> None:
 @pytest.mark.usefixtures("_impatient")
 def test_a_node_signs_one_answer_for_a_batch_whatever_its_leader_announces(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
-        liar, victim = lab.nodes[0], lab.nodes[1]
+        liar = lab.nodes[0]
         possess(liar)
         signed: list[bytes] = []
 
@@ -110,18 +111,15 @@ def test_a_node_signs_one_answer_for_a_batch_whatever_its_leader_announces(tmp_p
 
         liar._handle_frame = listen  # type: ignore[method-assign]
         first, second = request_of(inputs(5)), request_of(inputs(6))
-        liar._send_frame(batch_of(liar, BatchPart(first[0], 1)), 1)
-        await lab.until(lambda: victim.state.prediction is not None)
-        liar.connections.send(1, second[1])
-        liar._send_frame(batch_of(liar, BatchPart(second[0], 1)), 1)
-        liar.connections.send(1, first[1])
-        liar._send_frame(batch_of(liar, BatchPart(first[0], 1)), 1)
-        await asyncio.sleep(1)
+        for label, (name, data) in enumerate([first, second, first, second]):
+            lab.models[1].answer = (label,)
+            liar.connections.send(1, data)
+            liar._send_frame(batch_of(liar, BatchPart(name, 1)), 1)
+            await asyncio.sleep(0.02)
         digests = [message.partition(b'"label":[')[2].partition(b",")[0] for message in signed]
-        assert signed
-        assert len(set(digests)) == len(set(signed))
+        assert len(signed) == len(set(digests)) == 2
 
-    run_lab(tmp_path, scenario)
+    run_simulated(tmp_path, scenario)
 
 
 @pytest.mark.slow

@@ -9,6 +9,7 @@ from random import Random
 import pytest
 from cluster_world import QuickModel, check_journals, free_port, has_signed, inputs, run_lab
 from histories import stop_the_clock
+from simulated_cluster import run_simulated
 
 from poqi_cluster.admin.create import create
 from poqi_cluster.config import read_node
@@ -194,9 +195,10 @@ def test_nodes_that_were_all_stopped_answer_with_a_core_that_acts_otherwise(
 
 
 def test_a_node_whose_new_core_acts_otherwise_does_not_contradict_itself(tmp_path, monkeypatch):
-    """Node 3 restarts during a sample, with protocol code that signs other labels than before.
+    """Node 3 restarts during a sample, with protocol code that reads its journal otherwise.
 
-    Node 3 must not contradict its earlier signatures, so it continues in the next ballot.
+    Node 3 must not contradict its earlier signatures, so it continues in the next ballot.  There it
+    votes again, before the others can decide, and must sign the same labels as before.
     """
     stop_the_clock(monkeypatch)
     step = replica.step
@@ -213,17 +215,27 @@ def test_a_node_whose_new_core_acts_otherwise_does_not_contradict_itself(tmp_pat
         lab.nodes[3].classify(inputs(2))
         await lab.until(lambda: has_signed(lab.folder / "node1" / JOURNAL, 3, 1))
         await lab.kill(3)
-        monkeypatch.setattr(replica, "step", other_step)
-        lab.start(3)
+        lab.models[3].answer = (8,)
+        with monkeypatch.context() as patch:
+            patch.setattr(replica, "step", other_step)
+            lab.start(3)
+        node = lab.nodes[3]
+        assert node.state.ballots.ballot == 1
+        for number in 0, 1, 2:  # They take no part until node 3 has voted again.
+            lab.nodes[number]._batch.vote = lambda: False
         lab.heal()
-        await lab.ask(2)
-        await lab.caught_up()
+        asked = node.classify(inputs(2))
+        await lab.until(lambda: node.state.prediction)
+        assert (node.state.sample, node.state.prediction.labels) == (1, (2,))
+        for number in 0, 1, 2:
+            del lab.nodes[number]._batch.vote
+        assert (await asked).labels == (2,)
+        lab.models[3].answer = None
         await lab.ask(3, at=3)
         await lab.caught_up()
-        assert lab.nodes[3].state.sample >= 3  # On a busy machine a sample can end without labels.
-        assert lab.nodes[3].counts.outvoted == 0
+        assert node.counts.outvoted == 0
 
-    check_journals(run_lab(tmp_path, scenario))
+    check_journals(run_simulated(tmp_path, scenario))
 
 
 def test_a_journal_that_ends_too_early_between_two_records_is_noticed_by_the_others(tmp_path):

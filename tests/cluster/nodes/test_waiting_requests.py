@@ -1,7 +1,6 @@
 """A request reaches slow and reconnected nodes, unless its client has given up."""
 
 import asyncio
-import time
 from itertools import islice
 
 import numpy as np
@@ -10,9 +9,7 @@ from cluster_world import PATIENCE, run_lab
 
 from poqi_cluster.network import transport
 from poqi_cluster.network.transport import Incoming, Outgoing
-from poqi_cluster.node.batching import SpeedOfNodes
 from poqi_cluster.node.replica import CoreAndJournal
-from poqi_cluster.node.timeouts import patience
 
 
 def photo(label, size=300_000):
@@ -143,12 +140,6 @@ def test_a_peer_that_is_silent_counts_as_away_until_it_is_heard_again(tmp_path, 
         await lab.caught_up()
 
     run_lab(tmp_path, scenario)
-
-
-def test_an_outage_does_not_lengthen_the_next_timeouts():
-    speed = SpeedOfNodes([1, 2, 3], faults=1)
-    speed.note_decision(time.monotonic() - 60)
-    assert patience(speed.usual, 0, 0) < 1
 
 
 def test_a_connection_that_breaks_on_one_side_costs_no_request(tmp_path):
