@@ -24,9 +24,9 @@ class Shares:
     stalled: float = 0.1  # Once it has stalled, as the engine reduced does (two_phase_commit.py).
     search_patience: int = 1_000_000  # That of a search (register.py:repaired).
     patience: int = 30_000_000  # That of the random runs and the proof (fast_hotstuff.py).
-    short_search: int = 4_000_000  # So long a search gets little help (two_phase_commit.py).
+    short_search: int = 4_000_000  # Below it, other methods are throttled (two_phase_commit.py).
 
-    # With liars, the searches of the choices take rounds (register.py:repaired).
+    # The searches of the choices of faulty processes take rounds (register.py:repaired).
     first_turn: int = 50_000  # The first round of each, and the first turn of any method.
     longer_turn: float = 40  # Each round is so many times as long as the one before.
     shorter_runs: int = 2_000_000  # For shorter runs, once all is decided (pbft.py:no_commits).
@@ -47,7 +47,7 @@ class Shares:
     second_seed: float = 1 / 3  # The share of a second series, as one can be unlucky (Simplex).
 
     proof_without_liars: float = 0.1  # The weight of the proof there (paxos.py:repaired).
-    afterwards: int = 250_000  # For runs without copies and invented numbers (test_libraries.py).
+    afterwards: int = 250_000  # For runs on live objects, and invented numbers (test_libraries.py).
 
     def only(self, method: str) -> "Shares":
         """Return this policy for ``searches``, ``random_runs`` or ``proof`` alone.

@@ -5,6 +5,7 @@ further.  They are in plain Python, which is why the search of all states may st
 With liars there are none: a liar can use messages from the states after the goal.
 """
 
+from collections import deque
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Generic
@@ -32,22 +33,23 @@ STOPS_AT_GOAL = (
 
 
 class GoalSearch(CheckMethod, Generic[Kind]):
-    """The searches that stop at the goal of one property, for one choice after the other."""
+    """The searches that stop at the goal of one property, one for each choice; they take turns."""
 
     def __init__(self, name: str, choices: Sequence[ProtocolRuns[Kind]], budget: Budget) -> None:
         super().__init__()
         self._name, self._choices, self._budget = name, choices, budget
         self._parts: list[Findings] = []
-        """The findings for the first choices, in all of which the property holds."""
-        self._search, self._used = choices[0].up_to_goal(name), 0
+        """The findings for the choices in which the property holds."""
+        self._searches, self._used = deque(runs.up_to_goal(name) for runs in choices), 0
 
     def advance(self, ends: float) -> Outcome:
-        """Go on with the search for the present choice of faulty processes."""
+        """Go on with the search for the next choice of faulty processes."""
         if self._name in self._budget.violated:
             return GaveUp()
         # These states do not count against the limit of the other searches.
         own = replace(self._budget, used=self._used)
-        found = self._search.check("full", own, ends=ends)
+        search = self._searches.popleft()
+        found = search.check("full", own, ends=ends)
         self._used = own.used
         if own.exhausted not in (None, Resource.STATES):
             self._budget.stop(own.exhausted)
@@ -55,11 +57,11 @@ class GoalSearch(CheckMethod, Generic[Kind]):
         if result.verdict is Verdict.VIOLATED:
             return Violated()
         if result.verdict is Verdict.UNDETERMINED:
-            return Paused() if self._search.is_waiting else GaveUp()
+            self._searches.append(search)
+            return Paused() if search.is_waiting else GaveUp()
         self._parts.append(replace(found, results=(result,)))
         if len(self._parts) == len(self._choices):
             return Holds(*merged(self._parts).results)
-        self._search = self._choices[len(self._parts)].up_to_goal(self._name)
         return Advanced()
 
 

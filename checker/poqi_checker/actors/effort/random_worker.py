@@ -2,7 +2,7 @@
 
 The runs depend on nothing that the other methods do.  So a worker draws the same runs as the main
 process would, which takes them over one by one when they are due.  The answer is then the same with
-and without a worker, and if the worker dies, the main process draws the runs again.
+and without a worker, and if the worker dies or is stuck, the main process draws the runs again.
 """
 
 import mmap
@@ -17,6 +17,7 @@ from itertools import islice
 from multiprocessing.connection import Connection
 from typing import cast
 
+from poqi_checker.actors.effort.fresh import end_threads_of_openmp, patience_since
 from poqi_checker.actors.fuzzing.series import DrawnRun
 from poqi_checker.actors.processes.errors import method_timeout
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
@@ -48,9 +49,11 @@ class RandomWorker:
             OSError: the system has no room for another process.
         """
         self._runs, self._shared = runs, memoryview(mmap.mmap(-1, 16)).cast("q")
+        self._began = time.monotonic()
         self._received, sending = multiprocessing.Pipe(duplex=False)
         context = multiprocessing.get_context("fork")
         self._process = context.Process(target=self._serve, args=(sending,), daemon=True)
+        end_threads_of_openmp()
         with sending:
             self._process.start()
 
@@ -90,10 +93,7 @@ class RandomWorker:
             ExhaustedError: a limit of ``budget`` was reached while a run was awaited.
         """
         taken = 0
-        while True:
-            while not self._received.poll(_PAUSE):
-                if not budget.spend(0, 0):
-                    raise ExhaustedError
+        while self._has_answered(budget):
             try:
                 run = cast("DrawnRun | None", self._received.recv())
             except (EOFError, OSError):
@@ -108,6 +108,16 @@ class RandomWorker:
         for run in islice(self._runs, taken):
             budget.work.done -= run.work  # It is counted already.
         yield from self._runs
+
+    def _has_answered(self, budget: Budget) -> bool:
+        """Wait for the worker; return False if it is stuck, as on a library's threads."""
+        ends = time.monotonic() + patience_since(self._began)
+        while not self._received.poll(_PAUSE):
+            if not budget.spend(0, 0):
+                raise ExhaustedError
+            if time.monotonic() > ends:
+                return False
+        return True
 
     def stop(self) -> None:
         """End the process."""

@@ -1,24 +1,30 @@
-"""Repeat runs the plain way, and take back the verdicts if a step then has another effect.
+"""Replay runs on live objects in a fresh process.  If a step diverges, the verdict is undetermined.
 
-The plain way begins with ``start`` in a fresh process, keeps each object through the whole run,
-and copies only messages.  Each counterexample is repeated.  A verdict that rests on all runs needs
-some random ones, so this is a test, and can miss state that only a rare step depends on.
+Such a run begins with ``start``, keeps each object to its end, and copies only messages.  It has
+``C()`` itself in place of ``Rebuilt(C)``.  Each counterexample is replayed.  A verdict that rests
+on all runs needs some random ones, so this is a test, and can miss state that only a rare step
+depends on.
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from itertools import chain, islice
+from itertools import islice
 from textwrap import shorten
+from types import TracebackType
 from typing import NamedTuple
 
 from poqi_checker.actors.effort.fresh import FreshProcess
 from poqi_checker.actors.fuzzing.fuzzer import Target
 from poqi_checker.actors.network.byzantine import Lies
+from poqi_checker.actors.processes.blind_spots import BLIND_SPOTS
+from poqi_checker.actors.processes.discarded import collect_discarded, discard
 from poqi_checker.actors.processes.errors import NO_ERROR, method_timeout
+from poqi_checker.actors.processes.frozen import is_left_out
 from poqi_checker.actors.processes.observation import Memory
 from poqi_checker.actors.processes.order import Shuffle
 from poqi_checker.actors.processes.process import Packet, Process
+from poqi_checker.actors.processes.rebuilt import without_rebuilding
 from poqi_checker.actors.processes.state import (
     START,
     ProcessEvent,
@@ -41,7 +47,7 @@ from poqi_checker.actors.runs.calls import (
     label_of,
     unpickled,
 )
-from poqi_checker.actors.runs.result import NOT_REPEATED, Findings, ModelResult
+from poqi_checker.actors.runs.result import NOT_COPIED, NOT_REPEATED, Findings, ModelResult
 from poqi_checker.actors.runs.script import RandomScripts
 from poqi_checker.verdict import Verdict
 from poqi_common.words import joined
@@ -83,6 +89,14 @@ def _clearest(differences: Iterable[Difference | None]) -> Difference | None:
     return min(filter(None, differences), key=lambda it: (it.is_order, len(it.calls)), default=None)
 
 
+def _diverges(difference: Difference | None) -> bool:
+    return difference is not None and not difference.is_order
+
+
+def _is_stuck(difference: Difference | None) -> bool:
+    return difference is not None and difference.live == STUCK
+
+
 def _shown(effect: Effect, label: str) -> str:
     return shorten(effect.get(label, "nothing"), _WIDTH, placeholder=" ...")
 
@@ -100,29 +114,44 @@ class _LiveRun:
 
     def steps(self) -> Iterator[Difference | None]:
         """Make each call; yield None after it if it has the same effect as on copies."""
-        caller = self._caller
-        for number, call in enumerate(self._calls):
-            before, message = dict(self._memories), self._message(call)
-            if call.event == LOOK:
-                answers = caller.look(before)
-                effect = {label: answers[label] for asked in call.effects for label in asked}
-            else:
-                one = self._processes[call.process]
-                memory, sent, effect, _ = caller.call(
-                    one, call, thaw(message), caller.turn_for(call)
-                )
-                self._memories[call.process] = memory or ()
-                self._sent.update({(number, caller.text(it.message)): it.message for it in sent})
-            copied = next((it for it in call.effects if it != effect), None)
-            if copied is None:
-                yield None
-            else:
-                calls, is_order = (
-                    self._calls[: number + 1],
-                    effect != STUCK and self._reads_order(call, before, message),
-                )
+        # A crash within a step goes back to an earlier state, which takes a copy.
+        unwrapped = None if any(call.cut for call in self._calls) else self._caller.unwrapped
+        try:
+            for number, call in enumerate(self._calls):
+                before, message = dict(self._memories), self._message(call)
+                with without_rebuilding(unwrapped):
+                    effect = self._effect(number, call, message)
+                copied = next((it for it in self._on_copies(call) if it != effect), None)
+                if copied is None:
+                    yield None
+                    continue
+                calls = self._calls[: number + 1]
+                can_copy = effect != STUCK and not unwrapped
+                is_order = can_copy and self._reads_order(call, before, message)
                 yield Difference(calls, self._step(calls, message), effect, copied, is_order)
                 return
+        finally:
+            self._processes.clear()
+            self._memories.clear()
+            discard(self._caller.unwrapped)
+
+    def _effect(self, number: int, call: MethodCall, message: Hashable) -> Effect:
+        caller = self._caller
+        if call.event == LOOK:
+            answers = caller.look_at(list(self._processes.values()))
+            return {label: answers[label] for asked in call.effects for label in asked}
+        one = self._processes[call.process]
+        memory, sent, effect, _ = caller.call(one, call, thaw(message), caller.turn_for(call))
+        self._memories[call.process] = memory or ()
+        self._sent.update({(number, caller.text(it.message)): it.message for it in sent})
+        return effect
+
+    def _on_copies(self, call: MethodCall) -> Iterator[Effect]:
+        """Yield the effects of a call on copies, without the attributes that this run lacks."""
+        memory = () if call.event == LOOK else self._memories[call.process]
+        lacking = {name for name, value in memory if is_left_out(value)}
+        for effect in call.effects:
+            yield {it: text for it, text in effect.items() if it.partition(".")[0] not in lacking}
 
     def _message(self, call: MethodCall) -> Hashable:
         if call.event != RECEIVE:
@@ -167,59 +196,69 @@ class _LiveRun:
         return f"{step}when {name(call.process)} {shorten(doing, 2 * _WIDTH, placeholder=' ...')}"
 
 
-class Repetition(FreshProcess[Sequence[Sequence[MethodCall]], Difference | None]):
-    """A context for a check, at whose end its runs can be repeated once."""
+class Repetition(FreshProcess[Sequence[MethodCall], Difference | None]):
+    """A context for a check, at whose end its runs can be replayed once, each in its own fork."""
 
     def __init__(self, target: Target, functions: Sequence[object]) -> None:
         """Prepare the repetition; ``functions`` are the user's, such as the properties."""
-        super().__init__(self._first_difference)
+        super().__init__(self._first_difference, _is_stuck)
         self._target, self._reachable = target, partial(Reachable, target.prototypes, functions)
         self._caller, self._before = _caller_of(target), self._reachable().contents
+        collect_discarded()
+        BLIND_SPOTS.clear()
 
-    def _first_difference(self, runs: Sequence[Sequence[MethodCall]]) -> Difference | None:
-        found = list[Difference]()
+    def __exit__(
+        self, kind: type | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        super().__exit__(kind, error, traceback)
+        collect_discarded()
+
+    def _first_difference(self, calls: Sequence[MethodCall]) -> Difference | None:
         with method_timeout():
-            for calls in runs:
-                found += filter(None, _LiveRun(self._caller, calls).steps())
-                if found and found[-1].live == STUCK:
-                    break
-        return _clearest(found)
+            return _clearest(_LiveRun(self._caller, calls).steps())
+
+    def _differences(self, runs: Sequence[Sequence[MethodCall]]) -> list[Difference | None]:
+        differences = self.results(runs)
+        if any(map(_is_stuck, differences)):  # A fork has none of a library's threads.
+            differences = self.results_here(runs)
+        return differences
 
     def confirmed(self, found: Findings, lies: Lies, work: int) -> Findings:
-        """Return ``found`` without the verdicts whose runs go otherwise on live objects.
+        """Return ``found`` without the verdicts whose runs diverge on live objects.
 
         Random runs can have these ``lies``, and take about so much ``work``.
         """
         scripts = {
             it.name: it.run.calls for it in found.results if isinstance(it.run, RepeatableRun)
         }
-        jobs: list[Sequence[Sequence[MethodCall]]] = [[calls] for calls in scripts.values()]
-        changed = list[Variable]()
+        runs, changed, blind_spots = list(scripts.values()), list[Variable](), list[str]()
         if any(map(_rests_on_all_runs, found.results)) or (found.complete and not found.results):
-            # If the whole check has left all variables as they were, one process stays fresh.
             changed = changed_variables(self._before, self._reachable().contents)
             _, _, within, (network, restarts, *_), choices, *_ = self._target
             drawing = RandomScripts(self._caller, network, within, lies.at_hand, restarts=restarts)
-            runs = drawing.runs(choices, work, _WORK_OF_A_FORK if changed else 0)
-            jobs += [[calls] for calls in runs] if changed else [runs]
-        differences = self.results(jobs)
-        if any(it and it.live == STUCK for it in differences):  # A fork has no library's threads.
-            differences = list(map(self._first_difference, jobs))
+            runs += drawing.runs(choices, work, _WORK_OF_A_FORK)
+            collect_discarded()  # A copy is examined when it is discarded.
+            blind_spots = sorted(BLIND_SPOTS)[:_MOST_NAMED]
+        differences = self._differences(runs)
         of_run = dict(zip(scripts, differences, strict=False))
-        at_random = _clearest(differences[len(scripts) :])
-        results, shown = list[ModelResult](), [at_random]
-        for one in found.results or ([ModelResult(NO_ERROR, Verdict.HOLDS)] if at_random else []):
-            own = [of_run.get(one.name), at_random if _rests_on_all_runs(one) else None]
-            shown += own
-            if any(it and not it.is_order for it in own):
+        # Any step that diverges may hide runs, also one in the counterexample of another property.
+        worst = _clearest(differences)
+        is_doubtful = bool(blind_spots) or _diverges(worst)
+        has_doubt = is_doubtful or worst is not None
+        results = list[ModelResult]()
+        for one in found.results or ([ModelResult(NO_ERROR, Verdict.HOLDS)] if has_doubt else []):
+            is_unplayed = one.name in scripts and one.name not in of_run
+            if _diverges(of_run.get(one.name)) or is_unplayed:
                 results.append(ModelResult(one.name, Verdict.UNDETERMINED, reason=NOT_REPEATED))
+            elif is_doubtful and _rests_on_all_runs(one):
+                reason = NOT_REPEATED if _diverges(worst) else NOT_COPIED
+                results.append(ModelResult(one.name, Verdict.UNDETERMINED, reason=reason))
             else:
                 results.append(replace(one, run=one.run and ToldRun(*one.run)))
-        worst = _clearest(shown)
-        notes = list(found.notes)
+        # What a search says of idle timers and messages is as doubtful as its verdicts.
+        notes = [*blind_spots, *(() if is_doubtful else found.notes)]
         if worst is not None:
-            # What a search says of idle timers and messages is as doubtful as its verdicts.
-            notes = [self._note(worst, chain(*jobs)), *(notes if worst.is_order else ())]
+            notes.insert(0, self._note(worst, runs))
         elif named := self._names(one for one in changed if one.is_named):
             notes.append(
                 f"{named} changed during the search, which does not see state outside the "
@@ -231,16 +270,17 @@ class Repetition(FreshProcess[Sequence[Sequence[MethodCall]], Difference | None]
         if difference.is_order:
             return (
                 f"a result depends on the order of a set, and the search has tried only one: in a "
-                f"run without copies, {difference}; use sorted(...)"
+                f"run on live objects, {difference}; use sorted(...)"
             )
         names = self._names(self._changed_by([difference.calls, *islice(runs, _MOST_WATCHED)]))
         cause = (
             f"{names} changed outside the processes, where no search sees it, so keep such "
             "state in their attributes"
             if names
-            else "a copy lacks something, such as what leaves_out names or an object's identity"
+            else "a copy lacks something, such as what leaves_out names, an object's identity, or "
+            "what a process shares with a Rebuilt"
         )
-        return f"in a run without copies, {difference}; {cause}"
+        return f"in a run on live objects, {difference}; {cause}"
 
     def _changed_by(self, runs: Iterable[Sequence[MethodCall]]) -> list[Variable]:
         """Return the variables that the check has changed, or that a run does for a while."""

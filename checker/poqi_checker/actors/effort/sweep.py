@@ -52,7 +52,6 @@ class _Round(Generic[Kind]):
     runs: ProtocolRuns[Kind]
     messages: int
     work: float
-    checkpoint: SearchStore | None
 
 
 class Sweep(CheckMethod, Generic[Kind]):
@@ -80,10 +79,12 @@ class Sweep(CheckMethod, Generic[Kind]):
         self._queue = deque(choices)
         self._round: _Round[Kind] | None = None
         self._parts: dict[ProtocolRuns[Kind], Findings] = {}
+        self._checkpoints: dict[ProtocolRuns[Kind], SearchStore] = {}
         self._known: dict[ProtocolRuns[Kind], int] = {}
         """For each finished search: the number of messages that its liars could use."""
-        # The parts of a saved search must come in the same order when it is resumed.
-        first = budget.shares.first_turn if self.has_liars and not self.is_saved else math.inf
+        # Liars must learn in the same order when a saved search is resumed.
+        takes_turns = len(choices) > 1 and not (self.is_saved and self.has_liars)
+        first = budget.shares.first_turn if takes_turns else math.inf
         self._lengths = dict.fromkeys(choices, first)
         self._most_settled = 0
 
@@ -102,9 +103,9 @@ class Sweep(CheckMethod, Generic[Kind]):
         self._round = present = self._round or self._next_round()
         if not self._has_lies(present.runs, ends):
             return Paused()
-        began = budget.work.done
+        began, checkpoint = budget.work.done, self._checkpoints.get(present.runs)
         part = self._parts[present.runs] = present.runs.check(
-            self._engine, budget, present.checkpoint, ends=min(ends, began + present.work)
+            self._engine, budget, checkpoint, ends=min(ends, began + present.work)
         )
         present.work -= budget.work.done - began
         if present.runs.is_waiting and present.work >= 0:
@@ -123,9 +124,10 @@ class Sweep(CheckMethod, Generic[Kind]):
         runs, messages = self._left[0], len(self.lies)
         self._queue.rotate(-self._queue.index(runs) - 1)
         self._make_room(runs)
-        name = f"{self.choices.index(runs)}-{messages}"
-        checkpoint = None if self._folder is None else self._folder.part(name, self._budget)
-        return _Round(runs, messages, self._lengths[runs], checkpoint)
+        if self._folder is not None and not runs.is_waiting:
+            name = f"{self.choices.index(runs)}-{messages}"
+            self._checkpoints[runs] = self._folder.part(name, self._budget)
+        return _Round(runs, messages, self._lengths[runs])
 
     def _has_lies(self, runs: ProtocolRuns[Kind], ends: float) -> bool:
         """Go on making the lies of a choice, and return whether they are complete."""
@@ -150,12 +152,10 @@ class Sweep(CheckMethod, Generic[Kind]):
             self.lies.learn(sorted(messages, key=value_as_text))
 
     def save(self) -> None:
-        """Let a saved search that is waiting learn that the check is over, and write its states."""
-        present = self._round
-        if self.is_saved and self._budget.exhausted and present and present.runs.is_waiting:
-            self._parts[present.runs] = present.runs.check(
-                self._engine, self._budget, present.checkpoint
-            )
+        """Let the saved searches that wait learn that the check is over, and write their states."""
+        for runs, checkpoint in self._checkpoints.items():
+            if self._budget.exhausted and runs.is_waiting:
+                self._parts[runs] = runs.check(self._engine, self._budget, checkpoint)
 
     def _make_room(self, runs: ProtocolRuns[Kind]) -> None:
         """Forget the waiting searches that lack new lies, or all if half of the memory is used."""

@@ -256,7 +256,7 @@ class MessageListener:
         # Other objects may be mutated in place, so their outlines are compared.
         others = [part for part in parts if type(part) not in _CONTAINERS]
         if others:
-            frozen, met, _ = outline(others, process)
+            frozen, met, *_ = outline(others, process)
             can_change = [
                 copied is not part or isinstance(part, FunctionType)
                 for part, copied in zip(others, frozen, strict=True)

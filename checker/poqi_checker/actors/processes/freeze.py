@@ -31,6 +31,7 @@ from types import (
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias, TypeVar, cast
 from weakref import ReferenceType
 
+from poqi_checker.actors.processes.blind_spots import note_blind_spot
 from poqi_checker.actors.processes.constants import constant_for, contents, further
 from poqi_checker.actors.processes.frozen import (
     OWNER,
@@ -210,6 +211,7 @@ class _Freezing:
         shared: the ``id`` of each that was met again.
         sets: the ``id`` of each set, or dictionary without an order, that has such objects in it.
         refused: the objects that cannot be copied.
+        foreign: the objects that stand for themselves, although they may be mutable.
         constants: the references to constants (:mod:`.constants`).
     """
 
@@ -218,6 +220,7 @@ class _Freezing:
     shared: frozenset[int] = frozenset()
     sets: frozenset[int] = frozenset()
     refused: tuple[object, ...] = ()
+    foreign: tuple[object, ...] = ()
     constants: tuple[Outside, ...] = ()
 
     def __init__(self, owner: object = None) -> None:
@@ -409,6 +412,11 @@ def freeze_together(
             return freeze_together(values, in_order, owner)
         if first.refused:
             raise UncopyableError(first.refused)
+        for one in filter(hides_state, first.foreign):
+            note_blind_spot(
+                f"an object of the class {type(one).__name__} cannot be copied, so all runs have "
+                "shared it; create it, or its holder, with Rebuilt, or name it in leaves_out"
+            )
         if first.constants:
             _check_constants(first.constants)
         if first.shared:
@@ -435,11 +443,13 @@ class Outline(NamedTuple):
         frozen: a copy of each, which cannot be thawed.
         met: the mutable objects in them, by ``id``.
         refused: the objects in them that cannot be copied.
+        foreign: the objects in them whose content is unknown, so that a change would not show.
     """
 
     frozen: list[Hashable]
     met: Mapping[int, object]
     refused: Sequence[object]
+    foreign: Sequence[object]
 
 
 def outline(values: Iterable[object], owner: object) -> Outline:
@@ -449,7 +459,7 @@ def outline(values: Iterable[object], owner: object) -> Outline:
     frozen = first.freeze_all(values)
     if first.constants:
         _check_constants(first.constants)
-    return Outline(frozen, first.met, first.refused)
+    return Outline(frozen, first.met, first.refused, first.foreign)
 
 
 def _check_constants(constants: Iterable[Outside]) -> None:
@@ -576,13 +586,24 @@ def _freeze_record(value: object, freezing: _Freezing) -> Hashable:
 
 
 def _freeze_foreign(value: Hashable, freezing: _Freezing) -> Hashable:
-    """Return an instance of a C class unchanged, treating it as immutable.
+    """Return an instance of a C class unchanged; refuse one with attributes, which is mutable."""
+    return (_refuse if freezing.attributes(value) else _keep_unseen)(value, freezing)
 
-    Raises:
-        ModelError: the instance has attributes and is therefore mutable, but its C data cannot be
-            copied.
+
+def _keep_unseen(value: Hashable, freezing: _Freezing) -> Hashable:
+    freezing.foreign += (value,)
+    return value
+
+
+def hides_state(value: object) -> bool:
+    """Return whether an object is not copied although it is neither a value nor a function.
+
+    An example is a connection to SQLite, which can be hashed and called.
     """
-    return (_refuse if freezing.attributes(value) else _keep)(value, freezing)
+    if _class(type(value)).freezer not in (_freeze_foreign, _keep_unseen):
+        return False
+    is_function = callable(value) and hasattr(value, "__name__")
+    return type(value) is memoryview or (equals_only_itself(type(value)) and not is_function)
 
 
 def _added(value: object, freezing: _Freezing) -> tuple[tuple[str, Hashable], ...]:
@@ -693,7 +714,7 @@ def _refuse(value: object, freezing: _Freezing) -> Hashable:
     return Link(id(value))
 
 
-_KEEPING = _keep, _freeze_function, _freeze_method, _freeze_foreign
+_KEEPING = _keep, _freeze_function, _freeze_method, _freeze_foreign, _keep_unseen
 """The freezers of further constants that need no reference, as they can stand for themselves."""
 
 
@@ -788,7 +809,7 @@ def _freezer_of_object(kind: type) -> tuple[object, bool]:
         is_known = kind.__module__.partition(".")[0] in stdlib_module_names
         # Hashable objects of the standard library, such as fractions and paths, count as immutable.
         if is_known and kind.__hash__ is not None:
-            return _keep, False
+            return _keep_unseen if equals_only_itself(kind) else _keep, False
         return _freeze_record, True
     return _refuse if kind.__hash__ is None else _freeze_foreign, False
 

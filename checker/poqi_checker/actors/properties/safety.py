@@ -13,6 +13,7 @@ from poqi_checker.actors.processes.frozen import PLAIN
 from poqi_checker.actors.processes.observation import AttributeTracker, Memory, Seen
 from poqi_checker.actors.processes.order import Shuffle
 from poqi_checker.actors.processes.process import Process
+from poqi_checker.actors.processes.rebuilt import observing
 from poqi_checker.actors.processes.state import has_failed
 from poqi_checker.system import ModelError, truth_value
 
@@ -179,7 +180,7 @@ class ConditionObserver(Generic[Kind]):
             processes = [self._tracker.process(one, shuffle) for one in seen if one]
             return function(cast("list[Kind]", processes))
 
-        with self._tracker.tracking():
+        with self._tracker.tracking(), observing():
             return self._tracker.answer(name, call)
 
     def is_true(self, name: str, condition: Condition[Kind], seen: Sequence[Seen | None]) -> bool:

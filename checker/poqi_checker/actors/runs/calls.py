@@ -2,12 +2,14 @@
 
 A search calls each method on a copy, once for all runs.  That is a shortcut: it misses what a
 library keeps outside its objects, and what a copy loses.  So a run is written down as calls with
-their effects, all as text, and repeated without copies in another process (:mod:`.repetition`).
+their effects, all as text, and replayed on live objects in a fresh process (:mod:`.repetition`).
 """
 
 import pickle
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from io import BytesIO
+from types import CoroutineType, GeneratorType
 from typing import NamedTuple, TypeAlias, cast
 
 from poqi_checker.actors.network.signatures import Publication
@@ -18,10 +20,13 @@ from poqi_checker.actors.processes.frozen import Outside, is_left_out
 from poqi_checker.actors.processes.observation import Memory, load, process_with
 from poqi_checker.actors.processes.order import Shuffle
 from poqi_checker.actors.processes.process import Packet, Process, Turn, initial_attributes
+from poqi_checker.actors.processes.rebuilt import observing
+from poqi_checker.actors.processes.snapshot import snapshot
 from poqi_checker.actors.processes.state import CRASH, RESTART, START, crash, restart_after
 from poqi_checker.actors.processes.text import fields_to_compare, value_to_compare
 from poqi_checker.actors.processes.thaw import thaw
 from poqi_checker.actors.processes.variables import DEFINED
+from poqi_checker.system import ModelError
 from poqi_traces.custom.trace import ToldRun
 
 Effect: TypeAlias = dict[str, str]
@@ -95,7 +100,12 @@ class PickingTurn(Turn):
 
 
 class Caller:
-    """Calls the methods and the properties of a protocol, and describes what they do."""
+    """Calls the methods and the properties of a protocol, and describes what they do.
+
+    Attributes:
+        unwrapped: the objects of a live run that take the place of a :class:`.Rebuilt`.  They
+            cannot be copied, so an attribute that holds one is left out of each memory.
+    """
 
     def __init__(
         self,
@@ -109,6 +119,7 @@ class Caller:
         self._conditions, self._is_fifo, self._records = conditions, is_fifo, records
         self._fields: dict[tuple[str, Strict], Effect] = {}
         self._texts: dict[Strict, str] = {}
+        self.unwrapped: list[object] = []
 
     def copy(self, process: int, memory: Memory, shuffle: Shuffle | None = None) -> Process:
         """Return a new object for a process in a state."""
@@ -169,11 +180,29 @@ class Caller:
         vars(one).clear()
         load(one, memory, turn.me, None)["_turn"] = turn
 
-    @staticmethod
-    def _frozen(one: Process, attributes: Mapping[str, object], me: int | None = None) -> Memory:
-        names = sorted(name for name in attributes if name != "_turn")
-        values = frozen_attributes(attributes, names, one, one.me if me is None else me)
+    def _frozen(
+        self, one: Process, attributes: Mapping[str, object], me: int | None = None
+    ) -> Memory:
+        names, me = (
+            sorted(name for name in attributes if name != "_turn"),
+            one.me if me is None else me,
+        )
+        live = {
+            name: Outside(name, me, attributes[name], is_of_process=True)
+            for name in (names if self.unwrapped else ())
+            if self._holds_unwrapped(attributes[name], one)
+        }
+        values = frozen_attributes({**attributes, **live}, names, one, me)
         return tuple(zip(names, values, strict=True))
+
+    def _holds_unwrapped(self, value: object, owner: Process) -> bool:
+        """Return whether a value has an unwrapped object in it, or what may be a part of one."""
+        if any(value is one for one in self.unwrapped):
+            return True
+        found = snapshot([value], owner)
+        if found.is_opaque or any(id(one) in found.parts for one in self.unwrapped):
+            return True
+        return any(isinstance(one, GeneratorType | CoroutineType) for one in found.parts.values())
 
     def effect(
         self, memory: Memory, sent: Sequence[Packet], recorded: Sequence[Hashable]
@@ -208,14 +237,29 @@ class Caller:
 
     def look(self, memories: Mapping[int, Memory], shuffle: Shuffle | None = None) -> Effect:
         """Return the answer of each property; it gets copies, so that it changes no process."""
+        return {
+            label: _answer(condition, [self.copy(*pair, shuffle) for pair in memories.items()])
+            for label, condition in self._conditions.items()
+        }
+
+    def look_at(self, processes: Sequence[Process]) -> Effect:
+        """Return the answer of each property for live processes.
+
+        If one changes a process, as by reading a ``defaultdict``, that change is undone.
+        """
         answers: Effect = {}
+        memories = list(map(self._memory_of, processes))
         for label, condition in self._conditions.items():
-            processes = [self.copy(*pair, shuffle) for pair in memories.items()]
-            try:
-                answers[label] = value_to_compare(condition(processes))
-            except (Exception, SystemExit):
-                answers[label] = "an error"
+            answers[label] = _answer(condition, list(processes))
+            for one, memory in zip(processes, memories, strict=True):
+                if memory is not None and Strict(self._memory_of(one)) != Strict(memory):
+                    self._fill(one, memory)
         return answers
+
+    def _memory_of(self, one: Process) -> Memory | None:
+        with suppress(ModelError):
+            return self._frozen(one, vars(one))
+        return None
 
     def variants(self, memory: Memory, call: MethodCall, message: Hashable) -> Iterator[Called]:
         """Make a call on copies, once for each way in which ``choose`` can answer."""
@@ -225,6 +269,14 @@ class Caller:
             yield self.call(self.copy(call.process, memory), call, thaw(message), turn)
             if not (script := turn.next_script()):
                 return
+
+
+def _answer(condition: Callable[[list[Process]], object], processes: list[Process]) -> str:
+    try:
+        with observing():
+            return value_to_compare(condition(processes))
+    except (Exception, SystemExit):
+        return "an error"
 
 
 def label_of(name: str) -> str:

@@ -20,8 +20,11 @@ BEYOND = "some run leaves the bounds; what happens beyond was not explored"
 LEAVES_BOUNDS = "some run leaves the bounds"
 """Reason for an undetermined verdict when a violation could lie beyond the bounds."""
 
-NOT_REPEATED = "a run goes otherwise without copies"
+NOT_REPEATED = "a run diverges on live objects"
 """Reason for an undetermined verdict if a search has not seen all that a step depends on."""
+
+NOT_COPIED = "a copy lacks some state"
+"""Reason for an undetermined verdict if the search has a blind spot (:mod:`.blind_spots`)."""
 
 _REPLACED = "one part or certificate replaced by another that it can have"
 _INVENTED = "a number above or below all honest ones"
