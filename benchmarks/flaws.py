@@ -30,6 +30,7 @@ FLAWS = {
     "casper": ("no_surround_rule",),
     "hotstuff": ("any_three_chain",),
     "viewstamped": ("longest_log",),
+    "dolev_strong": ("late_reveal",),
 }
 """The name of a file -> its flawed protocols.  Each file also has the protocol ``repaired``."""
 

@@ -106,6 +106,7 @@ class Protocol(Runnable, Generic[Kind]):
         may_lie: type[Process] | Collection[type[Process]] | None = None,
         mid_step_crashes: bool = False,
         sometimes: Mapping[str, Condition[Kind]] | None = None,
+        synchronous: bool = False,
     ) -> None:
         """Define a protocol.
 
@@ -146,6 +147,8 @@ class Protocol(Runnable, Generic[Kind]):
             mid_step_crashes: whether a process can crash while it sends, so that only some of the
                 messages get out and the rest of the method does not run.
             sometimes: name -> condition that must be true in some state of some run.
+            synchronous: whether a timer fires only when no message between correct processes is on
+                its way.  A process is correct unless it lies or has crashed for good.
 
         Raises:
             ModelError: an argument is invalid.
@@ -172,8 +175,8 @@ class Protocol(Runnable, Generic[Kind]):
         self.crashes, self.liars, self._within = crashes, liars, within
         check_lies(lies)
         self._lies_asked, self._lies = lies, Lies(assembles=lies != "whole")
-        self._network, self._restarts = chosen_network(network, capacity, loses=loses), restarts
-        self._mid_step = mid_step_crashes
+        self._network = chosen_network(network, capacity, loses=loses, synchronous=synchronous)
+        self._restarts, self._mid_step = restarts, mid_step_crashes
         check_faults(
             len(self._prototypes), crashes, liars, restarts=restarts, mid_step=mid_step_crashes
         )
@@ -501,11 +504,12 @@ class Protocol(Runnable, Generic[Kind]):
         from poqi_checker.actors.saving.user_files import noting_files
 
         # The default network adds nothing, so that the hash is the one in a folder of format 1.
-        network = () if self._network.is_default else astuple(self._network)
+        network = () if self._network.is_default else astuple(self._network)[:3]
         lies = () if self._lies.assembles else (self._lies_asked,)
         faults = self.crashes, self.liars, self._restarts
         options: list[object] = [self._may_lie] if self._honest_classes else []
         options += ["mid_step_crashes"] if self._mid_step else []
+        options += ["synchronous"] if self._network.is_synchronous else []
         settings = repr((*faults, self.properties, *network, *lies, *options))
         hashes = hash_of_protocol(settings, self._prototypes, self._functions())
         with noting_files() as noted:

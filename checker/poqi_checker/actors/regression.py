@@ -44,6 +44,8 @@ _LOST, _CHOOSING = "never gets", ", choosing "
 """How the text of a step tells of a lost message, and of the results of ``choose``."""
 _MOST_RUNS = 500
 """The most ways to follow a run that are tried side by side."""
+_MOST_AWAITED = 100
+"""The most messages that are delivered before a timer of a synchronous protocol."""
 _FEW_FIELDS = 4
 """The number of fields of one type up to which all their orders are tried."""
 
@@ -235,6 +237,8 @@ class Follower:
             # The process may not have sent anything at its start when the run was stored.
             way = next(self._taken(way, 0, process, [ProcessEvent(START)]), way)
         events = [it for it in self._system.events(process, way.run.sent) if self._fits(it, step)]
+        if any(map(way.run.is_delayed, events)):
+            way = self._after_awaited(way, events[0])
         same = [event for event in events if self._has_message(event, step)]
         ways = self._taken_for(step, way, number, same)
         if matching is _Matching.SWAPPED or (matching is _Matching.SUCCESSOR and not ways):
@@ -250,6 +254,19 @@ class Follower:
                 return [it for on in ways for it in self._next(on, number, step, matching)] or [way]
             return [it for it in ways if self._senders(it) == step.upon] or ways or [way]
         return [way]
+
+    def _after_awaited(self, way: _Way, timer: ProcessEvent) -> _Way:
+        """Deliver the messages that a stored run lacks, so that ``timer`` need not wait."""
+        for _ in range(_MOST_AWAITED):
+            if not way.run.is_delayed(timer) or self._note_violations([way]):
+                return way
+            due = (it for it in way.run.next_steps() if it.event.must_happen)
+            step = next(due, None)
+            if step is None:
+                break
+            way = next(self._taken(way, 0, step.process, [step.event]))
+        self._doubt = f"the timer {timer.timer} waits for messages that the stored run lacks"
+        return way
 
     def _taken_for(
         self, step: ToldStep, way: _Way, number: int, events: Iterable[ProcessEvent]

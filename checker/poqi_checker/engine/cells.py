@@ -23,11 +23,12 @@ class CellFacts(NamedTuple, Generic[Message]):
 
     Attributes:
         offers: ``(process index, messages)``: the events that need just these messages can happen.
+            None in place of the messages stands for the events that wait (:attr:`Coupling.waits`).
         broken: the names of the violated properties.
         in_scope: False if the value is beyond the bounds of the search; no process takes a step.
     """
 
-    offers: Sequence[tuple[int, frozenset[Message]]] = ()
+    offers: Sequence[tuple[int, frozenset[Message] | None]] = ()
     broken: tuple[str, ...] = ()
     in_scope: bool = True
 
@@ -81,17 +82,21 @@ class Coupling(NamedTuple, Generic[State, Event, Message, Shown, Seen]):
 
     Attributes:
         changes: maps a step to its change of each cell, by the index of the cell.
+        waits: whether an event that needs no message must wait until a cell offers it; None if no
+            event does.
     """
 
     cells: Sequence[Cell[State, Message, Seen]]
     changes: Callable[[Taken[State, Event, Message, Shown, Seen]], Mapping[int, Hashable]]
+    waits: Callable[[Event], bool] | None = None
 
 
 class Operation(NamedTuple):
     """Something that can happen to a field.
 
     Attributes:
-        cause: for a process, the bit mask of the offered messages; for a cell, the change.
+        cause: for a process, the bit mask of the offered messages, or None for the events that
+            wait; for a cell, the change.
     """
 
     field: int
@@ -120,7 +125,9 @@ class CellTable(Generic[State, Message, Seen]):
     """
 
     def __init__(
-        self, cell: Cell[State, Message, Seen], offer: Callable[[int, Iterable[Message]], int]
+        self,
+        cell: Cell[State, Message, Seen],
+        offer: Callable[[int, Iterable[Message] | None], int],
     ) -> None:
         self.cell, self._offer = cell, offer
         self.locals: Numbering[Hashable] = Numbering()
@@ -160,6 +167,7 @@ class CoupledProcesses(Processes[State, Event, Message, Shown, Seen]):
     ) -> None:
         super().__init__(tables, observer)
         self._messages, self._changes = tables.messages, coupling.changes
+        self._waits = coupling.waits
         self.operations: Numbering[Operation] = Numbering()
         self._steps: dict[int, dict[int, list[CoupledStep]]] = {}
         self._values: dict[int, dict[int, int]] = {}
@@ -173,8 +181,9 @@ class CoupledProcesses(Processes[State, Event, Message, Shown, Seen]):
         every = enumerate(self.cells, len(self.automata))
         self._judging = [(field, table) for field, table in every if table.cell.judges]
 
-    def _offer(self, index: int, messages: Iterable[Message]) -> int:
-        operation = self.operations.number(Operation(index, self._messages.mask(messages)))
+    def _offer(self, index: int, messages: Iterable[Message] | None) -> int:
+        mask = None if messages is None else self._messages.mask(messages)
+        operation = self.operations.number(Operation(index, mask))
         self._steps.setdefault(operation, {})
         return operation
 
@@ -183,6 +192,17 @@ class CoupledProcesses(Processes[State, Event, Message, Shown, Seen]):
         operation = self.operations.number(Operation(field, change))
         self._values.setdefault(operation, {})
         return field, operation
+
+    def waits(self, index: int, event: int) -> bool:
+        """Return whether an event of a process can happen only while a cell offers it."""
+        events = self.automata[index].table.events.values
+        return self._waits is not None and self._waits(events[event])
+
+    def is_open(self, vector: Vector) -> bool:
+        """Return whether a cell offers the events that wait, in the state ``vector``."""
+        cells = zip(self.cells, vector[len(self.automata) :], strict=True)
+        offers = (offer for table, value in cells for _, offer in table.offers[value])
+        return any(self.operations.values[offer].cause is None for offer in offers)
 
     def steps_upon(self, operation: int, local: int) -> list[CoupledStep]:
         """Return the steps that a process in the local state ``local`` can take upon an offer."""
@@ -193,7 +213,9 @@ class CoupledProcesses(Processes[State, Event, Message, Shown, Seen]):
         index, needs = self.operations.values[operation]
         automaton, steps = self.automata[index], []
         known = len(automaton.locals), len(self.operations), self._sent
-        for event in automaton.table.needing(needs) if automaton.in_scope[local] else ():
+        for event in automaton.table.needing(needs or 0) if automaton.in_scope[local] else ():
+            if self.waits(index, event) != (needs is None):
+                continue
             followed = automaton.follow(local, event, keeps_sent=False)
             if followed is not None:
                 target, outcome = followed

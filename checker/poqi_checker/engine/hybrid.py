@@ -88,6 +88,9 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
             until: a name that the observer reports; the search does not go on from the states with
                 it, and stays in plain Python.
         """
+        self._has_waiting_events = coupling is not None and coupling.waits is not None
+        # The compiled search for cycles knows only weak fairness.
+        compiles = compiles and not (for_liveness and self._has_waiting_events)
         self._saved, self._alike, self._compiles = saved, alike, compiles
         self._for_liveness, self._has_cells = for_liveness, coupling is not None
         self._network = Interleavings(tables, observer, coupling, until)
@@ -243,7 +246,7 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
             return self._compiled.graph(occurs_finitely, budget)
         # Lazy import: NumPy is slow to load, and most searches do not need it.
         from poqi_checker.engine.state_graph import PlainStateGraph
+        from poqi_checker.engine.waiting_events import GraphWithWaitingEvents
 
-        return PlainStateGraph(
-            self._plain.levels, self.processes, occurs_finitely, self._network.is_last
-        )
+        graph = GraphWithWaitingEvents if self._has_waiting_events else PlainStateGraph
+        return graph(self._plain.levels, self.processes, occurs_finitely, self._network.is_last)

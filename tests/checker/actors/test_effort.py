@@ -109,6 +109,24 @@ def test_a_search_goes_on_where_its_turn_has_ended(
     assert budget.used == whole.used
 
 
+@pytest.mark.parametrize("is_saved", [False, pytest.param(True, marks=pytest.mark.slow)])
+def test_a_choice_of_crashes_does_not_wait_for_an_endless_one(is_saved: bool, tmp_path) -> None:
+    class Counter(Process):
+        keeps = ("restarts",)
+
+        def start(self):
+            self.restarts = 0
+
+        def restart(self):
+            self.restarts += 1
+
+    never = {"restarted": lambda all: all[1].restarts}
+    budget = Budget(first=True, states=2_000, shares=Shares().only("searches"))
+    protocol = Protocol([Counter] * 2, never=never, crashes=1)
+    found = protocol.check(budget=budget, save=tmp_path if is_saved else None)
+    assert found.verdict.value == "violated"
+
+
 def test_the_policy_has_few_settings() -> None:
     assert len(fields(Shares)) <= 20
 

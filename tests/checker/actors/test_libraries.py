@@ -77,7 +77,7 @@ PLACES = {
 }
 
 
-def gate(library: ModuleType, **settings: object) -> Protocol:
+def gate(library: ModuleType, *others: type[Process], **settings: object) -> Protocol:
     class Keeper(Process):
         def start(self):
             self.gate, self.shift = library.Gate(), 0
@@ -96,7 +96,7 @@ def gate(library: ModuleType, **settings: object) -> Protocol:
             self.send(0, "knock")
 
     settings = settings or {"never": {"two inside": lambda all: len(all[0].gate.passed) > 1}}
-    return Protocol([Keeper, Guest, Guest], **settings)
+    return Protocol([Keeper, Guest, Guest, *others], **settings)
 
 
 def source(**parts: str) -> str:
@@ -196,6 +196,89 @@ def test_no_fresh_process_outlives_its_check(module, fresh_process) -> None:
     with pytest.raises(ModelError):
         gate(module(source(write="pass", read="0")), never={"x": lambda all: 1 / 0}).check()
     assert children() == before
+
+
+def test_a_cycle_is_no_counterexample_if_a_random_run_diverges(module, fresh_process) -> None:
+    class Lamp(Process):
+        def start(self):
+            self.is_on = False
+
+        @timer
+        def blinks(self):
+            self.is_on = not self.is_on
+
+    inside = {"two inside": lambda all: len(all[0].gate.passed) > 1}
+    for place, verdict in ({"write": "pass", "read": "0"}, "violated"), (PLACES["mode"], None):
+        protocol = gate(module(source(**place)), Lamp, in_the_end=inside)
+        (result,) = protocol.check(budget=Budget(shares=Shares().only("searches"))).results
+        assert result.verdict.value == (verdict or "undetermined")
+        assert verdict is None or result.run.for_ever
+
+
+def test_each_run_starts_afresh(module, fresh_process) -> None:
+    made = module("""
+        from poqi import Process, Protocol, timer
+        TICKETS = {"left": [1, 2]}
+        class Seller(Process):
+            def start(self): self.tickets = TICKETS
+            @timer
+            def sells(self): del self.tickets["left"][:1]
+        protocol = Protocol([Seller], never={"more": lambda all: len(all[0].tickets["left"]) > 2})
+    """)
+    found = made.protocol.check()
+    assert (verdicts(found), found.notes, made.TICKETS) == (["holds"], (), {"left": [1, 2]})
+
+
+THREADED = """
+import os, sys, time
+from poqi import Process, Protocol, timer
+{top}
+class Node(Process):
+    def start(self): self.label = None
+    @timer
+    def classifies(self): self.label = {label}
+found = Protocol([Node], never={{"other": lambda all: all[0].label == 5}}).check()
+print(found.verdict.value)
+"""
+
+
+@slow
+def test_runs_are_replayed_in_forks_also_after_openmp_was_used() -> None:
+    top = dedent("""
+        import numpy as np
+        from sklearn.ensemble import HistGradientBoostingClassifier as Trees
+        MODEL = Trees(max_iter=1).fit(np.arange(80.0)[:, None], [0] * 40 + [1] * 40)
+        def label(main=os.getpid()):
+            found = int(MODEL.predict([[70.0]])[0])
+            if os.getpid() != main:
+                os.write(2, b"in a fork")
+            return found
+    """)
+    command = sys.executable, "-c", THREADED.format(top=top, label="label()")
+    threads = {**os.environ, "OMP_NUM_THREADS": "2", "OMP_WAIT_POLICY": "passive"}
+    ran = subprocess.run(command, env=threads, capture_output=True, text=True, timeout=300)
+    assert (ran.stdout, ran.stderr[:9]) == ("holds\n", "in a fork")
+
+
+@slow
+@pytest.mark.parametrize("is_killed", [False, True])
+def test_a_fork_that_is_stuck_is_given_up_and_does_not_outlive_its_check(is_killed: bool) -> None:
+    top = dedent("""
+        def label(main=os.getpid()):
+            if os.getpid() != main:
+                print("stuck", flush=True)
+                while True:
+                    try: time.sleep(600)
+                    except TimeoutError: pass
+            return 1
+    """)
+    command = sys.executable, "-c", THREADED.format(top=top, label="label()")
+    with subprocess.Popen(command, stdout=subprocess.PIPE, bufsize=0) as check:
+        assert check.stdout.readline() == b"stuck\n"
+        if is_killed:
+            check.kill()
+        # The output ends only when each fork has closed it.
+        assert check.communicate(timeout=120)[0] == (b"" if is_killed else b"holds\n")
 
 
 CONSTANTS = {

@@ -100,7 +100,15 @@ class Schedule:
         return bool(self._world.broken) or len(self._world.steps) >= self._most_steps
 
     def _take(self, step: RandomStep) -> bool:
-        return not self._is_over and self._world.take(step)
+        """Take a step; before a timer that has to wait, deliver what it waits for."""
+        world, random = self._world, self._random
+        while not self._is_over and world.is_delayed(step):
+            awaited = random.choice(list(world.awaited_steps()))
+            results = self._handlers.results(world.states[awaited.process], awaited.stimulus)
+            awaited = awaited._replace(branch=random.randrange(len(results) or 1))
+            if not world.take(self._maybe_cut(awaited)):
+                return False
+        return not self._is_over and world.take(step)
 
     def _maybe_cut(self, step: RandomStep) -> RandomStep:
         """Return ``step``, or at times a variant in which its process crashes while it sends."""
@@ -118,7 +126,7 @@ class Schedule:
         for process in self._honest:
             if self._world.states[process].unsent:
                 self._take(self._maybe_cut(RandomStep(process, rules.start)))
-        single_share = 0.5 if rules.network.arrives_once else _SINGLE_STEPS
+        single_share = 0.5 if rules.network.counts_arrivals else _SINGLE_STEPS
         if random.random() < single_share:
             self._single_steps(random.choice((10, 30, self._most_steps)))
         else:
@@ -348,7 +356,7 @@ class Schedule:
             offered = [*self._lies, *self._liars.echoes(world, arrivals)]
         for stimulus in random.sample(offered, min(len(offered), 4)):
             results = self._handlers.results(world.states[process], stimulus)
-            if results or (rules.network.arrives_once and stimulus in arrivals):
+            if results or (rules.network.counts_arrivals and stimulus in arrivals):
                 return RandomStep(process, stimulus, random.randrange(len(results) or 1))
         return None
 

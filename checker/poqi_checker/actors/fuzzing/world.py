@@ -174,6 +174,13 @@ class World:
         copies = self.rules.network.deliverable(self._transit)
         return [stimuli[one.message] for one in copies if one.recipient == process]
 
+    def is_delayed(self, step: RandomStep) -> bool:
+        """Return whether ``step`` is a timer that has to wait for a message now."""
+        return self._waits(step) and any(self.awaited_steps())
+
+    def _waits(self, step: RandomStep) -> bool:
+        return self.rules.network.is_synchronous and step.stimulus.event(step.process).is_timer
+
     def is_news(self, result: Result) -> bool:
         """Return whether a result sends something that changes what can arrive."""
         if self.rules.has_transit:
@@ -189,7 +196,7 @@ class World:
         past = self._past_of(step)
         if past is None or not local.is_within or bool(local.unsent) != (stimulus.timer == START):
             return False
-        result = self._result_of(step, local)
+        result = None if self.is_delayed(step) else self._result_of(step, local)
         if result is None:
             return False
         transit = self._transit_after(step, result) if self.rules.has_transit else ()
@@ -227,7 +234,8 @@ class World:
     def _past_of(self, step: RandomStep) -> int | None:
         """Return the steps that ``step`` depends on; None if its message does not exist yet."""
         process, stimulus = step[:2]
-        past: int | None = 0
+        # A timer that waits depends on every arrival before it.
+        past: int | None = (1 << len(self.steps)) - 1 if self._waits(step) else 0
         if stimulus.message is not None:
             if stimulus.sender in self.faults.lying:
                 past = self._past_of_lie(stimulus.message)
@@ -252,7 +260,7 @@ class World:
             if arriving not in network.deliverable(transit):
                 return None
             transit = network.after_arrival(transit, arriving, lost=step.is_lost)
-        if not result.sends:
+        if not (result.sends or network.is_synchronous):
             return transit
         copies = [
             MessageCopy(step.process, recipient, arrival.number)
@@ -261,6 +269,9 @@ class World:
             if recipient in self.states
         ]
         transit = network.after_sending(transit, copies)
+        if network.is_synchronous:
+            states = {**self.states, step.process: result.after}
+            transit = network.after_crashes(transit, [at for at in states if states[at].is_crashed])
         if network.exceeds_capacity(transit):
             self.has_left_bounds = True
             return None
@@ -329,9 +340,20 @@ class World:
         handlers = self.rules.handlers
         for stimulus in (self.rules.start, *self.arrivals(process), *handlers.timers[process]):
             results = handlers.results(self.states[process], stimulus)
-            if results or (stimulus.message is not None and self.rules.network.arrives_once):
+            if results or (stimulus.message is not None and self.rules.network.counts_arrivals):
                 for branch in range(len(results) or 1):
                     yield RandomStep(process, stimulus, branch)
+
+    def awaited_steps(self) -> Iterator[RandomStep]:
+        """Yield the steps for which timers wait: starts, and messages on their way."""
+        yield from (
+            RandomStep(one, self.rules.start) for one, it in self.states.items() if it.unsent
+        )
+        network, stimuli = self.rules.network, self.rules.handlers.messages.stimuli
+        crashed = [one for one, local in self.states.items() if local.is_crashed]
+        awaited = network.awaited(self._transit, crashed)
+        for one in network.deliverable(awaited):
+            yield RandomStep(one.recipient, stimuli[one.message])
 
     def stuck_with(self) -> Sequence[str]:
         """Return the liveness properties that are violated because the run can end here."""

@@ -305,7 +305,7 @@ class _LiveRun:
                 loads = Counter((recipient, packet.sender) for recipient, packet in transit)
                 if max(loads.values(), default=0) > network.capacity:
                     return
-            if transit and random.random() > haste:
+            if transit and (network.is_synchronous or random.random() > haste):
                 self._deliver()
             elif timers:
                 self._expire(*random.choice(timers))

@@ -6,8 +6,9 @@ defines how a step adds and removes such messages.
 """
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
+from itertools import pairwise
 from typing import NamedTuple, TypeAlias
 
 from poqi_checker.system import ModelError
@@ -31,6 +32,7 @@ Transit: TypeAlias = tuple[MessageCopy, ...]
 """The messages in transit, sorted by sender and recipient.
 
 In the ``fifo`` network, the messages from one process to another stay in the order of sending.
+In a synchronous ``repeats`` network, a message is listed twice until its first arrival.
 """
 
 NETWORKS = {
@@ -52,11 +54,13 @@ class NetworkKind:
         name: one of :data:`NETWORKS`.
         capacity: the maximum number of messages in transit from one process to another.  Runs that
             exceed it are not explored further.  Ignored if ``name`` is "repeats".
+        is_synchronous: whether timers wait for the messages between correct processes.
     """
 
     name: str = "repeats"
     loses: bool = False
     capacity: int = CAPACITY
+    is_synchronous: bool = False
 
     @property
     def arrives_once(self) -> bool:
@@ -64,12 +68,17 @@ class NetworkKind:
         return self.name != "repeats"
 
     @property
+    def counts_arrivals(self) -> bool:
+        """True if an arrival can change the network, and is a step even without an effect."""
+        return self.arrives_once or self.is_synchronous
+
+    @property
     def is_default(self) -> bool:
         """True for the default network: messages arrive repeatedly, and none is lost.
 
         A search then need not track messages in transit, since a sent message can always arrive.
         """
-        return not (self.arrives_once or self.loses)
+        return not (self.counts_arrivals or self.loses)
 
     @property
     def messages_interfere(self) -> bool:
@@ -81,7 +90,27 @@ class NetworkKind:
         room = (
             f", up to {self.capacity} at a time between two processes" if self.arrives_once else ""
         )
-        return f"messages arrive {NETWORKS[self.name]}{room}{lost}"
+        timers = ""
+        if self.is_synchronous:
+            timers = (
+                "; synchronous: a timer fires only when no message between correct processes is on "
+                f"its way{'' if self.arrives_once else ' to its first arrival'}"
+            )
+        return f"messages arrive {NETWORKS[self.name]}{room}{lost}{timers}"
+
+    def awaited(self, transit: Transit, crashed: Collection[int]) -> Transit:
+        """Return the messages for which timers wait; none from or to ``crashed`` is among them."""
+        if not self.is_synchronous:
+            return ()
+        if not self.arrives_once:
+            transit = tuple(one for one, other in pairwise(transit) if one == other)
+        return tuple(it for it in transit if not (it.sender in crashed or it.recipient in crashed))
+
+    def after_crashes(self, transit: Transit, crashed: Collection[int]) -> Transit:
+        """Drop the messages to ``crashed``, which no timer waits for, so that none pile up."""
+        if not (self.is_synchronous and crashed):
+            return transit
+        return tuple(one for one in transit if one.recipient not in crashed)
 
     def after_sending(self, transit: Transit, copies: Iterable[MessageCopy]) -> Transit:
         """Return the messages in transit after the messages ``copies`` were sent."""
@@ -89,6 +118,9 @@ class NetworkKind:
             on_the_way = [*transit, *copies]
             if self.loses and len(on_the_way) > self.capacity:
                 on_the_way = self._without_surplus(on_the_way)
+        elif self.is_synchronous:
+            sent = set(copies)
+            on_the_way = [*(one for one in transit if one not in sent), *sent, *sent]
         else:
             known = set(transit)
             new = known.union(copies)
@@ -121,8 +153,11 @@ class NetworkKind:
 
     def after_arrival(self, transit: Transit, copy: MessageCopy, *, lost: bool) -> Transit:
         """Return the messages in transit after the message ``copy`` has arrived or was lost."""
-        if not (self.arrives_once or lost):
-            return transit
+        if not self.arrives_once:
+            if lost:
+                return tuple(one for one in transit if one != copy)
+            if not self.is_synchronous or transit.count(copy) < 2:
+                return transit
         index = transit.index(copy)
         return (*transit[:index], *transit[index + 1 :])
 
@@ -132,13 +167,13 @@ class NetworkKind:
         return self.arrives_once and any(pairs.count(pair) > self.capacity for pair in set(pairs))
 
 
-def chosen_network(name: str, capacity: int, *, loses: bool) -> NetworkKind:
+def chosen_network(name: str, capacity: int, *, loses: bool, synchronous: bool) -> NetworkKind:
     """Validate a user's network settings, and return them as a :class:`NetworkKind`.
 
     ``capacity`` is the maximum number of messages in transit from one process to another.
 
     Raises:
-        ModelError: there is no such network, or ``capacity`` is too small.
+        ModelError: there is no such network, or another setting is invalid.
     """
     if name not in NETWORKS:
         raise ModelError(
@@ -147,7 +182,9 @@ def chosen_network(name: str, capacity: int, *, loses: bool) -> NetworkKind:
         )
     if capacity < 1:
         raise ModelError(f"capacity must be at least 1, not {capacity}")
-    return NetworkKind(name, loses, capacity)
+    if synchronous not in (True, False):
+        raise ModelError(f"synchronous must be True or False, not {synchronous!r}")
+    return NetworkKind(name, loses, capacity, synchronous)
 
 
 def too_many_in_transit(capacity: int) -> str:

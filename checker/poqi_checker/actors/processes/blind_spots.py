@@ -1,4 +1,4 @@
-"""What a check has met that its copies cannot follow, such as a change inside a C object.
+"""What the copies of a check could not follow, such as a change of a part of a ``Rebuilt``.
 
 The search goes on, since a counterexample is replayed on live objects anyway.  But no verdict that
 rests on all runs is given (:mod:`.repetition`).

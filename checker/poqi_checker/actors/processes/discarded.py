@@ -8,9 +8,13 @@ silently from the first :func:`discard` up to :func:`collect_discarded`.
 import atexit
 import gc
 import logging
+import os
 import sys
 from contextlib import ExitStack, redirect_stderr, redirect_stdout
 from io import StringIO
+
+_MOST_FILES = min(max(os.sysconf("SC_OPEN_MAX"), 256) // 2, 500) if os.name == "posix" else 250
+"""How many files the discarded objects may keep open; ``select`` takes only the first 1,024."""
 
 
 class _Silence:
@@ -59,11 +63,36 @@ def discard(objects: list[object]) -> None:
             objects.clear()
 
 
+def _collect() -> None:
+    # The first collection frees the copies of processes, which then discard their objects.
+    gc.collect()
+    gc.collect()
+
+
+class _OpenFiles:
+    """The files of discarded objects, such as event loops; the collector only watches memory."""
+
+    def __init__(self) -> None:
+        self._kept = 0
+
+    def limit(self) -> None:
+        """Collect the discarded objects if many files were opened since the last time."""
+        if self._count() > self._kept + _MOST_FILES:
+            _collect()
+            self._kept = self._count()
+
+    @staticmethod
+    def _count() -> int:
+        os.close(lowest_free := os.open(os.devnull, os.O_RDONLY))
+        return lowest_free
+
+
+OPEN_FILES = _OpenFiles()
+
+
 @atexit.register
 def collect_discarded() -> None:
     """Collect all objects that were discarded, and give the garbage collector its voice back."""
     if _around_collection in gc.callbacks:
-        # The first collection frees the copies of processes, which then discard their objects.
-        gc.collect()
-        gc.collect()
+        _collect()
         gc.callbacks.remove(_around_collection)

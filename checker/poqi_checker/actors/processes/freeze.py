@@ -31,7 +31,6 @@ from types import (
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias, TypeVar, cast
 from weakref import ReferenceType
 
-from poqi_checker.actors.processes.blind_spots import note_blind_spot
 from poqi_checker.actors.processes.constants import constant_for, contents, further
 from poqi_checker.actors.processes.frozen import (
     OWNER,
@@ -211,7 +210,7 @@ class _Freezing:
         shared: the ``id`` of each that was met again.
         sets: the ``id`` of each set, or dictionary without an order, that has such objects in it.
         refused: the objects that cannot be copied.
-        foreign: the objects that stand for themselves, although they may be mutable.
+        foreign: the objects that are taken for immutable, although their content is unknown.
         constants: the references to constants (:mod:`.constants`).
     """
 
@@ -412,11 +411,6 @@ def freeze_together(
             return freeze_together(values, in_order, owner)
         if first.refused:
             raise UncopyableError(first.refused)
-        for one in filter(hides_state, first.foreign):
-            note_blind_spot(
-                f"an object of the class {type(one).__name__} cannot be copied, so all runs have "
-                "shared it; create it, or its holder, with Rebuilt, or name it in leaves_out"
-            )
         if first.constants:
             _check_constants(first.constants)
         if first.shared:
@@ -591,14 +585,16 @@ def _freeze_foreign(value: Hashable, freezing: _Freezing) -> Hashable:
 
 
 def _keep_unseen(value: Hashable, freezing: _Freezing) -> Hashable:
+    if hides_state(value):
+        return _refuse(value, freezing)
     freezing.foreign += (value,)
     return value
 
 
 def hides_state(value: object) -> bool:
-    """Return whether an object is not copied although it is neither a value nor a function.
+    """Return whether an object can be hashed or called, but is neither a value nor a function.
 
-    An example is a connection to SQLite, which can be hashed and called.
+    An example is a connection to SQLite.
     """
     if _class(type(value)).freezer not in (_freeze_foreign, _keep_unseen):
         return False

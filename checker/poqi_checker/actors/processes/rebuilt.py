@@ -11,11 +11,13 @@ from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from functools import partial
 from inspect import getattr_static
+from itertools import groupby
+from operator import attrgetter
 from types import CoroutineType, GeneratorType, MemberDescriptorType
 from typing import NamedTuple, Self, cast
 
 from poqi_checker.actors.processes.blind_spots import note_blind_spot
-from poqi_checker.actors.processes.discarded import discard, expect_garbage
+from poqi_checker.actors.processes.discarded import OPEN_FILES, discard, expect_garbage
 from poqi_checker.actors.processes.freeze import UncopyableError, freeze, hides_state
 from poqi_checker.actors.processes.frozen import PLAIN
 from poqi_checker.actors.processes.snapshot import Snapshot, snapshot
@@ -220,6 +222,7 @@ class _Instance:
         self._lent: list[object] = []
         self._content_of_lent: Hashable = None
         expect_garbage()
+        OPEN_FILES.limit()
         weakref.finalize(history, self._end)
 
     def _end(self) -> None:
@@ -281,7 +284,11 @@ class _History:
     def __repr__(self) -> str:
         calls = (one for one in self.calls if isinstance(one, _Call))
         shown = (one for one in calls if not (one.target and one.method in _RESUMING))
-        return self.maker + "".join(map(_call_as_text, shown))
+        texts = (
+            (f" #{target}" if target or index else "") + "".join(map(_call_as_text, its))
+            for index, (target, its) in enumerate(groupby(shown, attrgetter("target")))
+        )
+        return self.maker + "".join(texts)
 
     def instance(self) -> _Instance:
         """Return the objects, after repeating their calls if this is a copy."""
@@ -427,10 +434,9 @@ def _call_as_text(call: _Call) -> str:
             return f"#{value.number}"
         return "..." if type(value) is _Callback else value_as_text(value)
 
-    part = f" #{call.target}" if call.target else ""
     if call.method == _GET:
-        return f"{part}.{call.arguments[0]}"
+        return f".{call.arguments[0]}"
     if call.method == _SET:
-        return f"{part}.({call.arguments[0]} = {text(call.arguments[1])})"
+        return f".({call.arguments[0]} = {text(call.arguments[1])})"
     listed = [*map(text, call.arguments), *(f"{key}={text(it)}" for key, it in call.keywords)]
-    return f"{part}{call.method and '.'}{call.method}({', '.join(listed)})"
+    return f"{call.method and '.'}{call.method}({', '.join(listed)})"

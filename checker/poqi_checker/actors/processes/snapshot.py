@@ -5,7 +5,7 @@ from collections.abc import Hashable, Iterable, Mapping
 from types import AsyncGeneratorType, CoroutineType, FrameType, GeneratorType, MappingProxyType
 from typing import NamedTuple
 
-from poqi_checker.actors.processes.freeze import Strict, hides_state, outline
+from poqi_checker.actors.processes.freeze import Strict, outline
 from poqi_checker.system import ModelError
 
 _SUSPENDED: dict[type, str] = {
@@ -52,7 +52,7 @@ def snapshot(objects: Iterable[object], owner: object) -> Snapshot:
             places[id(one)] = -1 if frame is None else frame.f_lasti
             # These are its variables, and the iterators of its loops.
             roots += [it for it in gc.get_referents(one) if type(it) is not FrameType]
-    opaque = [it for it in refused if id(it) not in visible] + [*filter(hides_state, foreign)]
+    opaque = [it for it in refused if id(it) not in visible]
     are_values = all(
         type(one).__module__.partition(".")[0] in _WITH_VALUES or hasattr(one, "__name__")
         for one in foreign

@@ -81,6 +81,14 @@ class CommonPart(Protocol[State, Event, Message, Shown, Seen]):
         """
         ...
 
+    def waits(self, event: Event) -> bool:
+        """Return whether ``event`` cannot happen while the shared state :meth:`delays` it."""
+        ...
+
+    def delays(self, states: Sequence[State]) -> bool:
+        """Return whether the events that wait cannot happen now, given each process's state."""
+        ...
+
     def begun(self, seen: Sequence[Seen]) -> "CommonPart[State, Event, Message, Shown, Seen]":
         """Return the initial shared state, given what the properties see of each process."""
         ...
@@ -247,8 +255,15 @@ class SingleRun(
         event = with_short_signatures(told.event)
         return StepText(f"at {told.process}", event, list(map(with_short_signatures, outcome)))
 
+    def is_delayed(self, event: Event) -> bool:
+        """Return whether ``event`` is a timer that has to wait for a message now."""
+        common = self._common
+        return common is not None and common.waits(event) and common.delays(self.states)
+
     def _take(self, delivery: ProcessDelivery[Event]) -> ToldStep | None:
         system, (process, event) = self._system, delivery
+        if self.is_delayed(event):
+            return None
         needed = [self._messages.number(message) for message in system.needs(event)]
         if any(message not in self._sent_in for message in needed):
             return None
@@ -403,6 +418,19 @@ class SingleRun(
                 (owed if has_effect else idle).add(self._occurrence(delivery))
         return owed - idle
 
+    def _due_timers(self) -> set[int] | None:
+        """Return the timers among :meth:`_due_events` that wait; None if they have to wait now."""
+        common = self._common
+        if common is None or common.delays(self.states):
+            return None
+        timers = {
+            self._occurrence(ProcessDelivery(process, event))
+            for process in self._places
+            for event in self._system.events(process, ())
+            if common.waits(event)
+        }
+        return timers and timers & self._due_events()
+
     def _occurrence(self, delivery: ProcessDelivery[Event]) -> int:
         """Return a number that is shared by all branches of the same nondeterministic choice.
 
@@ -435,11 +463,13 @@ class SingleRun(
         Such an ending does not count as a violation if
 
         - the cycle does not return to the current state, or sends new messages;
-        - the ending is unfair: a weakly fair event stays enabled but never happens; or
+        - the ending is unfair: a weakly fair event stays enabled but never happens, or a timer is
+          enabled whenever it need not wait (:mod:`.waiting_events`); or
         - a process is outside the user's bounds.
         """
         run, made = self.fork(), set(map(self._occurrence, cycle))
         owed: set[int] | None = None
+        starved: set[int] | None = None
         for number, delivery in enumerate(cycle or (None,)):
             is_judged = not number or not run._pending.must_settle(name)
             if (is_judged and name not in run.violated_at_end()) or not run.is_in_scope():
@@ -447,10 +477,12 @@ class SingleRun(
             if owed is None or owed - made:
                 here = run._due_events()
                 owed = here if owed is None else owed & here
+            if starved != set() and (timers := run._due_timers()) is not None:
+                starved = (timers if starved is None else starved & timers) - made
             if delivery is not None:
                 if not run.take(delivery) or (run._common is None and run.told_steps[-1].sends):
                     return False
-        return not (owed or set()) - made and run._whole_state == self._whole_state
+        return not (starved or (owed or set()) - made) and run._whole_state == self._whole_state
 
     def told(self) -> ToldRun:
         """Return a description of the run so far."""

@@ -227,10 +227,11 @@ class _RandomScript:
         active = [one for one in self._memories if one not in stopped]
         copies = [it for it in self._network.deliverable(self._transit) if it[1] not in stopped]
         again = [] if self._network.arrives_once else self._arrived
+        timers = [] if self._network.awaited(self._transit, stopped) else self._timers
         pools: Mapping[str, tuple[float, Sequence[object]]] = {
             "message": (1, copies),
             "again": (_RARE, [it for it in again if it.recipient not in stopped]),
-            "timer": (haste, [it for it in self._timers if it[0] not in stopped]),
+            "timer": (haste, [it for it in timers if it[0] not in stopped]),
             "crash": (_RARE, [(it, self._scripts.crash) for it in faults.crashing if it in active]),
             "lie": (haste, self._scripts.lies(faults.lying) if faults.lying and active else ()),
         }

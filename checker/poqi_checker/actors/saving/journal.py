@@ -80,7 +80,7 @@ class SearchJournal:
             return
         for number in range(self._operations, len(coupled.operations)):
             its_field, cause = coupled.operations.values[number]
-            if its_field < len(automata):
+            if its_field < len(automata) and cause is not None:
                 cause = self._messages(cast("int", cause))
             self._add(self._causes[its_field], cause, number)
         self._operations = len(coupled.operations)

@@ -1,11 +1,14 @@
 """The cells of a custom protocol (:mod:`poqi_checker.engine.cells`), and what steps do to them.
 
 There is a cell for each channel from one process to another, and, where needed, one for the
-history rules, one for ``refines``, and one for the signatures that liars have seen.
+history rules, one for ``refines``, and one for the signatures that liars have seen.  Timers of a
+synchronous protocol depend on all channels together, so there one cell takes the place of these.
 """
 
-from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial
+from itertools import groupby
+from operator import attrgetter
 from typing import NamedTuple, TypeAlias, cast
 
 from poqi_checker.actors.network.channels import MessageCopy, NetworkKind, Transit
@@ -80,12 +83,8 @@ class _Channel:
         self.owners, self._network, self.dead = owners, network, dead
         self.has_overflown = False
 
-    def arranged(self, copies: Iterable[MessageCopy]) -> Transit:
-        """Return ``copies`` in the order of sending if that matters, and otherwise sorted."""
-        return tuple(copies) if self._network.name == "fifo" else Unordered(sorted(copies))
-
     def initial(self, states: list[int], seen: list[int]) -> Hashable:
-        return _Content(self.arranged(()), self.dead(states[self.owners[1]]))
+        return _Content(_arranged(self._network, ()), self.dead(states[self.owners[1]]))
 
     def after(self, value: Hashable, change: Hashable) -> Hashable:
         (copies, dead), traffic = cast("_Content", value), cast("_Traffic", change)
@@ -93,7 +92,9 @@ class _Channel:
             copies = self._network.after_arrival(copies, traffic.taken, lost=True)
         copies = self._network.after_sending(copies, traffic.sent)
         dead = dead if traffic.dead is None else traffic.dead
-        return _Content(self.arranged(one for one in copies if one.message not in dead), dead)
+        return _Content(
+            _arranged(self._network, (it for it in copies if it.message not in dead)), dead
+        )
 
     def facts(self, value: Hashable) -> CellFacts[int]:
         copies = cast("_Content", value).copies
@@ -101,6 +102,81 @@ class _Channel:
         self.has_overflown |= overflows
         next_ones = self._network.deliverable(copies)
         offers = [(self.owners[1], frozenset([one.message])) for one in next_ones]
+        return CellFacts(offers, (), not overflows)
+
+
+class _NetworkContent(NamedTuple):
+    """The value of a synchronous network.
+
+    Attributes:
+        channels: ``((sender, recipient), its messages)`` for each channel that has any.
+        starting: the processes whose first messages have not left yet.
+    """
+
+    channels: tuple[tuple[tuple[int, int], Transit], ...]
+    starting: frozenset[int]
+    crashed: frozenset[int]
+
+    @property
+    def transit(self) -> Transit:
+        return tuple(copy for _, copies in self.channels for copy in copies)
+
+
+class _NetworkChange(NamedTuple):
+    """What a step does to a synchronous network.
+
+    Attributes:
+        taken: the message that arrives or is lost.
+        started, crashed: the process of the step, if it does that.
+    """
+
+    taken: MessageCopy | None = None
+    is_lost: bool = False
+    sent: Transit = ()
+    started: frozenset[int] = frozenset()
+    crashed: frozenset[int] = frozenset()
+
+
+def _arranged(network: NetworkKind, copies: Iterable[MessageCopy]) -> Transit:
+    """Return ``copies`` in the order of sending if that matters, and otherwise sorted."""
+    return tuple(copies) if network.name == "fifo" else Unordered(sorted(copies))
+
+
+class _SynchronousNetwork:
+    """All messages in transit; it offers the timers while none between correct processes is."""
+
+    owners, judges = (), False
+
+    def __init__(self, system: GuardedProcesses, network: NetworkKind) -> None:
+        self._system, self._processes, self._network = system, system.processes, network
+        self.has_overflown = False
+
+    def initial(self, states: list[int], seen: list[int]) -> Hashable:
+        pairs = zip(self._processes, map(self._system.state, states), strict=True)
+        return _NetworkContent((), frozenset(one for one, it in pairs if it.unsent), frozenset())
+
+    def after(self, value: Hashable, change: Hashable) -> Hashable:
+        content, step = cast("_NetworkContent", value), cast("_NetworkChange", change)
+        network, transit = self._network, content.transit
+        if step.taken is not None:
+            transit = network.after_arrival(transit, step.taken, lost=step.is_lost)
+        crashed = content.crashed | step.crashed
+        transit = network.after_crashes(network.after_sending(transit, step.sent), crashed)
+        routes = groupby(transit, attrgetter("sender", "recipient"))
+        channels = tuple((route, _arranged(network, copies)) for route, copies in routes)
+        return _NetworkContent(channels, content.starting - step.started, crashed)
+
+    def facts(self, value: Hashable) -> CellFacts[int]:
+        content, network = cast("_NetworkContent", value), self._network
+        transit = content.transit
+        overflows = network.exceeds_capacity(transit)
+        self.has_overflown |= overflows
+        offers: list[tuple[int, frozenset[int] | None]] = [
+            (self._processes.index(one.recipient), frozenset([one.message]))
+            for one in network.deliverable(transit)
+        ]
+        if not (content.starting or network.awaited(transit, content.crashed)):
+            offers += [(index, None) for index in range(len(self._processes))]
         return CellFacts(offers, (), not overflows)
 
 
@@ -203,6 +279,10 @@ class ProtocolCells:
         }
         cells: dict[Hashable, Cell[int, int, int]] = {}
         cells.update(self._channels.items())
+        self._carriers: list[_Channel | _SynchronousNetwork] = [*self._channels.values()]
+        if self._network.is_synchronous:
+            cells[_SynchronousNetwork] = whole = _SynchronousNetwork(system, self._network)
+            self._carriers.append(whole)
         if histories.rules:
             cells[_History] = _History(histories)
         if refinement is not None:
@@ -217,13 +297,15 @@ class ProtocolCells:
             cells[_Signatures] = _Signatures(list(lies))
         self._indices = {key: index for index, key in enumerate(cells)}
         self.coupling: Coupling[int, int, int, Seen, int] = Coupling(
-            list(cells.values()), self._changes
+            list(cells.values()),
+            self._changes,
+            (lambda event: system.event(event).is_timer) if self._network.is_synchronous else None,
         )
 
     @property
     def has_overflown(self) -> bool:
         """True if some run has had more messages in a channel than its capacity."""
-        return any(channel.has_overflown for channel in self._channels.values())
+        return any(cell.has_overflown for cell in self._carriers)
 
     def _dead_between(self, sender: int, recipient: int, state: int) -> frozenset[MessageNumber]:
         """Return the messages to drop from a channel while its recipient is in ``state``."""
@@ -240,7 +322,10 @@ class ProtocolCells:
         """Return what a step does to each cell, by the index of the cell."""
         process, shown = self._processes[step.process_index], step.outcome.shown
         changes: dict[Hashable, Hashable] = {}
-        changes.update(self._traffic(step).items())
+        if not self._network.is_synchronous:
+            changes.update(self._traffic(step).items())
+        elif (change := self._change_of_network(step)) != _NetworkChange():
+            changes[_SynchronousNetwork] = change
         if shown is not None and shown.recorded:
             changes[_History], self.has_records = Strict((process, shown.recorded)), True
         if step.seen[0] != step.seen[1]:
@@ -254,6 +339,29 @@ class ProtocolCells:
             changes[_Signatures] = public
         return {self._indices[key]: it for key, it in changes.items() if key in self._indices}
 
+    def _sent(self, step: Taken[int, int, int, Seen, int]) -> Iterator[MessageCopy]:
+        """Yield the messages that a step sends to honest processes."""
+        process = self._processes[step.process_index]
+        for number in step.outcome.sends:
+            for recipient in self._system.message(number).to:
+                if recipient in self._processes:
+                    yield MessageCopy(process, recipient, MessageNumber(number))
+
+    def _change_of_network(self, step: Taken[int, int, int, Seen, int]) -> _NetworkChange:
+        """Return what a step does to a synchronous network."""
+        system, process = self._system, self._processes[step.process_index]
+        event, taken = system.event(step.event), None
+        if event.packet is not None and not event.lie:
+            (number,) = system.needs(step.event)
+            taken = MessageCopy(event.packet.sender, process, MessageNumber(number))
+        return _NetworkChange(
+            taken,
+            event.lost,
+            _arranged(self._network, self._sent(step)),
+            frozenset([process] if system.state(step.before).unsent else []),
+            frozenset([process] if system.state(step.outcome.state).crashed else []),
+        )
+
     def _traffic(self, step: Taken[int, int, int, Seen, int]) -> dict[tuple[int, int], _Traffic]:
         """Return what a step does to each channel, by ``(sender, recipient)``.
 
@@ -262,17 +370,13 @@ class ProtocolCells:
         """
         system, process = self._system, self._processes[step.process_index]
         sent: dict[tuple[int, int], list[MessageCopy]] = {}
-        for number in step.outcome.sends:
-            for recipient in system.message(number).to:
-                if recipient in self._processes:
-                    copy = MessageCopy(process, recipient, MessageNumber(number))
-                    sent.setdefault((process, recipient), []).append(copy)
+        for copy in self._sent(step):
+            sent.setdefault((process, copy.recipient), []).append(copy)
         if not self._channels.keys() >= sent.keys():
             self._add_routes(sent)
             raise RouteError
         traffic = {
-            route: _Traffic(sent=self._channels[route].arranged(copies))
-            for route, copies in sent.items()
+            route: _Traffic(sent=_arranged(self._network, copies)) for route, copies in sent.items()
         }
         event = system.event(step.event)
         packet = event.packet

@@ -204,10 +204,11 @@ class ProtocolRuns(Generic[Kind]):
     @property
     def can_be_proved_by_splitting(self) -> bool:
         """Whether :mod:`.proof` can follow the faults, and check all properties."""
-        if self.faults.crashing or self._settings.history_properties:
+        settings = self._settings
+        if self.faults.crashing or settings.history_properties or settings.network.is_synchronous:
             return False
         # A proof of liveness relies on every message arriving again and again.
-        is_fair = self._settings.network.is_default and self.within is None
+        is_fair = settings.network.is_default and self.within is None
         return is_fair or not self.liveness_names
 
     def _system(self, network: MessageNetwork, faults: Faults) -> HandlerSystem:
@@ -413,8 +414,9 @@ class ProtocolRuns(Generic[Kind]):
         model = Model(system, observer)
         liveness = self.liveness(observer)
         facts, has_common_part = self._method_facts, self._settings.has_common_part
-        # Dropping messages changes how runs end, and ``full`` is the search without reductions.
-        if liveness or engine not in ("auto", "fast"):
+        # Dropping messages changes how runs end and when timers that wait can fire, and ``full`` is
+        # the search without reductions.
+        if liveness or self._settings.network.is_synchronous or engine not in ("auto", "fast"):
             if facts.drops and self._checkpoint is not None:
                 self._checkpoint.start_again("drops messages, which this engine does not")
             facts.drops = False
@@ -475,7 +477,7 @@ class ProtocolRuns(Generic[Kind]):
         if engine == "reduced" and (self._settings.has_common_part or self._checkpoint is not None):
             raise EngineError(
                 "the engine reduced cannot save a search, and only supports the default network, "
-                "without history and refines; use the engine fast or full"
+                "without history, refines and synchronous; use the engine fast or full"
             )
         guarded, guarded_observer = GuardedSystem(system), GuardedObserver(observer)
         rules, model = self._common_rules(system, observer), Model(system, observer)

@@ -1,7 +1,8 @@
 """The part of a single run that belongs to no process: messages in transit and the history.
 
-A run has such a part if messages arrive only once or can be lost, or if the :class:`.Protocol` has
-``history`` or ``refines``.  A search holds the same in cells (:mod:`.coupling`).
+A run has such a part if messages arrive only once, can be lost or delay timers, or if the
+:class:`.Protocol` has ``history`` or ``refines``.  A search holds the same in cells
+(:mod:`.coupling`).
 """
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
@@ -110,12 +111,14 @@ class TransitAndHistory(NamedTuple):
         history: what the rules remember of earlier steps, for properties such as "a term never
             decreases".
         public: the numbers of the packets that have made signatures known to liars.
+        crashed: the processes that have crashed for good.
     """
 
     rules: TransitAndHistoryRules
     transit: Transit = ()
     history: HistoryState = HistoryState()
     public: frozenset[int] = frozenset()
+    crashed: frozenset[int] = frozenset()
 
     def after(
         self,
@@ -129,7 +132,7 @@ class TransitAndHistory(NamedTuple):
 
         Return None if the step's message cannot arrive now.  ``number`` interns a message.
         """
-        (process, event), (rules, transit, history, public) = delivery, self
+        (process, event), (rules, transit, history, public, crashed) = delivery, self
         if event.packet is not None and not event.lie:
             copy = MessageCopy(event.packet.sender, process, number(event.packet))
             if copy not in rules.network.deliverable(transit):
@@ -137,11 +140,23 @@ class TransitAndHistory(NamedTuple):
             transit = rules.network.after_arrival(transit, copy, lost=event.lost)
         sends = rules.copies((number(packet), packet) for packet in outcome.sends)
         transit = rules.network.after_sending(transit, sends) if sends else transit
+        crashed |= {process} if outcome.state.crashed else set()
+        transit = rules.network.after_crashes(transit, crashed)
         if outcome.shown is not None:
             history = rules.history_after(history, process, outcome.shown.recorded)
         history = rules.check_refinement(history, before, after)
         public |= {number(it) for it in outcome.sends if isinstance(it.message, Publication)}
-        return TransitAndHistory(rules, transit, history, public)
+        return TransitAndHistory(rules, transit, history, public, crashed)
+
+    def waits(self, event: ProcessEvent) -> bool:
+        """Return whether ``event`` is a timer that waits for messages."""
+        return self.rules.network.is_synchronous and event.is_timer
+
+    def delays(self, states: Sequence[ProcessState]) -> bool:
+        """Return whether such timers must wait now."""
+        network = self.rules.network
+        is_starting = network.is_synchronous and any(one.unsent for one in states)
+        return is_starting or bool(network.awaited(self.transit, self.crashed))
 
     def begun(self, seen: Sequence[Seen | None]) -> "TransitAndHistory":
         """Return the messages in transit and the history in an initial state."""

@@ -185,7 +185,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         self._effective_timers = set[tuple[type[Process], str]]()
         """The timers that had an effect in some step, as ``(class, name)`` pairs."""
         self._effective_messages: dict[Packet, None] = {}
-        """The messages that had an effect on a recipient; empty in the ``repeats`` network."""
+        """The messages that had an effect on a recipient; empty unless each arrival is a step."""
         self._container_choices: dict[tuple[type[Process], str], object] = {}
         """Calls of ``self.choose(options)`` that probably should be ``self.choose(*options)``.
 
@@ -316,7 +316,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
             return Outcome(state, (), self._tracker.seen(process, state.memory))
         if event.packet is None:
             self._effective_timers.add((self._kinds[process], event.timer))
-        elif self.network.kind.arrives_once:
+        elif self.network.kind.counts_arrivals:
             self._effective_messages[event.packet] = None
         shown = self._tracker.seen(process, after.memory)
         return Outcome(after, sends, shown._replace(recorded=records) if records else shown)
@@ -327,11 +327,11 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         """Return the outcome of an event that leaves the state of its process unchanged.
 
         The outcome is None unless the event removes a message from the network, by losing it or by
-        delivering it in a network without duplicates.
+        delivering it in a network that counts arrivals.
         """
         if event.packet is None or event.lie or event.branch or event.cut:
             return None
-        if not (event.lost or self.network.kind.arrives_once):
+        if not (event.lost or self.network.kind.counts_arrivals):
             return None
         return Outcome(state, (), self._tracker.seen(process, state.memory))
 
@@ -598,7 +598,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
             return
         kinds = list(dict.fromkeys(self._kinds))
         effective: Collection[Packet] = self._effective_messages
-        if not self.network.kind.arrives_once:
+        if not self.network.kind.counts_arrivals:
             # In this network, ``happened`` contains only arrivals that had an effect.
             effective = [
                 event.packet for event in happened if event.packet is not None and not event.lost

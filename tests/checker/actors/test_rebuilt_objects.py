@@ -1,0 +1,264 @@
+"""A protocol gets the same verdict with ``Rebuilt(C)`` as with a live ``C()``, or none."""
+
+import copy
+import sqlite3
+import subprocess
+import sys
+from collections import defaultdict
+from random import Random
+from textwrap import dedent
+
+import pytest
+
+from poqi import Process, Protocol, Rebuilt, timer
+from poqi_checker.model import Findings, ModelError
+
+slow = pytest.mark.slow
+
+LIBRARY = """
+import sqlite3
+class Bag:
+    def __init__(self): {make}
+    def add(self, client): {add}
+    def count(self): return {count}
+class Store:
+    def __init__(self, shared, report):
+        self.bag, self.shared, self.report, self.calls = Bag(), shared, report, 0
+    def add(self, client): self.bag.add(client)
+    def count(self): return self.bag.count() + len(self.shared)
+    def part(self): return self.bag
+    def parts(self): return [self.bag]
+    def touch(self): self.calls += 1
+    def share(self, client): self.shared.append(client)
+    def show(self): self.report(self.bag)
+    def fill(self, out): out.append(self.count())
+    def itself(self): return self
+    def each(self): yield from range(self.count())
+    @property
+    def ticket(self): self.add(0)
+    @property
+    def size(self): return self.count()
+    def __len__(self): return self.count()
+    def __contains__(self, number): return number < self.count()
+    def __getitem__(self, key): return self.bag
+    def __setitem__(self, client, value): self.add(client)
+    def __iadd__(self, client): self.add(client); return self
+    def __call__(self, client): self.add(client)
+    def __enter__(self): return self
+    def __exit__(self, *error): self.add(0)
+    def __eq__(self, number): return self.count() == number
+    def __str__(self): return "x" * self.count()
+"""
+
+BAGS = {
+    "list": ("self.held = []", "self.held.append(client)", "len(self.held)"),
+    "closure": (
+        "held = []; self.put, self.size = held.append, lambda: len(held)",
+        "self.put(client)",
+        "self.size()",
+    ),
+    "database": (
+        "self.db = sqlite3.connect(':memory:'); self.db.execute('create table t (c)')",
+        "self.db.execute('insert into t values (?)', (client,))",
+        "self.db.execute('select count(*) from t').fetchone()[0]",
+    ),
+}
+
+KEPT_CHANGES = (
+    "self.store.add(client)",
+    "self.store[client] = 1",
+    "self.store += client",
+    "self.store(client)",
+    "self.store.itself().add(client)",
+    "with self.store: pass",
+    "out = []; self.store.fill(out); out and self.store.add(client)",
+)
+OTHER_CHANGES = (
+    "self.store.ticket",
+    "self.store.share(client)",
+    "self.store.bag.add(client)",
+    "self.store.part().add(client)",
+    "self.store['bag'].add(client)",
+    "self.store.parts()[0].add(client)",
+    "self.store.show()",
+    "self.bag.add(client)",
+    "self.shared.append(client)",
+    "isinstance(self.store, Store) and self.store.add(client)",
+)
+COUNTS = (
+    "store.count()",
+    "store.size",
+    "len(store)",
+    "len(str(store))",
+    "(0 in store) + (1 in store)",
+    "2 * (store == 2) + (store == 1)",
+    "store.bag.count() + len(store.shared)",
+    "len(list(store.each()))",
+)
+
+ADAPTER = """
+from poqi import Process, Protocol, Rebuilt
+class Server(Process):
+    def start(self):
+        self.shared, self.served = [], 0
+        self.store = {make}self.shared, self.reported)
+        {keep}
+    def reported(self, bag): bag.add(0)
+    def receive(self, client, message):
+        self.served += 1
+        {touch}
+        {change}
+class Client(Process):
+    def start(self): self.send(0, "may I?")
+def count(store): return {count}
+protocol = Protocol([Server, Client, Client], network="once", never={{
+    "two": lambda all: count(all[0].store) > 1,
+    "lost": lambda all: count(all[0].store) < all[0].served,
+    "shared": lambda all: len(all[0].shared) > 1,
+}})
+"""
+
+
+def verdicts(found: Findings) -> dict[str, str]:
+    return {one.name: one.verdict.value for one in found.results}
+
+
+def checked(bag: str, make: str, **parts: str) -> dict[str, str]:
+    names = {"__name__": "adapter"}
+    library = LIBRARY.format(**dict(zip(("make", "add", "count"), BAGS[bag], strict=True)))
+    exec(library + ADAPTER.format(make=make, **parts), names)
+    return verdicts(names["protocol"].check("full"))
+
+
+@pytest.mark.parametrize(
+    "seed", [*range(17), *(pytest.param(it, marks=slow) for it in range(17, 51))]
+)
+def test_a_drawn_class_gets_the_verdicts_of_its_live_objects_or_none(seed: int) -> None:
+    random, changes = Random(seed), KEPT_CHANGES + OTHER_CHANGES
+    bag, change = list(BAGS)[seed % len(BAGS)], changes[seed % len(changes)]
+    parts = {
+        "change": change,
+        "count": random.choice(COUNTS),
+        "touch": random.choice(("", "self.store.touch()")),
+        "keep": "self.bag = self.store.bag" if "self.bag" in change else "",
+    }
+    # A database cannot be copied, so a list says what is right.
+    live = checked("list", "Store(", **parts)
+    rebuilt = checked(bag, "Rebuilt(Store, ", **parts)
+    assert "undetermined" not in live.values()
+    assert rebuilt.pop("no error", "undetermined") == "undetermined"
+    assert all(rebuilt[name] in (verdict, "undetermined") for name, verdict in live.items())
+    if change in KEPT_CHANGES:
+        assert rebuilt == live
+
+
+class Counts:
+    def __init__(self):
+        self.counts = defaultdict(int)
+
+
+def test_a_change_of_a_part_is_noticed_also_in_a_step_that_no_random_run_takes() -> None:
+    class Safe(Process):
+        def start(self):
+            self.library, self.digits = Rebuilt(Counts), 0
+
+        @timer
+        def dials(self):
+            self.digits = self.digits + 1 if self.choose(*range(9)) == self.digits < 7 else 0
+            if self.digits == 7:
+                self.library.counts["opened"] = 1
+
+    found = Protocol([Safe], never={"open": lambda all: all[0].library.counts["opened"]}).check()
+    assert verdicts(found) == {"open": "undetermined"}
+    assert "changes a part of Rebuilt(Counts)" in found.notes[0]
+
+
+@pytest.mark.parametrize("make", [Counts, lambda: Rebuilt(Counts)])
+def test_a_property_can_change_what_it_reads(make) -> None:
+    class Node(Process):
+        def start(self):
+            self.library, self.left = make(), [1, 2]
+
+        @timer
+        def takes(self):
+            self.left = self.left[1:]
+
+    def is_odd(all):
+        return all[0].library.counts["x"] or (all[0].left and all[0].left.pop() != 2)
+
+    assert verdicts(Protocol([Node], never={"odd": is_odd}).check()) == {"odd": "holds"}
+
+
+@pytest.mark.parametrize("mid_step", [False, pytest.param(True, marks=slow)])
+def test_a_rebuilt_object_can_be_on_disk(mid_step: bool) -> None:
+    class Node(Process):
+        keeps = ("log", "written")
+
+        def start(self):
+            self.log, self.written = Rebuilt(list), 0
+
+        @timer
+        def writes(self):
+            if self.written < 2:
+                self.send(self.others, "writing")
+                self.log.append(self.written)
+                self.written += 1
+
+    never = {"lost": lambda all: list(all[0].log) != [*range(all[0].written)]}
+    found = Protocol([Node, Process], never=never, crashes=1, mid_step_crashes=mid_step).check()
+    assert verdicts(found) == {"lost": "holds"}
+
+
+def test_a_connection_is_not_taken_for_immutable() -> None:
+    class Node(Process):
+        def start(self):
+            self.db = connect(":memory:")
+
+    connect, never = sqlite3.connect, {"open": lambda all: all[0].db.in_transaction}
+    found = Protocol([Node], never=never)
+    with pytest.raises(ModelError, match=r"db \(of the class Connection\), which cannot be copied"):
+        found.check()
+    connect = lambda name: Rebuilt(sqlite3.connect, name)  # noqa: E731
+    assert verdicts(found.check()) == {"open": "holds"}
+
+
+def test_a_copy_has_a_history_of_its_own() -> None:
+    first = Rebuilt(list, [1])
+    for other in copy.copy(first), copy.deepcopy(first):
+        other.append(2)
+        assert (list(first), list(other)) == ([1], [1, 2])
+    assert not callable(first)
+
+
+def test_discarded_copies_print_nothing(tmp_path) -> None:
+    source = """
+        import asyncio, gc, logging, sys
+        from poqi import Process, Protocol, Rebuilt
+        logging.basicConfig()
+        class Worker:
+            def __init__(self, report):
+                self.queue, self.loop = asyncio.Queue(), asyncio.new_event_loop()
+                self.task, self.served = self.loop.create_task(self.run(report)), 0
+            async def run(self, report):
+                try:
+                    while await self.queue.get():
+                        self.served += 1
+                finally:
+                    print("ended")
+                    report(0, "ended")
+            def serve(self):
+                self.queue.put_nowait(1)
+                self.loop.run_until_complete(asyncio.sleep(0))
+        class Node(Process):
+            def start(self):
+                self.worker = Rebuilt(Worker, self.send)
+                self.send(self.others, "work")
+            def receive(self, sender, message):
+                self.worker.serve()
+        never = {"twice": lambda all: all[0].worker.served > 1}
+        print(Protocol([Node] * 2, network="once", never=never).check().verdict.value)
+        print(gc.callbacks, sys.unraisablehook is sys.__unraisablehook__)
+        logging.warning("heard")
+    """
+    ran = subprocess.run([sys.executable, "-c", dedent(source)], capture_output=True, text=True)
+    assert (ran.stdout, ran.stderr) == ("holds\n[] True\n", "WARNING:root:heard\n")
