@@ -24,15 +24,15 @@ from poqi_core.properties import Property
 
 FEW_NODES = 5
 """The maximum number of nodes for which a shortest counterexample is usually found in seconds."""
-
-
+_CASE = 500
+"""The least work that the search of one instance takes."""
 _GRACE = 0.5
 """The seconds for shrinking if the time limit leaves less."""
 
 
 def work_for_shortest(nodes: int) -> int:
     """Return the work of the search for shortest runs; that takes about a second or less."""
-    return 1_000_000 if nodes <= FEW_NODES else 400_000
+    return 600_000 if nodes <= FEW_NODES else 200_000
 
 
 def shortened(
@@ -65,7 +65,8 @@ def _is_small(question: Question) -> bool:
 
 def _is_worth_a_search(question: Question, found: QuestionResult, limits: Limits) -> bool:
     """Return whether to search for shortest runs; without a limit, only in a small question."""
-    if limits.shortest_work == 0 or question.instances_count > MOST_INSTANCES:
+    most = MOST_INSTANCES if limits.shortest_work is None else limits.shortest_work // _CASE
+    if limits.shortest_work == 0 or question.instances_count > min(max(most, 1), MOST_INSTANCES):
         return False
     if found.exhausted not in (None, Resource.PROPERTIES):
         return False
@@ -100,6 +101,8 @@ class _Shortening:
             ends = found.seconds + limits.shortest
             seconds = ends if limits.seconds is None else min(ends, limits.seconds)
             limits = replace(limits, seconds=seconds)
+        if limits.shortest_work is not None:  # With more samples, the same work takes longer.
+            limits = replace(limits, shortest_work=limits.shortest_work // question.samples**2)
         self._limits = limits
         self._bounds = LowerBounds()
         self._work_of_sweeps = 0
@@ -138,8 +141,7 @@ class _Shortening:
             ExhaustedError: the allowance is used up.
         """
         lengths = dict(known)
-        question = self._question
-        if question.network == "rounds" and question.samples == 1:
+        if self._question.network == "rounds" and self._question.samples == 1:
             self._by_asynchronous_runs(lengths)
         # The lower bound is usually tight, so first look for runs of exactly that length.
         for by_bound in (True, False):
@@ -250,12 +252,8 @@ def _with_shorter(found: QuestionResult, searched: QuestionResult) -> QuestionRe
     for new in (one for one in searched.results if one.run is not None):
         old = replace(results[new.name], predictions=new.predictions, byzantine=new.byzantine)
         results[new.name] = replace(old, run=new.run, shortest=new.shortest)
-    return replace(
-        found,
-        results=tuple(results.values()),
-        states=found.states + searched.states,
-        transitions=found.transitions + searched.transitions,
-    )
+    states, transitions = found.states + searched.states, found.transitions + searched.transitions
+    return replace(found, results=(*results.values(),), states=states, transitions=transitions)
 
 
 def _shown_shortest(found: QuestionResult, name: str) -> QuestionResult:
