@@ -395,7 +395,7 @@ class _History:
             return value
         if number and type(value) in (GeneratorType, CoroutineType):
             return _Resumable(self, number)
-        wrapper = object.__new__(_wrappers_of(type(value))[bool(number)])
+        wrapper: object = object.__new__(_wrappers_of(type(value))[bool(number)])
         object.__setattr__(wrapper, "_poqi_history", self)
         if number:
             object.__setattr__(wrapper, "_poqi_target", number)

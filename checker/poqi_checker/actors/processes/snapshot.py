@@ -14,7 +14,7 @@ _SUSPENDED: dict[type, str] = {
     AsyncGeneratorType: "ag_frame",
 }
 """The classes of calls that can be resumed -> the attribute with the frame of such a call."""
-_VIEWS = type({}.keys()), type({}.values()), type({}.items()), MappingProxyType
+_VIEWS: set[type] = {type({}.keys()), type({}.values()), type({}.items()), MappingProxyType}
 _WITH_VALUES = "builtins", "datetime", "decimal", "re", "types", "zoneinfo", "numpy"
 """The packages whose C classes with a hash and an equality are known to be immutable."""
 
