@@ -48,7 +48,7 @@ def run_as_shown(command: str, folder: Path, monkeypatch, capsys) -> tuple[list[
 
 
 def test_each_session_of_the_readme_has_a_test() -> None:
-    assert [commands.split()[1] for commands, _ in SESSIONS] == ["compare", "check"]
+    assert [commands.split()[1] for commands, _ in SESSIONS] == ["compare", "certify"]
 
 
 @pytest.mark.slow
@@ -59,11 +59,20 @@ def test_the_readme_shows_the_four_properties(tmp_path: Path, monkeypatch, capsy
     assert screen.count("\n") <= 23
 
 
-def test_the_readme_shows_a_counterexample(tmp_path: Path, monkeypatch, capsys) -> None:
-    statuses, _ = run_as_shown("poqi check", tmp_path, monkeypatch, capsys)
+@pytest.mark.slow
+def test_the_readme_shows_an_attack_under_both_protocols(
+    tmp_path: Path, monkeypatch, capsys
+) -> None:
+    statuses, _ = run_as_shown("poqi certify", tmp_path, monkeypatch, capsys)
     assert statuses == [1, 0, 0]
-    assert Path("slide.svg").read_bytes() == (ROOT / "docs" / "agreement.svg").read_bytes(), (
-        "draw it again: poqi show --svg docs/agreement.svg out.itf.json"
+
+
+def test_the_readme_shows_a_counterexample(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    attack, *others = (shlex.split(line)[1:] for line in SESSIONS[1][0].splitlines())
+    assert [*map(main, ([*attack, "--profile", "paper"], *others))] == [1, 0, 0]
+    assert Path("slide.svg").read_bytes() == (ROOT / "docs" / "witness.svg").read_bytes(), (
+        "draw it again: poqi show --svg docs/witness.svg out.itf.json"
     )
 
 

@@ -4,7 +4,7 @@ import argparse
 import json
 import shlex
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -24,7 +24,7 @@ from poqi_common.errors import CommandError, Exit
 from poqi_common.interrupt import ctrl_c_ends_searches
 from poqi_common.parallel import in_background
 from poqi_common.terminal import fitted, table
-from poqi_common.words import counted
+from poqi_common.words import counted, joined
 from poqi_core.properties import OF_THE_PAPER
 from poqi_core.version import format_fields
 from poqi_traces.text.run import short_summary
@@ -50,6 +50,17 @@ _SAMPLES = 2
 """The fewest samples that have an order."""
 
 
+_IF_NAMED = "If messages name their sample (--reading name_sample=yes)"
+
+_VERBS = {
+    "holds": ("holds", "hold"),
+    "vacuous": ("holds vacuously", "hold vacuously"),
+    "violated": ("stays violated", "stay violated"),
+    "undetermined": ("is undetermined", "are undetermined"),
+}
+"""Verdict -> what is said of one property, and of several."""
+
+
 class _Column(NamedTuple):
     """The answer for one protocol."""
 
@@ -72,20 +83,59 @@ def compare_with_repair(arguments: argparse.Namespace, limits: Limits) -> int:
         found = _with_runs_of_commands(question, found, own.since(started), report)
         return _Column(profile, question, found)
 
+    def of_the_paper() -> tuple[_Column, list[_Column]]:
+        plain = column(_PROFILES["published"], 1, None)
+        return plain, _with_named_samples(plain, replace(limits, workers=1).since(started))
+
     # Random runs soon violate the published protocol.  It gets one core, or else the first turn.
     with (
         ctrl_c_ends_searches(),
-        in_background(lambda: column(_PROFILES["published"], 1, None), limits.workers) as published,
+        in_background(of_the_paper, limits.workers) as published,
         SearchProgress() as progress,
     ):
         repaired = column(_PROFILES["repaired"], limits.workers, progress.report)
-        columns = {"published": published(), "repaired": repaired}
+        plain, named = published()
+    columns = {"published": plain, "repaired": repaired}
     if arguments.json:
-        print(json.dumps(_as_json(columns), indent=1))
+        print(json.dumps(_as_json(columns, named), indent=1))
     else:
-        print(fitted("\n".join(_as_text(columns))))
-    verdicts = {result.verdict for column in columns.values() for result in column.answer.results}
+        print(fitted("\n".join(_as_text(columns, named))))
+    verdicts = {
+        result.verdict for one in (*columns.values(), *named) for result in one.answer.results
+    }
     return Exit.UNDETERMINED if Verdict.UNDETERMINED in verdicts else Exit.OK
+
+
+def _with_named_samples(published: _Column, limits: Limits) -> list[_Column]:
+    """Check the violated properties again with ``name_sample=yes``.
+
+    With N = 3f+1, quorums of 2f+1 share an honest node, so one node more is checked too.
+    """
+    started, question, found = time.monotonic(), published.question, []
+    results = zip(question.properties, published.answer.results, strict=True)
+    violated = tuple(entry for entry, result in results if result.verdict is Verdict.VIOLATED)
+    readings = replace(question.readings, name_sample="yes")
+    sizes = range(question.nodes, question.nodes + 1 + (question.nodes == 3 * question.faults + 1))
+    for nodes in sizes if violated else ():
+        asked = replace(question, nodes=nodes, readings=readings, properties=violated)
+        found.append(_Column(published.profile, asked, answer(asked, limits.since(started))))
+    return found
+
+
+def _named_in_words(named: Sequence[_Column]) -> str:
+    """Say which violations end if messages name their sample, and which remain."""
+    sentences = []
+    for _, question, found in named:
+        by_verdict: dict[str, list[str]] = {}
+        for result in found.results:
+            by_verdict.setdefault(_verdict(result), []).append(result.name.replace("-", " "))
+        parts = [
+            f"{joined(names)} {_VERBS[verdict][len(names) > 1]}"
+            for verdict, names in sorted(by_verdict.items())
+        ]
+        case = f"With {question.nodes} nodes" if sentences else _IF_NAMED
+        sentences.append(f"{case}, {'; '.join(parts)}.")
+    return " ".join(sentences)
 
 
 def _question(arguments: argparse.Namespace, profile: str) -> Question:
@@ -136,7 +186,7 @@ def _with_runs_of_commands(
     return replace(found, results=tuple(results))
 
 
-def _as_text(columns: Mapping[str, _Column]) -> Iterator[str]:
+def _as_text(columns: Mapping[str, _Column], named: Sequence[_Column]) -> Iterator[str]:
     question = columns["published"].question
     yield (
         f"The paper's four properties, with {counted(question.faults, 'liar')} among "
@@ -153,6 +203,7 @@ def _as_text(columns: Mapping[str, _Column]) -> Iterator[str]:
                 where = "" if heading == "published" else f" ({heading})"
                 yield f"{result.name.replace('-', ' ')}{where}: {_violation(result)}."
                 yield f"  {_command(column, result)}"
+    yield from filter(None, [_named_in_words(named)])
     for heading, column in columns.items():
         yield from (f"note ({heading}): {note}" for note in _notes(column))
     yield from ("", _scope(columns))
@@ -181,6 +232,7 @@ def _command(column: _Column, result: PropertyResult) -> str | None:
     question = column.question
     words = ["poqi", "check", "-n", str(question.nodes), "-f", str(question.faults)]
     words += ["--profile", column.profile] if column.profile != "paper" else []
+    words += ["--reading", "name_sample=yes"] if question.config.names_samples else []
     words += ["--network", "rounds", "--predictions", ",".join(result.predictions)]
     return shlex.join([*words, "--property", result.name, "--first"])
 
@@ -200,22 +252,27 @@ def _scope(columns: Mapping[str, _Column]) -> str:
     return scope_table(rows)
 
 
-def _as_json(columns: Mapping[str, _Column]) -> dict[str, object]:
-    document: dict[str, object] = {**format_fields(1, "schema")}
-    for heading, column in columns.items():
-        results = {
-            result.name: {
-                "verdict": result.verdict.value,
-                "vacuous": result.vacuous,
-                "reason": result.reason if result.predictions is None else _violation(result),
-                "command": _command(column, result),
-            }
-            for result in column.answer.results
+def _as_json(columns: Mapping[str, _Column], named: Sequence[_Column]) -> dict[str, object]:
+    return {
+        **format_fields(1, "schema"),
+        **{heading: _fields(column) for heading, column in columns.items()},
+        "if_named": [{"nodes": column.question.nodes, **_fields(column)} for column in named],
+    }
+
+
+def _fields(column: _Column) -> dict[str, object]:
+    results = {
+        result.name: {
+            "verdict": result.verdict.value,
+            "vacuous": result.vacuous,
+            "reason": result.reason if result.predictions is None else _violation(result),
+            "command": _command(column, result),
         }
-        document[heading] = {
-            "profile": column.profile,
-            "results": results,
-            "notes": _notes(column),
-            "scope": scope_of(*column),
-        }
-    return document
+        for result in column.answer.results
+    }
+    return {
+        "profile": column.profile,
+        "results": results,
+        "notes": _notes(column),
+        "scope": scope_of(*column),
+    }

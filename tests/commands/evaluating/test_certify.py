@@ -36,7 +36,7 @@ def command(data: Path, *options: str) -> list[str]:
 
 
 @pytest.mark.slow
-def test_every_method_has_a_row_and_the_last_lines_are_the_scope(
+def test_every_method_has_a_row_and_the_last_lines_are_the_scope_and_a_witness(
     data: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main(command(data, "-f", "1")) == 0
@@ -48,13 +48,14 @@ def test_every_method_has_a_row_and_the_last_lines_are_the_scope(
     assert rows["PoQI, paper"][3] == "100.00", "a silent primary blocks everybody"
     assert rows["PoQI, hardened"][2:4] == ["0.00", "0.00"], "agrees, and ends"
     assert rows["majority voting"][0] == "33.33", "a tie of two against two counts as lost"
-    assert shown.out.splitlines()[-5:] == [
+    assert shown.out.splitlines()[-8:-3] == [
         "Scope",
         "  protocol    N=4 nodes, with quorums for f=1",
         "  faults      any 1 of them faulty (4 choices)",
         "  network     messages in any order, also in lock-step rounds",
-        "  bounds      12 samples, each from every start view",
+        "  bounds      12 samples, one after the other, from every start view",
     ]
+    assert shown.out.splitlines()[-1].startswith("  poqi certify --outputs ")
 
 
 @pytest.mark.slow
@@ -75,6 +76,7 @@ def test_the_figures_of_one_choice_of_faulty_nodes_as_json(
     # On the first eight samples the three honest nodes are right; on the last four one is not.
     assert placement["certified"] == pytest.approx(8 / 12)
     assert placement["breakable"] == pytest.approx(4 / 12)
+    assert paper["if_named"]["placements"] == [placement], "the nodes split only at the end"
     assert majority["placements"][0]["breakable"] == pytest.approx(4 / 12), "ties are lost"
     assert placement["blocked"] == 1
     assert majority["placements"][0]["blocked"] is None

@@ -9,8 +9,8 @@ from itertools import groupby
 from typing import NamedTuple
 
 from poqi_traces.drawings.diagram import svg_file, svg_text
+from poqi_traces.text.names import class_name, legend, model_names
 from poqi_traces.text.run import headline, run_settings
-from poqi_traces.text.words import letter
 from poqi_traces.trace import Trace
 
 _WIDTH, _HEIGHT = 1280, 720
@@ -45,9 +45,12 @@ class Frame:
     ) -> None:
         """Make room for ``sentences``, and for content of this size beside the named ``rows``."""
         self._trace = trace
+        if trace.run.names is not None:
+            sentences = [*sentences, f"Classes: {legend(trace.run)['classes']}."]
         self._lines = [line for sentence in sentences for line in textwrap.wrap(sentence, 115)]
         self.top = 84 + 26 * len(self._lines)
-        names = (max(11 * len(_name(row)), 8 * len(self._role(row))) + 16 for row in rows)
+        titles = ((self._title(row), self._role(row)) for row in rows)
+        names = (max(11 * len(title), 8 * len(role)) + 16 for title, role in titles)
         self.left = MARGIN + max([_NAMES, *names])
         self.zoom = max(
             1, (self.left + width + MARGIN) / _WIDTH, (self.top + height + FOOT) / _HEIGHT
@@ -59,12 +62,18 @@ class Frame:
     def name_of(self, nodes: Collection[int], y: int) -> Iterator[str]:
         """Draw the name of some nodes that act alike, and below it their predictions or fault."""
         style = "node" if min(nodes) in self._trace.run.honest else "node byzantine"
-        yield svg_text(style, MARGIN, y, _name(nodes))
+        yield svg_text(style, MARGIN, y, self._title(nodes))
         yield svg_text("note", MARGIN, y + 20, self._role(nodes))
+
+    def _title(self, nodes: Collection[int]) -> str:
+        return model_names(self._trace.run, nodes) or _name(nodes)
 
     def _role(self, nodes: Collection[int]) -> str:
         run = self._trace.run
-        every = {tuple(letter(row[node]) for row in run.predicted if node in row) for node in nodes}
+        every = {
+            tuple(class_name(run, row[node]) for row in run.predicted if node in row)
+            for node in nodes
+        }
         labels = every.pop()
         if every or not labels:
             return "honest" if labels else run.fault.adjective

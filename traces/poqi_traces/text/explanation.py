@@ -75,7 +75,7 @@ def miscounts(
 ) -> list[Miscount]:
     """Return the messages behind the violation that counted towards another sample."""
     config, found = trace.run.config, []
-    if config.uses_evidence or len(trace.run.predicted) == 1:
+    if config.uses_evidence or config.names_samples or len(trace.run.predicted) == 1:
         return []
     for step, taken, cause in zip(
         steps, executed, causes(executed, trace.run.network), strict=True

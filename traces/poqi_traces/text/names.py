@@ -4,14 +4,19 @@ Steps keep their short numbers and letters.  The summary and a legend say what t
 """
 
 import re
+from collections.abc import Collection
 
+from poqi_core.messages.prediction import Label
 from poqi_core.runs.run import Run
 from poqi_traces.text.words import letter
 
-_MENTION = re.compile(r"\b(?:node \d+|sample \d+|label (?:is )?(?:[A-Z]\b|\(\d+\)))")
+_MENTION = re.compile(r"\b(?:node \d+|sample \d+|label (?:[A-Z]\b|\(\d+\)))")
 
-_LONGEST = 40
-"""The number of characters of a name that are shown."""
+_LONGEST, _IN_A_TITLE = 60, 20
+"""The number of characters of a name that are shown: in a sentence, and in a drawing."""
+
+_MOST_IN_A_TITLE = 3
+"""The most models that a row of a drawing names."""
 
 
 def _known(run: Run) -> dict[str, dict[str, str]]:
@@ -35,7 +40,7 @@ def with_names(sentence: str, run: Run) -> str:
     known = _known(run)
 
     def named(found: re.Match[str]) -> str:
-        kind, *_, key = found[0].split()
+        kind, key = found[0].split()
         name = known.get(kind, {}).get(key)
         return found[0] if name in (None, found[0]) else f"{found[0]} ({name})"
 
@@ -51,6 +56,14 @@ def legend(run: Run) -> dict[str, str]:
     }
 
 
-def model_name(run: Run, node: int, longest: int) -> str:
-    """Return the name of a node's model in at most so many characters; empty if it has none."""
-    return _short(_known(run).get("node", {}).get(str(node), ""), longest)
+def model_names(run: Run, nodes: Collection[int]) -> str:
+    """Return a title for some nodes, such as ``3 vgg16``; empty if they are many or unnamed."""
+    known = _known(run).get("node", {})
+    if len(nodes) > _MOST_IN_A_TITLE or not all(str(node) in known for node in nodes):
+        return ""
+    return ", ".join(f"{node} {_short(known[str(node)], _IN_A_TITLE)}" for node in sorted(nodes))
+
+
+def class_name(run: Run, label: Label) -> str:
+    """Return the name of a class for a title, or else its letter."""
+    return _short(_known(run).get("label", {}).get(letter(label), letter(label)), _IN_A_TITLE)

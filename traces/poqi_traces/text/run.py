@@ -25,6 +25,7 @@ from poqi_traces.itf.migrations import NOT_READINGS
 from poqi_traces.text.episodes import episodes, sentences
 from poqi_traces.text.explanation import explanation
 from poqi_traces.text.lies import proved_lies
+from poqi_traces.text.names import legend, with_names
 from poqi_traces.text.steps import (
     Step,
     describe_step,
@@ -145,7 +146,7 @@ def reason(trace: Trace) -> str:
     Raises:
         TraceError: the trace shows no violation.
     """
-    return with_letters(trace.violation.conjunct)
+    return with_names(with_letters(trace.violation.conjunct), trace.run)
 
 
 def with_letters(sentence: str) -> str:
@@ -170,6 +171,7 @@ def run_settings(trace: Trace) -> dict[str, str]:
             briefly([pattern(predicted, config.nodes) for predicted in run.predicted])
         )
         + f"   (one letter per node, from node 0; {_signs(run)})",
+        **legend(run),
         "network": f"{_network(run)}, from view {run.start_view}{_bounds(trace)}",
         "readings": _readings(trace),
         COMMAND: trace.origin.command,

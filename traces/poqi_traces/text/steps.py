@@ -5,6 +5,7 @@ For example, ``node 0 -> node 1: pre-prepare A`` and ``DECIDES A for sample 0``.
 
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import NamedTuple, assert_never
 
 from poqi_common.words import briefly, counted
@@ -24,6 +25,7 @@ from poqi_core.messages.events import (
 )
 from poqi_core.messages.message_types import (
     LABELS_IN,
+    UNNAMED,
     BallotChange,
     Commit,
     DecisionProof,
@@ -132,6 +134,9 @@ def name_in_words(form: type[Message]) -> str:
 
 def message_in_words(message: Message, sender: int) -> str:
     """Describe ``message``, which ``sender`` has sent."""
+    if isinstance(message, LabelMessage) and message.sample != UNNAMED:
+        unnamed = message_in_words(replace(message, sample=UNNAMED), sender)
+        return f"{unnamed}, sample {message.sample}"
     name = name_in_words(type(message))
     match message:
         case ViewChange():

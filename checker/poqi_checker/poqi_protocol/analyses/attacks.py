@@ -196,7 +196,7 @@ def from_the_sample_before(config: Config, target: Target, damage: str) -> list[
                 continue
             others = {node: _other_label(before[node], target) for node in honest}
             early = {victim: others[victim], **dict.fromkeys(voters, label)}
-            views = [ViewPlan({victim: label}, early, others)]
+            views = [ViewPlan({victim: label}, *((early, others) if view in liars else ()))]
             views += _until_decided(config, view + 1, before, label, behind, honest)
             if damage == "differ":
                 own = Counter(target.pattern[node] for node in behind).most_common(1)[0][0]

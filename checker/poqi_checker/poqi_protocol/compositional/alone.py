@@ -10,7 +10,7 @@ them.  Random runs test that: if one reaches what the search has not, the search
 (``docs/design/reductions.md``, section 17).
 """
 
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from itertools import count
 from random import Random
 from typing import NamedTuple
@@ -24,7 +24,7 @@ from poqi_checker.poqi_protocol.compositional.view import Group
 from poqi_checker.poqi_protocol.results.cache import cached_on_disk
 from poqi_core.messages.prediction import Batch, Label, label_of
 from poqi_core.node.state import NodeState, finished, initial
-from poqi_core.node.step_outputs import Decided, Undecided
+from poqi_core.node.step_outputs import Conflicted, Decided, Output, Undecided
 from poqi_core.step import step
 
 _RANDOM_VIEWS = 4_000
@@ -34,10 +34,16 @@ _CHANCES_TO_DECIDE = 0.0, 0.0, 0.3, 1.0
 
 
 class _BetweenViews(NamedTuple):
-    """A node between two views, and the samples that it has finished, with a label or without."""
+    """A node between two views, and the samples that it has finished, with a label or without.
+
+    Attributes:
+        is_orderly: True while it has left each sample as a conflict sample or with the label of
+            its view, and decided no others but conflict samples.
+    """
 
     state: NodeState
     finished: tuple[int, ...] = ()
+    is_orderly: bool = True
 
     def without_labels(self) -> Hashable:
         """Return what is left without the node's rewards and labels."""
@@ -46,7 +52,7 @@ class _BetweenViews(NamedTuple):
         log = state.log._replace(collected=())
         bare = state._replace(prediction=None, rewards=(), log=log, heard=(), conflicts=())
         conflicts = tuple(conflict.sample for conflict in state.conflicts)
-        return bare, state.prediction is None, conflicts, self.finished
+        return bare, state.prediction is None, conflicts, self.finished, self.is_orderly
 
 
 @cached_on_disk
@@ -56,12 +62,26 @@ def finishes_samples_once(asked: tuple[Instance, tuple[int, ...]]) -> bool:
     ``asked`` is an instance and the nodes.  Of the instance, only the configuration, the bounds and
     the number of labels matter.
     """
-    instance, nodes = asked
+    return _always(*asked, lambda here: len(set(here.finished)) == len(here.finished))
+
+
+@cached_on_disk
+def decides_in_order(asked: tuple[Instance, tuple[int, ...]]) -> bool:
+    """Return whether nodes decide all but their conflict samples in order, each as a view ends.
+
+    ``asked`` is as for :func:`finishes_samples_once`, and False means that it is not certain.
+    """
+    return _always(*asked, lambda here: here.is_orderly)
+
+
+def _always(
+    instance: Instance, nodes: Sequence[int], holds: Callable[[_BetweenViews], bool]
+) -> bool:
     alone = _NodeAlone(instance)
     reached = set[Hashable]()
     queue = [alone.start(node) for node in nodes]
     for here in queue:
-        if len(set(here.finished)) < len(here.finished):
+        if not holds(here):
             return False
         if alone.goes_on(here):
             for leave in alone.ways(here, 0):
@@ -71,6 +91,18 @@ def finishes_samples_once(asked: tuple[Instance, tuple[int, ...]]) -> bool:
                     queue.append(after)
     drawn = zip(range(_RANDOM_VIEWS), alone.random_views(nodes), strict=False)
     return all(after.without_labels() in reached for _, after in drawn)
+
+
+def _is_orderly(before: NodeState, leave: Leave, facts: Sequence[Output], after: NodeState) -> bool:
+    waiting = {conflict.sample for conflict in before.conflicts}
+    declared = {one.sample for one in facts if isinstance(one, Conflicted)}
+    decided = [one[:2] for one in facts if isinstance(one, Decided) and one.sample not in waiting]
+    is_over = leave.label is not None or before.sample in declared
+    return (
+        decided == ([] if leave.label is None else [(before.sample, leave.label)])
+        and after.sample == before.sample + is_over
+        and {conflict.sample for conflict in after.conflicts} <= waiting | declared
+    )
 
 
 class _NodeAlone:
@@ -102,11 +134,13 @@ class _NodeAlone:
     def after(self, here: _BetweenViews, label: Label, leave: Leave) -> _BetweenViews:
         """Return the node after it has left the next view by ``leave``."""
         check_budget()
-        config, (state, samples) = self._instance.config, here
+        config, state, facts = self._instance.config, here.state, list[Output]()
         for event in concrete_events(config, state, label, self.ways(here, label)[leave]):
             state, outputs = step(config, state, event)
-            samples += tuple(one.sample for one in outputs if isinstance(one, Decided | Undecided))
-        return _BetweenViews(state, samples)
+            facts += outputs
+        samples = (one.sample for one in facts if isinstance(one, Decided | Undecided))
+        is_orderly = here.is_orderly and _is_orderly(here.state, leave, facts, state)
+        return _BetweenViews(state, (*here.finished, *samples), is_orderly)
 
     def random_views(self, nodes: Sequence[int]) -> Iterator[_BetweenViews]:
         """Yield the node after each view of endless random runs, with any labels."""

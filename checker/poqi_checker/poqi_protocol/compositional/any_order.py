@@ -61,6 +61,11 @@ def holding_in_any_order(
     return left
 
 
+def decides_one_label(instance: Instance) -> bool:
+    """Return whether all views of the one sample of ``instance`` can decide at most one label."""
+    return len({*_decidable(instance)} - {None}) <= 1
+
+
 def _decidable(instance: Instance) -> Iterator[Label | None]:
     """Yield how nodes can leave a view, with each kind of primary.
 

@@ -13,8 +13,11 @@ from poqi_checker.composable import has_separate_views, is_composable
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.inputs import draw_instance
 from poqi_checker.poqi_protocol.adversary.simulation import run_of, run_without_faults
-from poqi_checker.poqi_protocol.compositional.alone import finishes_samples_once
-from poqi_checker.poqi_protocol.compositional.any_order import holding_in_any_order
+from poqi_checker.poqi_protocol.compositional.alone import decides_in_order, finishes_samples_once
+from poqi_checker.poqi_protocol.compositional.any_order import (
+    decides_one_label,
+    holding_in_any_order,
+)
 from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
 from poqi_checker.poqi_protocol.results.vacuity import by_bounds, holds
@@ -24,7 +27,7 @@ from poqi_checker.verdict import Verdict
 from poqi_core.history import FACETS_OF_VIEWS
 from poqi_core.properties import Predicted, Property, Records, Violation, property_named
 
-INTEGRITY = property_named("integrity")
+INTEGRITY, _TOTAL_ORDER = property_named("integrity"), property_named("total-order")
 
 _RANDOM_RUNS = 200
 """How many random runs may be drawn to find one in which a node decides."""
@@ -42,9 +45,13 @@ def holding_in_all_cases(question: Question) -> list[PropertyResult]:
     Raises:
         ExhaustedError: the budget of the running search is used up.
     """
-    if can_follow_one_node(question):
-        result = PropertyResult(INTEGRITY.name, Verdict.HOLDS, method=CheckMethod.ONE_NODE)
-        return [result] if _integrity_holds(question) else []
+    if question.samples > 1:
+        settled = []
+        if can_follow_one_node(question) and _integrity_holds(question):
+            settled.append((INTEGRITY, CheckMethod.ONE_NODE))
+        if _order_holds_by_names(question):
+            settled.append((_TOTAL_ORDER, CheckMethod.SINGLE_VIEWS))
+        return [PropertyResult(one.name, Verdict.HOLDS, method=method) for one, method in settled]
     asked = _about_decisions(question)
     if not asked or obstacle_in_rules(question.config) is not None:
         return []
@@ -108,6 +115,30 @@ def _integrity_holds(question: Question) -> bool:
     if not (decides or _decides_in_a_random_run(question)):
         return False
     return finishes_samples_once((replace(unanimous, adversary_labels=labels), nodes))
+
+
+def _order_holds_by_names(question: Question) -> bool:
+    """Return whether total order holds because messages name their sample (section 16)."""
+    if not (
+        question.config.names_samples
+        and _TOTAL_ORDER in question.properties
+        and question.engine == "auto"
+        and question.predictions is None
+        and question.sorted_patterns_count <= MOST_INSTANCES
+        and has_separate_views(question)
+        and _liars_can_follow(question)
+        and obstacle_in_rules(question.config) is None
+    ):
+        return False
+    rows = list(question.sorted_patterns())
+    one_sample = replace(question, samples=1)
+    if not all(decides_one_label(one_sample.instance((row,))) for row in rows):
+        return False
+    unanimous = question.instance((rows[0],) * question.samples)
+    bounds = replace(unanimous, adversary_labels=max(unanimous.labels, question.labels + 1))
+    return _occurs(question, unanimous, _TOTAL_ORDER) and decides_in_order(
+        (bounds, tuple(range(question.nodes)))
+    )
 
 
 def _decides_in_a_random_run(question: Question) -> bool:
