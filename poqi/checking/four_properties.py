@@ -50,6 +50,9 @@ _SAMPLES = 2
 """The fewest samples that have an order."""
 
 
+_MOST_NAMED = 7
+"""The most nodes with which ``name_sample=yes`` is checked too; its violations are rarer."""
+
 _IF_NAMED = "If messages name their sample (--reading name_sample=yes)"
 
 _VERBS = {
@@ -116,7 +119,7 @@ def _with_named_samples(published: _Column, limits: Limits) -> list[_Column]:
     violated = tuple(entry for entry, result in results if result.verdict is Verdict.VIOLATED)
     readings = replace(question.readings, name_sample="yes")
     sizes = range(question.nodes, question.nodes + 1 + (question.nodes == 3 * question.faults + 1))
-    for nodes in sizes if violated else ():
+    for nodes in sizes if violated and question.nodes <= _MOST_NAMED else ():
         asked = replace(question, nodes=nodes, readings=readings, properties=violated)
         found.append(_Column(published.profile, asked, answer(asked, limits.since(started))))
     return found

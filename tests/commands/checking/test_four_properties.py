@@ -113,6 +113,8 @@ def test_side_by_side_each_violation_has_a_command_that_shows_it(capsys) -> None
     ] * 4
     violated = {name: result["command"] for name, result in published.items() if result["command"]}
     assert list(violated) == ["validity", "agreement", "total-order"]
+    named = [[one["verdict"] for one in size["results"].values()] for size in report["if_named"]]
+    assert named == [["violated", "violated", "holds"], ["violated"] * 3]
     for name, command in violated.items():
         ran = subprocess.run(
             [sys.executable, "-m", *shlex.split(command)], capture_output=True, text=True
