@@ -12,14 +12,17 @@ from poqi_checker.instance import Instance, QuestionError
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
 from poqi_checker.poqi_protocol.monolithic.system import HonestMessage, PoqiSystem
 from poqi_checker.question import Question
-from poqi_core.messages.events import RoundEnded
+from poqi_core.messages.events import Received, RoundEnded
+from poqi_core.messages.message_types import Proposal
+from poqi_core.messages.prediction import Label
 from poqi_core.node.step_outputs import Send
-from poqi_core.properties import Violation, properties_for
-from poqi_core.runs.run import Delivery
+from poqi_core.properties import TRUE_LABEL, Violation, properties_for
+from poqi_core.runs.run import Delivery, Names
 from poqi_traces.drawings.diagram import Drawing
 from poqi_traces.drawings.page import cards, diagram, settings
 from poqi_traces.ongoing import StepText
 from poqi_traces.poqi_run import PoqiRun
+from poqi_traces.text.names import with_names
 from poqi_traces.text.run import with_letters
 
 MOST_NODES = 16
@@ -41,7 +44,10 @@ class ScenarioRun(PoqiRun):
 
     def __init__(self, scenario: "Scenario") -> None:
         instance = scenario.instance
-        super().__init__(instance.run(scenario.network, ()), properties_for(instance.config))
+        run = replace(
+            instance.run(scenario.network, ()), truth=scenario.truth, names=scenario.names
+        )
+        super().__init__(run, [*[TRUE_LABEL] * bool(run.truth), *properties_for(instance.config)])
         self._system = scenario.system
 
     @property
@@ -125,6 +131,8 @@ class Scenario(Beginning[ScenarioRun]):
         network: ``asynchronous`` or ``rounds``.
         profile: the name of the protocol, such as ``paper``.
         start: the first steps of the run, if the user continues a trace file.
+        truth: the true labels in that file, if it is a run on real data.
+        names: the names in that file.
 
     Raises:
         QuestionError: there are too many nodes or messages, or the faults or the network are not
@@ -135,6 +143,8 @@ class Scenario(Beginning[ScenarioRun]):
     network: str
     profile: str
     start: tuple[Delivery, ...] = ()
+    truth: tuple[tuple[int, Label], ...] = ()
+    names: Names | None = None
 
     def __post_init__(self) -> None:
         instance = self.instance
@@ -182,7 +192,10 @@ class Scenario(Beginning[ScenarioRun]):
         return Picture(
             diagram(Drawing(trace, run.executed_steps, address=address_of_step)),
             cards(trace, run.executed_steps),
-            [(name, with_letters(how.conjunct)) for name, how in run.violations().items()],
+            [
+                (name, with_names(with_letters(how.conjunct), run.run))
+                for name, how in run.violations().items()
+            ],
             remarks,
             settings(trace),
         )
@@ -232,4 +245,10 @@ def scenario_of_trace(trace: poqi_traces.Trace) -> Scenario:
         config.faults + 1 if run.ballots is None else run.ballots,
         fault=run.fault,
     )
-    return Scenario(instance, run.network, trace.origin.profile, run.deliveries)
+    if run.names is not None and config.has_ballots:
+        # Real data has too many classes to offer all evidence, so liars keep to that of the run.
+        messages = (one.event.message for one in run.deliveries if isinstance(one.event, Received))
+        evidence = dict.fromkeys(one.evidence for one in messages if isinstance(one, Proposal))
+        instance = replace(instance, chosen_evidence=tuple(evidence))
+    profile = trace.origin.profile
+    return Scenario(instance, run.network, profile, run.deliveries, run.truth, run.names)

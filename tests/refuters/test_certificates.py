@@ -21,7 +21,11 @@ from poqi_runner.kinds.outputs import LabelledScores
 
 SIZES = pytest.mark.parametrize(
     ("nodes", "faults"),
-    [(4, 1), *(pytest.param(*size, marks=pytest.mark.slow) for size in ((5, 1), (7, 2)))],
+    [
+        (4, 1),
+        pytest.param(5, 1, marks=pytest.mark.slow),
+        pytest.param(7, 2, marks=pytest.mark.long),
+    ],
 )
 
 CLASSES = 3

@@ -2,10 +2,12 @@
 
 import json
 import shlex
+from io import BytesIO
 from pathlib import Path
 
 import numpy as np
 import pytest
+from served_explorer import exploring
 
 import poqi
 import poqi_traces
@@ -42,6 +44,18 @@ def test_a_sample_after_a_split_is_broken_by_the_command_that_ends_the_report(
     assert all("bob" in Path(name).read_text("utf-8") for name in ("slide.svg", "page.html"))
 
 
+@pytest.mark.parametrize("profile", ["paper", pytest.param("hardened", marks=pytest.mark.slow)])
+def test_the_explorer_continues_a_witness(profile: str, tmp_path: Path) -> None:
+    votes = [[0, 1], [0, 1], [0, 1], [2, 1]]
+    scores = {f"net{node}": 0.1 + 0.7 * np.eye(3)[own] for node, own in enumerate(votes)}
+    poqi.witness(scores, [0, 1], sample=0, profile=profile).save(tmp_path / "run.json")
+    recorded = poqi_traces.read(tmp_path / "run.json")
+    with exploring(str(tmp_path / "run.json")) as explorer:
+        assert "net3" in explorer.page(str(recorded.steps))
+        saved = poqi_traces.read_stream(BytesIO(explorer.file(str(recorded.steps)).encode()), "")
+    assert (saved.run, saved.breach) == (recorded.run, recorded.breach)
+
+
 @pytest.mark.parametrize(
     ("rows", "certified"),
     [
@@ -59,7 +73,11 @@ def test_paper_is_certified_until_the_nodes_can_be_out_of_step(
 
 @pytest.mark.parametrize(
     ("nodes", "faults", "classes"),
-    [(4, 1, 3), *(pytest.param(*one, marks=pytest.mark.slow) for one in ((7, 2, 30), (7, 1, 2)))],
+    [
+        (4, 1, 3),
+        pytest.param(4, 1, 30, marks=pytest.mark.slow),
+        *(pytest.param(*one, marks=pytest.mark.long) for one in ((7, 2, 30), (7, 1, 2))),
+    ],
 )
 def test_witnesses_run_on_the_real_scores_and_stay_within_the_figures(
     nodes: int, faults: int, classes: int, tmp_path: Path

@@ -42,7 +42,7 @@ def with_names(sentence: str, run: Run) -> str:
     def named(found: re.Match[str]) -> str:
         kind, key = found[0].split()
         name = known.get(kind, {}).get(key)
-        return found[0] if name in (None, found[0]) else f"{found[0]} ({name})"
+        return found[0] if name in (None, key, found[0]) else f"{found[0]} ({name})"
 
     return _MENTION.sub(named, sentence)
 

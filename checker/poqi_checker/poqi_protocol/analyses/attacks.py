@@ -136,9 +136,8 @@ class PlayedAttack(NamedTuple):
 def play(config: Config, attack: Attack, scores: Scores | None = None) -> PlayedAttack:
     """Run the protocol's code under ``attack``; without ``scores``, nodes have bare labels."""
     config = replace(config, samples=len(attack.predicted))
-    instance = Instance(
-        config, attack.predicted, config.conflict_after, attack.start_view, config.nodes + 1
-    )
+    ballots = 1 + 2 * config.faults  # Leaders who lie or are late are passed over.
+    instance = Instance(config, attack.predicted, config.conflict_after, attack.start_view, ballots)
     run = instance.run("asynchronous" if config.has_ballots else "rounds", ())
     player = Player(replace(run, truth=((attack.target, attack.truth),)), ())
     kind = _LateAnswers if config.has_ballots else _PlannedViews
