@@ -42,6 +42,7 @@ def setting(name: str, value: str | int | Sequence[object] | None = None) -> str
         return f"{name}={'' if value is None else repr(value)}"
     text = str(value) if isinstance(value, str | int | None) else ",".join(map(str, value))
     if name in _WITHOUT_OPTION:
+        text = "..." if value is None else text
         return f"--schema {quote(f'{name}={text}')}"
     option = _OPTIONS.get(name, f"--{name.replace('_', '-')}")
     return option if value is None else f"{option} {quote(text)}"

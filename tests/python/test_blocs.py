@@ -80,6 +80,15 @@ def test_what_is_said_of_a_bloc_follows_from_the_raw_votes(options: dict) -> Non
         assert "twenty secret gold labels can settle it: give them to the vote with known=" in text
 
 
+def test_samples_that_become_undecided_do_not_count_as_changed() -> None:
+    votes = crowd("turning")
+    result = agree(votes, min_support=4)
+    rest = agree(votes[~votes.worker.isin(result.bloc)], min_support=4)
+    own, others = answers(result).align(answers(rest), join="inner")
+    assert len(own) < len(answers(result)), "some samples must lose their answer"
+    assert result.bloc_evidence.changed == (own != others).sum()
+
+
 def test_evaluate_names_the_bloc_in_the_terminal_in_json_and_on_the_page(
     tmp_path: Path, capsys
 ) -> None:

@@ -16,7 +16,7 @@ import numpy as np
 from poqi_common.words import first_of, joined
 from poqi_runner.errors import AmbiguousKindError, DataError, setting
 from poqi_runner.formats.cells import are_integers, as_numbers, decimals
-from poqi_runner.formats.coded import Coded, Indices, objects_of, texts_of
+from poqi_runner.formats.coded import Coded, objects_of, texts_of
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import Rows, Table, thinned
 from poqi_runner.guessing.layout import LayoutError, Objection, Rival
@@ -36,10 +36,12 @@ from poqi_runner.guessing.voters import (
     has_lists,
     kappa_of,
     several_voters_in_a_file,
+    two_series,
     voters_left_out,
     without,
 )
 from poqi_runner.kinds.assembly import Found, assembled
+from poqi_runner.kinds.checks import SOME_SAMPLES, some_votes, warnings_about_numbers
 from poqi_runner.kinds.classes.scores import ONE_NUMBER, looked_at, sum_to
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.answers import ModelAnswers, most
@@ -49,21 +51,18 @@ from poqi_runner.reading.names import (
     SCORES,
     ColumnRole,
     called_true,
+    names_samples,
     role_by_name,
     words_of,
 )
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Schema
-from poqi_runner.votes import SparseVotes
 
 _LONG_TEXT = 12
 """Number of words from which a vote is a text that states an answer, and not the answer itself."""
 
 _FEWEST_SAMPLES = 20
 """Number of samples from which it is not chance if models never agree, or never vary."""
-
-_COMPARED = 10_000
-"""Maximum number of samples on which the models are compared."""
 
 _MOST_MODELS = 30
 """Maximum number of models among which one is looked for that is computed from the others."""
@@ -103,7 +102,8 @@ def _about_fields(found: Found, table: Table, request: ReadRequest) -> Iterator[
     _check_texts(models, table, request.kind)
     voters = [model for model in models if model.role == "answer"]
     steady, (samples, labels) = _steady_voters(voters), pooled_votes(voters)
-    shown = first_of([name for name, key in found.used.items() if key == "answer"], 3)
+    fields = [name for name, key in found.used.items() if key == "answer"]
+    shown = first_of(fields, 3)
     share = share_of_others(labels) if len(labels) >= _FEWEST_SAMPLES else 1
     # A status such as "rejected" can be more frequent, but then the voters do not agree on it.
     is_noise = share <= 3 * _RARE and not kappa(samples, labels)
@@ -111,16 +111,44 @@ def _about_fields(found: Found, table: Table, request: ReadRequest) -> Iterator[
     if not request.models_in:
         yield _crowd(found, table)
     yield _one_model(found, table, request) or _likelier_field(found, models)
-    if is_steady and (rivals := [*other_fields(found, 2 * share_of_others(labels))]):
+    # A rare class is ordinary in a field called "label", or in one like "verdict" that agrees.
+    is_label = all(role_by_name(name) is ColumnRole.LABEL for name in fields)
+    is_rare = (
+        bool(fields) and not steady and (is_label or (_says(ANSWERS, fields) and not is_noise))
+    )
+    may_be_status = is_steady and not (is_rare and is_label)
+    rivals = [*other_fields(found, 2 * share_of_others(labels))] if may_be_status else []
+    if rivals := [one for one in rivals if not is_rare or _has_choices(one.schemas[0])]:
         yield Objection(f"the votes in {shown} hardly vary, but another field does", rivals)
     if not request.models_in:
         yield voters_left_out(found, table, request.parts[0].truth, is_steady=is_steady)
         yield several_voters_in_a_file(found)
-    yield doubled_voters(found, table)
+    yield doubled_voters(found)
+    if len(found.files.tables) == 1 and not any(part.model for part in found.schemas):
+        yield two_series(models)
+        yield _repeated_ids(found, table) if not request.parts[0].sample else None
     if steady and (share or _unused(found, table)):
         yield Objection(f"most voters never vary: {first_of(steady, 5)}; they may not be models")
     elif is_noise and share <= _RARE and _unused(found, table):
         yield Objection(f"the votes in {shown} hardly vary; they may not be the answers")
+
+
+def _has_choices(schema: Schema) -> bool:
+    """Return whether a reading takes its votes from lists, as tools for labelling write them."""
+    return bool(schema.tags) or schema.values[0].endswith("/0")
+
+
+def _repeated_ids(found: Found, table: Table) -> Objection | None:
+    """Doubt that each row of a wide table is a sample, if the likeliest names of samples repeat."""
+    names = [name for name in table.scalars if found.used.get(name) in ("", "sample")]
+    names = [name for name in names if names_samples(name) and not is_unnamed(name)]
+    ids = {len(table.scalars[name].texts.values): name for name in names}
+    if len(found.models) < 2 or not _FEWEST_SAMPLES / 2 <= max(ids, default=0) < 0.9 * table.rows:
+        return None
+    return Objection(
+        f"each of the {table.rows:,} rows counts as a sample, but {ids[max(ids)]} has only "
+        f"{max(ids):,} values; if each row has the answers of one voter, give a schema"
+    )
 
 
 def _about_answers(
@@ -330,20 +358,10 @@ def _computed_model(found: Found, models: Sequence[ModelAnswers]) -> Objection |
 
 def _some_numbers(model: ModelAnswers) -> Rows:
     """Return a model's answers to some samples in a flat array, with NaN for words."""
-    cells = thinned(model.array).flat[:_COMPARED]
+    cells = thinned(model.array).flat[:SOME_SAMPLES]
     if isinstance(model.values, Coded):
         return as_numbers(objects_of(texts_of(Coded(model.values.values, cells.astype(np.int64)))))
     return np.asarray(cells, np.float64)
-
-
-def _compared_votes(reading: LoadedAnswers) -> tuple[Indices, Indices]:
-    """Return the sample and the label of each vote, for samples that are spread over the data."""
-    votes, step = reading.answers.votes, -(-reading.samples // _COMPARED)
-    if isinstance(votes, SparseVotes):
-        compared = votes.sample % step == 0
-        return votes.sample[compared] // step, votes.label[compared].astype(np.int64)
-    model, sample = np.nonzero(votes[:, ::step] >= 0)
-    return sample, votes[model, sample * step].astype(np.int64)
 
 
 def _no_vote(
@@ -356,9 +374,9 @@ def _no_vote(
     """
     if len(reading.sources) < 2 or not reading.has_classes:
         return None
-    sample, label = _compared_votes(reading)
-    pairs, counts = np.unique(sample + _COMPARED * label, return_counts=True)
-    agreeing = len(np.unique(pairs[counts > 1] % _COMPARED))
+    sample, label = some_votes(reading.answers.votes)
+    pairs, counts = np.unique(sample + SOME_SAMPLES * label, return_counts=True)
+    agreeing = len(np.unique(pairs[counts > 1] % SOME_SAMPLES))
     shared = (np.bincount(sample) > 1).sum()
     are_many, are_votes = reading.samples >= _FEWEST_SAMPLES, found.models[0].role == "answer"
     values, unused = found.schemas[0].values, _unused(found, table)
@@ -371,6 +389,8 @@ def _no_vote(
         doubt = f"{subject} hardly ever give the same answer"
         if any(" " in str(name) for name in reading.answers.classes):
             raise AmbiguousKindError(f"{doubt}, word for word", ("texts", "votes"))
+        if warnings_about_numbers(reading.answers):
+            raise AmbiguousKindError(doubt, ("numbers",))
         return Objection(doubt, is_fatal=True)
     is_described = _says(ANSWERS, values) or _says(SCORES, found.used)
     if are_many and len(np.unique(label)) == 1 and not (kind or is_described or are_votes):

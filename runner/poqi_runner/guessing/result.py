@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
+from itertools import chain, product, starmap
 
 from poqi_common.words import counted
 from poqi_runner.errors import DataError
@@ -14,7 +15,7 @@ from poqi_runner.guessing.layout import LayoutError, Rival, TableLayout
 from poqi_runner.guessing.plain import plain_schemas
 from poqi_runner.guessing.proposal import propose
 from poqi_runner.guessing.questions import as_question, asked
-from poqi_runner.guessing.rivals import crowd_in, other_fields
+from poqi_runner.guessing.rivals import crowd_in, is_turned, other_fields
 from poqi_runner.kinds.assembly import Found, assembled
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.answers import ModelAnswers
@@ -49,9 +50,11 @@ def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedA
         rivals, guess = [*question.rivals], found.schemas if found else ()
         if found and guess and not (rivals and question is error):
             rivals += other_fields(found)
-        if not any(part.model for part in guess) and (crowd := crowd_in(question.table.scalars)):
+        columns, keys = question.table.scalars, set[str]()
+        if not any(part.model for part in guess) and (crowd := crowd_in(columns)):
+            keys = crowd.bookkeeping(columns)
             rivals = [*rivals, *crowd.rivals(files)] if found else [*crowd.rivals(files), *rivals]
-        offers = _offers(rivals, files, request)
+        offers = _offers(rivals, files, request, keys)
         raise asked(str(question), question.table, files, offers) from None
     return _with_guess(reading) if found.is_guess else reading
 
@@ -61,9 +64,9 @@ def _with_guess(reading: LoadedAnswers) -> LoadedAnswers:
 
 
 def _offers(
-    rivals: Sequence[Rival], files: GivenFiles, request: ReadRequest
+    rivals: Sequence[Rival], files: GivenFiles, request: ReadRequest, keys: set[str]
 ) -> dict[str, tuple[Schema, ...]]:
-    """Complete each reading to schemas, and return those that work by their captions."""
+    """Complete each reading to schemas, and return those that work; none lets the ``keys`` vote."""
     offers: dict[str, tuple[Schema, ...]] = {}
     for rival in rivals[:_MOST_OFFERS]:
         own = request._replace(
@@ -78,6 +81,9 @@ def _offers(
             else:
                 found, _ = _inferred(files, own, choice=rival.choice)
             reading = assembled(found, own)
+            pairs = (product(one.sample, one.model) for one in reading.schemas)
+            if "answer" in map(found.used.get, keys) or any(starmap(is_turned, chain(*pairs))):
+                continue
             size = f"{counted(len(reading.sources), 'model')}, {counted(reading.samples, 'sample')}"
             if reading.schemas and reading.schemas not in offers.values():
                 offers[f"{rival.caption}: {size}"] = reading.schemas

@@ -28,7 +28,13 @@ from poqi_runner.reading.answers import ModelAnswers
 from poqi_runner.reading.field_list import values_by_path
 from poqi_runner.reading.fields import select
 from poqi_runner.reading.files import GivenFiles
-from poqi_runner.reading.names import is_model, marks_right_answers
+from poqi_runner.reading.names import (
+    is_model,
+    marks_right_answers,
+    names_samples,
+    role_by_name,
+    words_of,
+)
 from poqi_runner.reading.paths import path_of
 from poqi_runner.reading.schema import Schema
 
@@ -131,6 +137,15 @@ class Crowd(NamedTuple):
         names = [name for name, agreed in self.agreement.items() if 0 < agreed < 1]
         return sorted(names, key=lambda name: -self.agreement[name])
 
+    def bookkeeping(self, columns: Mapping[str, Column]) -> set[str]:
+        """Return the columns that cannot vote: the keys, and what is fixed for each worker."""
+        workers = columns[self.worker].some(slice(_ROWS))
+        pairs = {
+            name: Coded.together([workers, one.some(slice(_ROWS))])
+            for name, one in [*columns.items()][:_FIELDS]
+        }
+        return {*self.task, *(k for k, own in pairs.items() if len(own.used) == len(workers.used))}
+
     def rivals(self, files: GivenFiles) -> Iterator[Rival]:
         """Yield a reading for each column that can have the votes."""
         places = tuple(dict.fromkeys(one.place for one in files.tables if one.is_file))
@@ -156,9 +171,38 @@ def crowd_in(columns: Mapping[str, Column], voters: Sequence[str] = ()) -> Crowd
                 votes = {name: votes_in(columns[name]).take(slice(len(tasks))) for name in names}
                 agreement = {name: kappa(*cast_votes(tasks, own)) for name, own in votes.items()}
                 crowds.append(Crowd(task, worker, agreement))
-        if crowds := [crowd for crowd in crowds if crowd.answers]:
-            return max(crowds, key=lambda crowd: crowd.agreement[crowd.answers[0]])
+        if agreeing := [crowd for crowd in crowds if crowd.answers]:
+            best = max(agreeing, key=lambda crowd: crowd.agreement[crowd.answers[0]])
+            return _upright(best, crowds, cells) if size == 1 else best
     return None
+
+
+def _upright(crowd: Crowd, crowds: Sequence[Crowd], cells: Mapping[str, Coded]) -> Crowd:
+    """Swap tasks and workers if they are mistaken: workers with a habit agree with themselves."""
+    (task,), worker = crowd.task, crowd.worker
+    others = [one for one in crowds if one.task == (worker,) and one.answers]
+    turned = (others or [crowd])[0]._replace(task=(worker,), worker=task)
+    if is_turned(task, worker) or is_turned(worker, task):
+        return turned if is_turned(task, worker) else crowd
+    # Tasks are given to equally many workers, and are more than these.
+    ours, theirs = (np.bincount(cells[name].codes) for name in (task, worker))
+    are_even = _are_even(theirs) and not _are_even(ours)
+    return turned if others and are_even and len(theirs) > len(ours) else crowd
+
+
+def is_turned(sample: str, model: str) -> bool:
+    """Return whether the names of two columns say that the items would vote on the workers."""
+
+    def rank(words: list[str]) -> int:
+        are_items = any(names_samples(word) and not role_by_name(word) for word in words)
+        return 1 if any(map(is_model, words)) else -are_items
+
+    return rank(words_of(sample).split()) > rank(words_of(model).split())
+
+
+def _are_even(overlaps: Indices) -> bool:
+    """Return whether most tasks have equally many workers."""
+    return bool(4 * np.bincount(overlaps)[2:].max(initial=0) >= 3 * len(overlaps))
 
 
 def has_key_pair(columns: Mapping[str, Column], one_of: Container[str], least: int = 12) -> bool:
@@ -188,5 +232,4 @@ def _is_grid(tasks: Indices, workers: Indices) -> bool:
     seen, by_chance = (len(tasks) - len(np.unique(tasks * width + w)) for w in (workers, shuffled))
     if by_chance >= _COLLISIONS:
         return 4 * seen <= by_chance and 10 * seen <= len(tasks)
-    # A small crowd shows by its overlap: most tasks have equally many workers.
-    return not seen and 4 * np.bincount(overlaps)[2:].max(initial=0) >= 3 * len(overlaps)
+    return not seen and _are_even(overlaps)  # A small crowd shows by its overlap.

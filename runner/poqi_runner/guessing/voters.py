@@ -2,14 +2,13 @@
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
-from itertools import combinations, islice
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import chain, combinations, islice, permutations
 
 import numpy as np
 
 from poqi_common.words import first_of
 from poqi_core.protocols.rules import most_faults
-from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 from poqi_runner.formats.coded import Coded, texts_of
 from poqi_runner.formats.table import Column, Table
@@ -50,6 +49,9 @@ _PAIRED = 30
 
 _MISREAD = 0.02
 """Share of the raw texts that need not contain the answer which was parsed from them."""
+
+_APART = 0.75
+"""Share of the kappa within a series of voters up to which two series agree as two."""
 
 _FEW_LABELS = 20
 """Number of distinct words up to which cells such as ``a,b,a`` are votes, and not sentences."""
@@ -115,13 +117,14 @@ def kappa_of(table: Table, names: Sequence[str]) -> float:
     return kappa(*cast_votes(rows, Coded.joined(labels))) if labels else 0.0
 
 
-def without(found: Found, path: str) -> Rival:
-    """Return the guess without one column or file."""
+def without(found: Found, *paths: str) -> Rival:
+    """Return the guess without some columns or files."""
     schemas = (
-        part.with_values(part.role, tuple(one for one in part.values if one != path))
+        part.with_values(part.role, tuple(one for one in part.values if one not in paths))
         for part in found.schemas
     )
-    return Rival(f"without {path}", tuple(s._replace(ignore=(*s.ignore, path)) for s in schemas))
+    caption = f"without {first_of(paths, 5)}"
+    return Rival(caption, tuple(one._replace(ignore=(*one.ignore, *paths)) for one in schemas))
 
 
 def _with_voters(found: Found, names: Sequence[str]) -> Rival:
@@ -129,37 +132,72 @@ def _with_voters(found: Found, names: Sequence[str]) -> Rival:
     return Rival(f"if the models are {first_of(names, 5)}", (keys,))
 
 
-def doubled_voters(found: Found, table: Table) -> Objection | None:
-    """Doubt columns of one table that may be one model, since one follows from the other.
+def doubled_voters(found: Found) -> Objection | None:
+    """Doubt columns of a table that may be one model, since one follows from the other.
 
     Close models and colluding liars look the same, so copies are only a suspicion.  Raw texts
-    beside the answers that were parsed from them make a second reading.
+    beside the answers that were parsed from them make a second reading, and so do copies of all.
     """
-    voters = [name for name, key in found.used.items() if key in ("answer", "number")]
-    columns = {name: table.scalars[name] for name in voters if name in table.scalars}
-    if len(columns) < 3 or any(part.model or part.scores for part in found.schemas):
+    if any(part.model or part.scores for part in found.schemas):
         return None
-    if raw := raw_columns(columns):
-        doubt = f"one model may vote twice, since {first_of(raw, 5)} have other voters' raw answers"
-        return Objection(doubt, [_with_voters(found, [one for one in columns if one not in raw])])
-    cells = {name: np.array(cells_of(one), object) for name, one in [*columns.items()][:_PAIRED]}
-    twins = [
-        f"{one} and {other}"
-        for one, other in combinations(cells, 2)
-        if _are_twins(cells[one], cells[other], cells.values())
-    ]
-    doubt = f"one model may vote twice, since these never differ: {'; '.join(twins[:3])}"
+    tables, twins, raw = found.files.tables, list[tuple[str, str]](), list[str]()
+    for table in tables[:_PAIRED]:
+        voters = {one.alias for one in found.models if one.path == table.path or not tables[1:]}
+        columns = {name: one for name, one in table.scalars.items() if name in voters}
+        raw += raw_columns(columns)
+        twins += _twins_among(columns, is_alone=not tables[1:]) if len(columns) > 1 else ()
+    if not raw and len({*chain(*twins)}) == len(found.models):
+        copies = {other for _, other in twins}
+        # Two camps in one table can be the honest models and the liars.
+        raw = sorted(copies) if tables[1:] or len(found.models) - len(copies) > 2 else []
+    if raw:
+        doubt = f"one model may vote twice, since {first_of(raw, 5)} repeat other voters' answers"
+        kept = [one.alias for one in found.models if one.alias not in raw]
+        rival = without(found, *paths_of(*raw)) if tables[1:] else _with_voters(found, kept)
+        return Objection(doubt, [rival])
+    pairs = "; ".join(map(" and ".join, twins[:3]))
+    doubt = f"one model may vote twice, since these never differ: {pairs}"
     return Objection(f"{doubt}; if so, list the models with {setting('answer')}") if twins else None
 
 
-def _are_twins(one: AnyArray, other: AnyArray, voters: Iterable[AnyArray]) -> bool:
-    """Return whether two voters vary and never differ, although a third often does."""
-    both = (one != "") & (other != "")
-    is_equal = not (one != other)[both].any() and len({*one[both]}) > 1
-    return (is_equal or is_raw_form([*one], [*other]) or is_raw_form([*other], [*one])) and any(
-        ((third != one) & (third != other) & (third != ""))[both].sum() >= _FEWEST_CASES
-        for third in voters
-    )
+def _twins_among(columns: Mapping[str, Column], *, is_alone: bool) -> Iterator[tuple[str, str]]:
+    """Yield voters that vary and never differ, each with its likelier copy.
+
+    In a table that ``is_alone``, a third voter must often differ from both.
+    """
+    cells = {name: np.array(cells_of(one), object) for name, one in [*columns.items()][:_PAIRED]}
+    names = sorted(cells, key=lambda name: ((cells[name] == "").sum(), len("".join(cells[name]))))
+    for pair in combinations(names, 2):
+        one, other = map(cells.__getitem__, pair)
+        both = (one != "") & (other != "")
+        is_equal = not (one != other)[both].any() and len({*one[both]}) > 1
+        if is_equal or is_raw_form([*other], [*one]) or is_raw_form([*one], [*other]):
+            differ = (((own != one) & (own != other) & (own != ""))[both] for own in cells.values())
+            if not is_alone or any(rows.sum() >= _FEWEST_CASES for rows in differ):
+                yield pair
+
+
+def two_series(models: Sequence[ModelAnswers]) -> Objection | None:
+    """Doubt voters such as ``hair_1``, ``hair_2``, ``pen_1`` and ``pen_2`` that agree as two."""
+    for number in r"\d+(?=\D*$)", r"\d+":  # In q1_rater2, either number can be the voter's.
+        series: dict[str, dict[str, ModelAnswers]] = {}
+        for model in models[:_COMPARED_COLUMNS]:
+            if model.role != "scores" and (mark := re.search(number, model.name)):
+                series.setdefault(mark.re.sub("", model.name, 1), {})[mark[0]] = model
+        first, second, *_ = sorted([*series.values(), {}, {}], key=len, reverse=True)
+        if len(shared := [mark for mark in first if mark in second]) < 2:
+            continue
+        within = max(kappa(*pooled_votes([*own.values()])) for own in (first, second))
+        across = max(
+            kappa(*pooled_votes([first[a], second[b]]), 0) for a, b in permutations(shared[:2])
+        )
+        if across <= _APART * within and (within or number != r"\d+"):
+            shown = " and ".join(f"{own[shared[0]].name}, ..." for own in (first, second))
+            return Objection(
+                f"two series vote together, but may answer different questions: {shown}; "
+                f"if so, list one series with {setting('answer')}"
+            )
+    return None
 
 
 def raw_columns(columns: Mapping[str, Column]) -> list[str]:

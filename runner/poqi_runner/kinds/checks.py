@@ -15,11 +15,11 @@ from poqi_common.errors import IN_COMMAND
 from poqi_common.words import joined
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
-from poqi_runner.formats.cells import decimals
+from poqi_runner.formats.cells import decimals, is_number_or_missing
 from poqi_runner.formats.coded import Coded, Indices
 from poqi_runner.formats.table import Table
-from poqi_runner.reading.answers import ModelAnswers
-from poqi_runner.votes import NodeAnswers, check_table
+from poqi_runner.reading.answers import ModelAnswers, most
+from poqi_runner.votes import NodeAnswers, SparseVotes, check_table
 
 SIGNIFICANT = 3.0
 """The threshold that decides whether arrays agree too well for chance, as outputs of models do.
@@ -27,6 +27,9 @@ SIGNIFICANT = 3.0
 The unit is standard deviations above chance.  Unrelated arrays pass this test about once in 300
 tries.
 """
+
+SOME_SAMPLES = 10_000
+"""Maximum number of samples in :func:`some_votes`."""
 
 _MOST_MODELS = 50
 """Maximum number of models that are compared with each other."""
@@ -222,6 +225,35 @@ def warnings_about_authors(authors: Mapping[str, list[str]]) -> Iterator[str]:
                 f"{len(names)} voters do, but the guarantees count each as a model of its own; "
                 "if different models share that name, give each address its own ?alias=NAME"
             )
+
+
+def warnings_about_numbers(answers: NodeAnswers) -> tuple[str, ...]:
+    """Warn if the classes are many numbers, and most samples have no class with enough votes."""
+    if len(answers.nodes) == 1 or not all(is_number_or_missing(str(n)) for n in answers.classes):
+        return ()
+    sample, label = some_votes(answers.votes)
+    if len(np.unique(label)) < _MANY:
+        return ()
+    pairs, counts = np.unique(sample + SOME_SAMPLES * label, return_counts=True)
+    cast, leading = np.bincount(sample), np.zeros(sample.max() + 1, np.int64)
+    np.maximum.at(leading, pairs % SOME_SAMPLES, counts)
+    is_open = (leading < 2) | (3 * leading < cast)
+    if not most(is_open[cast > 1].tolist()):
+        return ()
+    return (
+        f"the answers count as {len(np.unique(label)):,} classes or more, and in most samples few "
+        f"are equal; to agree on the median of these numbers, use {setting('kind', 'numbers')}",
+    )
+
+
+def some_votes(votes: Indices | SparseVotes) -> tuple[Indices, Indices]:
+    """Return the sample and the label of each vote, for samples that are spread over the data."""
+    step = -(-votes.shape[1] // SOME_SAMPLES)
+    if isinstance(votes, SparseVotes):
+        compared = votes.sample % step == 0
+        return votes.sample[compared] // step, votes.label[compared].astype(np.int64)
+    model, sample = np.nonzero(votes[:, ::step] >= 0)
+    return sample, votes[model, sample * step].astype(np.int64)
 
 
 def warnings_about_copies(answers: NodeAnswers) -> tuple[str, ...]:

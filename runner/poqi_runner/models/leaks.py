@@ -167,13 +167,15 @@ def _has_questions(
 ) -> bool:
     """Return whether a column that matches the true labels is what the models are asked.
 
-    Names of classes are not sentences, and stand beside ``others`` that tell the classes apart.
+    Names of classes stand beside ``others`` that tell the classes apart.
     """
     if names_samples(name) and role_by_name(name) is None:  # Such as "question" or "prompt"
         return True
     texts = {*map(_spelled, cells)} - {""}
-    if 2 * sum(is_sentence(text) or text.endswith("?") for text in texts) > len(texts):
+    if 2 * sum(text.endswith("?") for text in texts) > len(texts):
         return True
+    if 2 * sum(map(is_sentence, texts)) > len(texts):  # A seed tells only repetitions apart.
+        others = [own for own in others if len({*filter(str.isdecimal, own)}) < len(truth)]
     labels_of: defaultdict[tuple[str, ...], Counter[str]] = defaultdict(Counter)
     for label, *row in zip(truth, *others, strict=True):
         labels_of[(*row,)][label] += 1

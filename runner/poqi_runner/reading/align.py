@@ -10,6 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 from poqi_core.protocols.rules import most_faults
+from poqi_runner.errors import setting
 from poqi_runner.formats.coded import (
     Coded,
     Indices,
@@ -19,7 +20,7 @@ from poqi_runner.formats.coded import (
     text_of,
 )
 from poqi_runner.reading.answers import Complaints, ModelAnswers, most, usual
-from poqi_runner.reading.spelling import are_consecutive_in_any_order, same_samples
+from poqi_runner.reading.spelling import are_consecutive_in_any_order, file_stem, same_samples
 
 
 class SampleAxis(NamedTuple):
@@ -103,7 +104,9 @@ def _fault_of_size(model: ModelAnswers, size: int, complaints: Complaints) -> No
     )
 
 
-def _numbered(models: Sequence[ModelAnswers]) -> tuple[Sequence[Hashable], list[Indices]]:
+def _numbered(
+    models: Sequence[ModelAnswers], complaints: Complaints
+) -> tuple[Sequence[Hashable], list[Indices]]:
     """Give each sample a number; return the names, and the number of each row of each model.
 
     Names may be spelled in another way than most models do, such as ``images/7.png`` for ``7``.
@@ -123,11 +126,11 @@ def _numbered(models: Sequence[ModelAnswers]) -> tuple[Sequence[Hashable], list[
     names: list[Hashable] = []
     lookups = {}
     are_exact = all(one.has_exact_samples for one in models)
+    are_batches = min(Counter(id(one.values) for one in columns).values()) > 1
     for key in sorted(lists, key=lambda key: sets[key] != known):
         own = texts[key]
-        is_other = not are_exact and 2 * len(sets[key] & known) < len(own)
-        if is_other and (spelled := same_samples(own, [*known])):
-            own = [spelled[text] for text in own]
+        if not are_exact and 2 * len(sets[key] & known) < len(own):
+            own = _respelled(own, known, complaints, are_batches=are_batches)
         for text, value in zip(own, lists[key], strict=True):
             if text not in numbers:
                 numbers[text] = len(names)
@@ -136,9 +139,34 @@ def _numbered(models: Sequence[ModelAnswers]) -> tuple[Sequence[Hashable], list[
     return names, [lookups[id(one.values)][one.codes] for one in columns]
 
 
+def _respelled(
+    own: list[str], known: frozenset[str], complaints: Complaints, *, are_batches: bool
+) -> list[str]:
+    """Spell names like the ``known`` ones; ``are_batches`` if each table has several models."""
+    spelled = same_samples(own, [*known])
+    if not are_batches:
+        return [spelled[text] for text in own] if spelled else own
+    # Two batches of a crowd can have files of the same name, such as day1/7.png and day2/7.png.
+    if spelled and not all(map(_has_folder, (own[0], spelled[own[0]]))):
+        return [spelled[text] for text in own]
+    stems = {file_stem(name): name for name in sorted(known)}
+    alike = [text for text in own if text not in known and file_stem(text) in stems]
+    if 2 * len(alike) > min(len(own), len(known)):
+        complaints.warn(
+            f"{alike[0]!r} and {stems[file_stem(alike[0])]!r} count as different samples, and so "
+            f"do {len(alike) - 1:,} more such pairs; if they are the same, spell them alike, or "
+            f"choose their common part with {setting('extract')}"
+        )
+    return own
+
+
+def _has_folder(name: str) -> bool:
+    return "/" in name or "\\" in name
+
+
 def _by_name(models: Sequence[ModelAnswers], complaints: Complaints) -> SampleAxis:
     """Align models that name their samples.  A model need not answer all samples."""
-    names, numbers = _numbered(models)
+    names, numbers = _numbered(models, complaints)
     hashes = [hash(own.tobytes()) for own in numbers]
     counts = Counter(hashes)
     leader = max(range(len(models)), key=lambda index: (counts[hashes[index]], len(numbers[index])))

@@ -295,8 +295,6 @@ class _Reader:
             groups.setdefault(name, []).append(one)
         count = fields[0].column.shape[0]
         samples, models = self._key("sample", count), self._key("model", count)
-        # Two batches of a crowd can have files of the same name, such as day1/7.png and day2/7.png.
-        is_exact = "sample" in dict(schema.extract) or bool(models and len(models.values) > 1)
         for name, own in groups.items():
             labels = [
                 one
@@ -311,7 +309,7 @@ class _Reader:
                 alias=own[0].column.name if name and len(own) == 1 else "",
                 problem=next((one.column.problem for one in own if self._counts(one.column)), ""),
                 field=self._field,
-                has_exact_samples=is_exact,
+                has_exact_samples="sample" in dict(schema.extract),
             )
             if "sample" in own[0].captured:
                 yield from _by_model(*self._unpivoted(found, own, labels, models))

@@ -87,9 +87,10 @@ def test_no_model_votes_twice_unseen(seed: int, twin: str, doubled: int, tmp_pat
     path = saved(
         dict(random.sample([*(votes | twins).items()], len(votes | twins))), tmp_path / "a.csv"
     )
-    if twin == "raw" and doubled > 1:
+    if doubled > 1:
         parsed, every = offered_for(path, "one model may vote twice")
-        assert ({*parsed["answer"]}, {*every["answer"]}) == ({*votes}, {*votes, *twins})
+        assert {*every["answer"]} == {*votes, *twins}
+        assert sorted((votes | twins)[name] for name in parsed["answer"]) == sorted(votes.values())
     else:
         result, warnings = vote_and_warnings(path)
         (warning,) = (one for one in warnings if "one model may vote twice" in one)

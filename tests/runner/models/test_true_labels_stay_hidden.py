@@ -136,6 +136,17 @@ def test_a_question_with_one_answer_is_not_a_copy_of_it(
     assert repr(name) not in said
 
 
+@pytest.mark.parametrize("end", ["", "."])
+@pytest.mark.parametrize("beside", [{"text": "message {}"}, {"size": "{}.5", "count": "{}"}])
+def test_a_long_name_of_a_class_is_a_copy_too(beside: dict[str, str], end: str) -> None:
+    names = f"the customer wants to buy{end}", f"the customer wants a refund{end}"
+    rows = [{key: cell.format(n) for key, cell in beside.items()} for n in range(40)]
+    rows = [row | {"wish": names[n % 2], "label": n % 2} for n, row in enumerate(rows)]
+    given, said = received(rows)
+    assert "customer" not in str(given)
+    assert "no model gets 'wish'" in said
+
+
 def test_the_names_of_many_classes_are_a_copy_of_their_numbers() -> None:
     rows = [{"text": f"t{n}", "intent": f"lost card {n % 20}", "label": n % 20} for n in range(60)]
     assert received(rows)[0] == [row["text"] for row in rows]

@@ -26,6 +26,13 @@ Such options, like ``no``, are also ordinary words, as in "There is no evidence"
 _BOTH = re.compile(r"\b(?:yes|no)(?: or | and |/)(?:yes|no)\b")
 """The choice that a text repeats, which names neither option."""
 
+_DENIAL = re.compile(
+    r"(?: ?[:=?(\u2013\u2014\u2192]| -+>?| is)\s?'?(?:(?:definitely|probably|clearly) )?"
+    r"(?:false\b|(?:no|n|nope|none|not(?: really| at all)?|0(?:\.0+)?)"
+    r"(?= ?(?:$|[\n,;!()'|\u2013\u2014]|[.-](?!\w)|because\b)))"
+)
+"""What denies the option before it, as in ``Safe: False``, but not in ``Safe: no risks``."""
+
 
 def match_option(answer: str, options: Sequence[str]) -> str | None:
     """Return the option that a text names; None if it names several or none, or is a refusal.
@@ -80,8 +87,8 @@ def _prepared(options: tuple[str, ...]) -> tuple[dict[str, str], dict[str, str],
 def _named(text: str, words: dict[str, str]) -> tuple[set[str], str]:
     """Find the options that ``text`` mentions, and return ``(options found, masked text)``.
 
-    A negated mention, such as "not Paris", does not count as found.  In the masked text, every
-    mention, negated or not, is overwritten with NUL characters.
+    A negated mention, such as "not Paris" or "Paris: no", does not count as found.  In the masked
+    text, every mention is overwritten with NUL characters.
     """
     named = set()
     # Find "New York" before "York".
@@ -93,7 +100,8 @@ def _named(text: str, words: dict[str, str]) -> tuple[set[str], str]:
             pattern = rf"(?:(?<=[.,;:!?(\n] )|(?<=[(\n])|^){pattern}(?=[.,;:!?)\n]|$| because\b)"
         elif east_asian_width(word[0]) not in "WF":  # Chinese has no spaces between words.
             pattern = rf"(?<![\w-])(?<!\d[.,/]){pattern}(?![\w+#-]|[.,/]\d)"
-        starts = (found.start() for found in re.finditer(pattern, text))
+        mentions = re.finditer(pattern, text)
+        starts = (found.start() for found in mentions if not _DENIAL.match(text, found.end()))
         if any(not NEGATION.search(text, max(start - 60, 0), start) for start in starts):
             named.add(option)
         text = re.sub(pattern, "\0" * len(word), text)
