@@ -4,6 +4,7 @@ Data goes down once.  Files and objects become tables; a schema, which the user 
 proposes, selects each model's answers; these are aligned by name, and encoded as their kind needs.
 """
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -16,6 +17,7 @@ from numpy.typing import ArrayLike
 
 from poqi_runner.errors import DataError
 from poqi_runner.formats.cells import markers_among
+from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.csv import lines_in
 from poqi_runner.formats.json import table_of_document
 from poqi_runner.formats.table import Table
@@ -31,6 +33,7 @@ from poqi_runner.kinds.pictures import GivenPictures
 from poqi_runner.kinds.registry import ANSWER_KINDS
 from poqi_runner.models.result import AskedModels
 from poqi_runner.models.tables import described, files_of
+from poqi_runner.reading.answers import usual
 from poqi_runner.reading.containers import ALL_MODELS, by_model, table_of_all, tables_of_models
 from poqi_runner.reading.fields import select
 from poqi_runner.reading.file_names import files_named, warnings_about_names
@@ -39,6 +42,7 @@ from poqi_runner.reading.files import GivenFiles, files_in, options_for, root_of
 from poqi_runner.reading.paths import with_counted_models
 from poqi_runner.reading.request import ReadProgress, ReadRequest, unwatched
 from poqi_runner.reading.schema import SCHEMA_FILE, GivenSchema, Schema, schemas_of
+from poqi_runner.votes import NodeAnswers
 
 Networks: TypeAlias = (
     Iterable[ArrayLike | PathLike[str] | None]
@@ -151,7 +155,23 @@ def _read_files(
         files = files_in(paths, request._replace(first=None), progress)
     reading = _read_tables(files, request)
     answers = reading.answers._replace(keeps_numbers=files.has_folder_classes)
+    answers = _with_own_labels(answers, reading.classes, files)
     return replace(reading, answers=answers, versions=versions)
+
+
+def _with_own_labels(answers: NodeAnswers, count: int, files: GivenFiles) -> NodeAnswers:
+    """Give the classes the values and the type that most asked models have; files give texts."""
+    if answers.labels_of_sets or not (files.labels or files.label_types):
+        return answers
+    # The most frequent value of each text is written last.
+    counts = Counter((type(label), label) for label in files.labels)
+    own = {text_of(label): label for (_, label), _ in reversed(counts.most_common())}
+    classes = answers.classes
+    if not classes and any(isinstance(label, str) for label in own.values()):
+        are_counted = own.keys() == {*map(str, range(len(own)))}  # The texts "0", "1" and so on
+        classes = (*range(len(own)),) if are_counted and count == len(own) else ()
+    classes = tuple(own.get(text_of(name), name) for name in classes)
+    return answers._replace(classes=classes, answer_type=usual(files.label_types or [""]))
 
 
 def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:

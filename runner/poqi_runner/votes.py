@@ -76,6 +76,7 @@ class NodeAnswers(NamedTuple):
             an abstention.
         key_columns: the columns from which ``samples`` was made; None if there are none.
         keeps_numbers: True if ``classes`` are only for display, and the answers are class numbers.
+        answer_type: the dtype in which most estimators predict; empty if there are none.
     """
 
     votes: NDArray[np.int64] | SparseVotes
@@ -90,6 +91,7 @@ class NodeAnswers(NamedTuple):
     may_be_crowd: bool = False
     key_columns: KeyColumns | None = None
     keeps_numbers: bool = False
+    answer_type: str = ""
 
     @property
     def labels(self) -> NDArray[np.int64]:

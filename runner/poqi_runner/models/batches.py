@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
+from math import inf
 from time import perf_counter
 from typing import cast
 
@@ -29,8 +30,11 @@ from poqi_runner.models.pending import PendingInputs
 from poqi_runner.models.preparation import EIGHT_BITS
 from poqi_runner.reading.containers import answers_of
 
-_FIRST_BATCH, _LARGEST_BATCH, _QUICK = 8, 4096, 0.1
-"""Batches begin small, and double while the model answers one within ``_QUICK`` seconds."""
+_FIRST_BATCH, _LARGEST_BATCH, _GAIN = 8, 1 << 16, 0.85
+"""Batches begin small, and grow while that cuts the time for each input to this share."""
+
+_QUICK, _LARGEST_QUICK = 0.1, 4096
+"""Seconds that are too few to compare, and the size up to which such batches grow anyway."""
 
 _BATCH_BYTES = 1 << 28
 
@@ -54,13 +58,13 @@ class Batches:
         """Prepare batches of this ``size``, or of a growing one; each call is in ``watching``."""
         self._model, self._pending, self._authors = model, pending, authors
         self._call = model.function
-        self._takes_positions = False
-        if features.is_estimator and model.on_frame and pending.inputs.frame is not None:
-            self._call = cast(
-                "Callable[[InputBatch], object]", model.on_frame(pending.inputs.frame)
-            )
-            self._takes_positions = True
         self._beside = pending.inputs.lacks(features.names)
+        self._takes_positions = False
+        if model.on_rows and (rows := pending.inputs.rows(self._beside)):
+            self._call = cast("Callable[[InputBatch], object]", model.on_rows(rows))
+            self._takes_positions = True
+        self._seconds: dict[int, float] = {}
+        """Size of a batch -> the least time that each of its inputs has taken."""
         self._size, self._largest = size or _FIRST_BATCH, size or _LARGEST_BATCH
         self._watching = watching
         self._has_memory = True
@@ -76,8 +80,13 @@ class Batches:
         if not self._has_memory:
             self._size = self._largest = max(self._size // 2, 1)
             self._has_memory = True
-        elif perf_counter() - began < _QUICK and failed == len(pending.failures):
-            self._size = min(2 * self._size, self._largest)
+        elif taken == self._size and failed == len(pending.failures):
+            seconds = perf_counter() - began
+            each = self._seconds[taken] = min(seconds / taken, self._seconds.get(taken, inf))
+            step = 8 if self._takes_positions else 2  # An estimator's rows are small and quick.
+            is_quick = seconds < _QUICK and taken < _LARGEST_QUICK
+            if is_quick or each < _GAIN * self._seconds.get(taken // step, inf):
+                self._size = min(step * taken, self._largest)
         return taken
 
     def answer(self, positions: Sequence[int], answers: dict[bytes, Said]) -> int:
@@ -86,6 +95,9 @@ class Batches:
         Raises:
             UnansweredError: the model's server is down, or stays busy.
         """
+        if self._takes_positions:
+            self._answer_alike([*positions], [*positions], answers, are_arrays=False)
+            return len(positions)
         batches: dict[object, dict[int, object]] = {}
         taken = size = 0
         for position in positions:
@@ -115,8 +127,6 @@ class Batches:
             DataError: its file cannot be read.
         """
         model, inputs = self._model, self._pending.inputs
-        if self._takes_positions:
-            return position
         if self._beside:
             return inputs.record(position, self._beside)
         value = inputs.value(position, is_deep=model.is_deep)
@@ -137,7 +147,14 @@ class Batches:
 
         def call(part: Part) -> dict[int, Said]:
             # Each call gets a copy, as a model may change its inputs.
-            batch = np.array(values[part]) if are_arrays else [_copy(one) for one in values[part]]
+            own = values[part]
+            batch = (
+                np.array(own)
+                if are_arrays
+                else own
+                if self._takes_positions
+                else [*map(_copy, own)]
+            )
             try:
                 with self._watching(), listening() as heard:
                     said = self._call(cast("InputBatch", batch))
@@ -151,11 +168,13 @@ class Batches:
             given = dict(zip(positions[part], _said_in(said, len(batch), model), strict=True))
             failed = self._failures_in(said, given, heard)
             pending.failures |= failed
-            return {position: given[position] for position in given.keys() - failed.keys()}
+            return {at: given[at] for at in given.keys() - failed.keys()} if failed else given
 
         for part, found in in_halves(call, len(values)):
             if not isinstance(found, Exception):
-                answers.update((pending.keys[position], said) for position, said in found.items())
+                answers.update(
+                    zip(map(pending.keys.__getitem__, found), found.values(), strict=True)
+                )
             elif part.stop - part.start == 1:
                 pending.failures[positions[part.start]] = reason_of(found)
             elif part.stop - part.start == len(values) and is_out_of_memory(found):
@@ -189,7 +208,7 @@ class Batches:
         # A function has reworked the replies, so it is unknown which input had which.
         if foreign := [*filter(None, map(self._authors.why_foreign, sorted(heard.authors)))]:
             return dict.fromkeys(positions, foreign[0])
-        return {at: heard.failures[0] for at in positions if heard.failures and given[at] is None}
+        return {at: why for why in heard.failures[:1] for at in positions if given[at] is None}
 
 
 def _copy(value: object) -> object:

@@ -10,6 +10,7 @@ for them twice.  Chat models have a log instead (:mod:`.replies`).
 import json
 import re
 from collections.abc import Mapping, Sequence
+from math import isnan
 from pathlib import Path
 from typing import NamedTuple, TypeAlias
 from zipfile import BadZipFile
@@ -23,10 +24,11 @@ from poqi_runner.errors import DataError, setting, writing
 from poqi_runner.formats.table import column_of_text
 from poqi_runner.models.authors import AUTHORS
 from poqi_runner.models.estimator import class_text
-from poqi_runner.models.inputs import HASH_BYTES, InputSet
+from poqi_runner.models.inputs import InputSet
 from poqi_runner.models.model import Author
 from poqi_runner.models.names import alias_of, answering_part, form_of
 from poqi_runner.models.reads import Dependencies
+from poqi_runner.models.rows import HASH_BYTES
 from poqi_runner.provenance import FORMAT, Note, check_format
 
 UNANSWERED = bytes(HASH_BYTES)
@@ -131,15 +133,15 @@ class CachedAnswers:
         Raises:
             DataError: the file cannot be written, or the answers do not fit together.
         """
-        if (others := self.answers.keys() - {*keys}) - (self._moved or set()):
+        if (others := self.answers.keys() - keys) - (self._moved or set()):
             self._write(self._earlier, self._arrays([*others], [*others], {}))
             self._moved = others
         return self._save_rows(inputs, keys)
 
     def _save_rows(self, inputs: InputSet, keys: Sequence[bytes]) -> Mapping[str, AnyArray]:
-        pairs = zip(keys, inputs.hashes, strict=True)
-        hashes = [content if key in self.answers else UNANSWERED for key, content in pairs]
-        own_keys = [key if key in self.answers else UNANSWERED for key in keys]
+        hashes, own_keys = [*inputs.hashes], [*keys]
+        for row in [row for row, key in enumerate(keys) if key not in self.answers]:
+            hashes[row] = own_keys[row] = UNANSWERED
         wanted = [*inputs.names], [*inputs.truth], hashes, own_keys, self.about
         if self._saved and _summary_of(self._saved) == wanted:
             return self._saved
@@ -330,9 +332,10 @@ def _arrays_of(said: Sequence[Said], model: str) -> dict[str, AnyArray]:
         return {"scores": scores} | (
             {"classes": np.array(rows[0].classes)} if rows[0].classes else {}
         )
-    answers = [*map(best_of, said)]
+    answers = [best_of(one) if isinstance(one, ScoreRow) else one for one in said]
     if any(isinstance(one, str) for one in answers):
-        return {"answers": np.array(["" if one is None else class_text(one) for one in answers])}
+        texts = {one: "" if one is None else class_text(one) for one in {*answers}}
+        return {"answers": np.array([*map(texts.__getitem__, answers)])}
     numbers = np.array([np.nan if one is None else one for one in answers])
     # A fraction cannot be the number of a class.
     return {"scores" if (np.nan_to_num(numbers.astype(float)) % 1).any() else "answers": numbers}
@@ -342,7 +345,7 @@ def best_of(said: Said) -> str | float | None:
     """Return the class with the highest score; other answers stay as they are."""
     if not isinstance(said, ScoreRow):
         return said
-    if np.isnan(said.scores).any():
-        return None
     best = int(said.scores.argmax())
+    if isnan(said.scores.flat[best]):  # NaN counts as the highest.
+        return None
     return said.classes[best] if said.classes else best

@@ -20,12 +20,13 @@ from poqi_runner.models.cache import CachedAnswers, Said, ScoreRow, best_of
 from poqi_runner.models.checks import features_of, identity_of
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.functions import FreshImport, model_of_object
-from poqi_runner.models.inputs import HASH_BYTES, InputSet, hash_of
+from poqi_runner.models.inputs import InputSet, hash_of
 from poqi_runner.models.load import load_model
 from poqi_runner.models.model import Features, LoadedModel, UnansweredError
 from poqi_runner.models.names import ModelAddress, form_of
 from poqi_runner.models.onnx import companions_of
 from poqi_runner.models.reads import Dependencies, Reads
+from poqi_runner.models.rows import hashes_of
 from poqi_runner.models.weights import WeightFiles, has_compiled_loader
 
 
@@ -58,7 +59,8 @@ class CalledModel(AnsweringModel):
             # Release 0.7 has not noted whether the model is an estimator.
             if isinstance(saved, dict) and "is_estimator" in saved and not self._may_have_changed:
                 names, width = cast("list[str]", saved["names"]), cast("int", saved["width"])
-                self._features = Features((*names,), width, bool(saved["is_estimator"]))
+                flags = saved["is_estimator"], saved.get("reads_texts", True)
+                self._features = Features((*names,), width, *map(bool, flags))
             else:
                 self._features = features_of(
                     self._name, self._given, self._job.options, self._file.dependencies
@@ -72,12 +74,17 @@ class CalledModel(AnsweringModel):
         """
         keys = inputs.hashes
         if inputs.frame is not None and self.features().is_estimator:
-            rows = inputs.frame.keys(self.features().names or inputs.frame.fields)
-            keys = [key[:HASH_BYTES] for key in rows[: len(inputs)]]
+            names, are_records = self.features().names, isinstance(inputs.given, list)
+            fields, as_written = inputs.fields or (), self.features().reads_texts or are_records
+            # With further columns, a change in one of these would cost the cached answers.
+            same = keys if {*(names or fields)} == {*fields} else ()
+            keys = inputs.frame.keys(names or fields, same, as_written=as_written)[: len(inputs)]
+            if are_records and not names:  # A frame hides which fields a record lacks.
+                keys = hashes_of(map(bytes.__add__, keys, inputs.hashes))
         elif isinstance(inputs.cells[0], list | tuple | dict) and self.features().is_estimator:
             keys = [hash_of(["row", content.hex()]) for content in keys]
         answered = self._file.answers.keys()
-        if answered.isdisjoint(keys) and not answered.isdisjoint(inputs.hashes):
+        if answered and answered.isdisjoint(keys) and not answered.isdisjoint(inputs.hashes):
             self._file.change = "an earlier release may have changed its cells"
         return keys
 
@@ -88,7 +95,11 @@ class CalledModel(AnsweringModel):
         weights = self._weights.digest(files) if self._weights else None
         if weights is not None and (not weights or about.get("weights", weights) != weights):
             return True
-        is_old = self._file.has_old_preparation
+        # Releases up to 0.8 have not noted the type of an estimator's labels.
+        is_estimator = self._form == "joblib" or (self._form == "function" and about.get("kind"))
+        is_old = self._file.has_old_preparation or bool(
+            is_estimator and about and "labels" not in about
+        )
         return is_old or self._form == "server" or has_compiled_loader(files)
 
     def _must_be_asked(self) -> bool:
@@ -169,7 +180,7 @@ class CalledModel(AnsweringModel):
         about = self._file.about
         if self._model is not None:
             self._note_reads()
-            about["kind"] = self._model.kind
+            about["kind"], about["labels"] = self._model.kind, self._model.labels()
             about["preparation"] = self._model.preparation() or about.get("preparation", "")
             self._note_warnings([*self._batches.warnings, *self._model.warnings()])
             if choice := self._model.checkpoint:

@@ -87,12 +87,21 @@ def values_expected_by(
     return search.found
 
 
+def lists_values(estimator: object, labels: Sequence[Hashable]) -> bool:
+    """Return False only if :func:`values_expected_by` finds nothing, whatever the cells are."""
+    search = _Search(labels, ())
+    with suppress(Exception):
+        search.follow(estimator, [_Source(label) for label in labels])
+    return search.has_lists or not labels
+
+
 class _Search:
     """Walk through the steps of an estimator.  The first that speaks of a column counts."""
 
     def __init__(self, labels: Sequence[Hashable], with_texts: Collection[Hashable]) -> None:
         self._find, self._with_texts = ColumnFinder(labels), with_texts
         self.found: dict[Hashable, ColumnValues] = {}
+        self.has_lists = False
 
     def follow(self, given: object, sources: _Sources) -> _Sources:
         """Note what a step says about its inputs, and return the sources of its outputs."""
@@ -114,6 +123,7 @@ class _Search:
             )
             return [by_name.get(name, _Source()) for name in step.get_feature_names_out()]
         for source, values in self._values_in(step, sources):
+            self.has_lists = True
             if source.label is not None:
                 self.found.setdefault(source.label, values._replace(is_direct=source.is_direct))
         for wrapped in _wrapped_in(step):
@@ -151,6 +161,7 @@ class _Search:
     ) -> Iterator[tuple[_Source, ColumnValues]]:
         """Match LightGBM's lists to their columns, of which it keeps only the order."""
         lists = booster.pandas_categorical or []
+        self.has_lists |= bool(lists)
         texts = {at for at, source in enumerate(sources) if source.label in self._with_texts}
         # This lacks ordered categories, and has what the user has named instead.
         declared = {*booster.params.get("categorical_column", ())}

@@ -4,8 +4,9 @@ PoQI trims names, LightGBM writes ``_`` for a blank, and each numbers unnamed co
 """
 
 import re
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable, Iterable, Sequence
 
+from poqi_common.words import listed
 from poqi_runner.formats.coded import without_zero_decimals
 from poqi_runner.formats.table import cleaned
 
@@ -21,6 +22,16 @@ class ColumnFinder:
     def __call__(self, name: str) -> Hashable | None:
         """Return the label for ``name``."""
         return self._labels[name] if name in self._labels else self._plain.get(_plain(name))
+
+    def labels(self, names: Sequence[str]) -> list[Hashable]:
+        """Return the labels of the columns that a model needs.
+
+        Raises:
+            ValueError: the table lacks one.
+        """
+        if lacking := [name for name in names if self(name) is None]:
+            raise ValueError(f"the inputs lack {listed(lacking)}, on which the model was fitted")
+        return [*map(self, names)]
 
 
 def _plain(name: str) -> str:

@@ -1,15 +1,12 @@
-"""The table that one estimator gets: its columns of an :class:`.InputFrame`, as it was fitted."""
+"""An estimator's columns as it was fitted on them: for files, and for objects that it refuses."""
 
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator
 from contextlib import suppress
 from math import nan
-from operator import getitem
-from typing import cast
 
 import pandas
 from pandas import DataFrame, Series
 
-from poqi_common.words import listed
 from poqi_runner.formats.table import cleaned
 from poqi_runner.models.categories import ColumnValues, values_expected_by
 from poqi_runner.models.frames import InputFrame, converted, with_columns
@@ -33,10 +30,8 @@ class FeatureTable:
         """
         self._frame, self._has_names, self._width = frame, has_names, features.width
         self.warnings: list[str] = []
-        names = {name: frame.label_of(name) for name in features.names or frame.fields}
-        if features.names and (lacking := [name for name in names if names[name] is None]):
-            raise ValueError(f"the inputs lack {listed(lacking)}, on which the model was fitted")
-        self._labels = [label for label in names.values() if label is not None]
+        self._labels = frame.label_of.labels(features.names)
+        names = dict(zip(features.names, self._labels, strict=True))
         table = frame.read[self._labels]
         self._renamed: dict[Hashable, str] = {}
         if has_names:
@@ -52,19 +47,19 @@ class FeatureTable:
 
     def _without_padding(self) -> dict[Hashable, Series]:
         """Trim the cells below names that the model knows only without the blanks before them."""
-        if self._frame.written is None:
-            return {}
         padded = [
             label
             for label, name in self._renamed.items()
             if str(label).startswith(" ") and not name.startswith((" ", "_"))
         ]
-        texts = {label: self._frame.written[label].astype(str).str.lstrip() for label in padded}
-        return {**converted(DataFrame(texts))} if texts else {}
+        if not padded or (written := self._frame.written()) is None:
+            return {}
+        texts = {label: written[label].astype(str).str.lstrip() for label in padded}
+        return {**converted(DataFrame(texts))}
 
     def _as_fitted(self, column: Series, expected: ColumnValues) -> Series:
         """Read the cells that have two readings as the estimator lists them."""
-        written = None if self._frame.written is None else self._frame.written[column.name]
+        written = None if (cells := self._frame.written()) is None else cells[column.name]
         if expected.is_free_text and expected.is_direct:
             texts = column if written is None else written
             return texts.astype(object).where(texts.notna(), "")
@@ -99,17 +94,11 @@ class FeatureTable:
                 f"{cleaned(text)!r}"
             )
 
-    def forms(self, rows: Sequence[int]) -> Iterator[Callable[[], object]]:
-        """Yield the forms in which the estimator may take some rows, the likeliest first.
-
-        Each is a function that makes a new copy, as an estimator may change its input.
-        """
-        if self._frame.polars is not None and not self._width:
-            select = cast("Callable[[object, object], object]", getitem)
-            yield lambda: select(self._frame.polars, ([*rows], self._labels))
+    def forms(self, rows: list[int]) -> Iterator[Callable[[], object]]:
+        """Yield what makes each form in which the estimator may take rows, the likeliest first."""
         for table in self._table, self._with_numbers:
             if table is not None:
-                yield from self._forms_of(table.iloc[[*rows]])
+                yield from self._forms_of(table.iloc[rows])
 
     def _forms_of(self, part: DataFrame) -> list[Callable[[], object]]:
         def array() -> object:
@@ -117,12 +106,10 @@ class FeatureTable:
 
         if self._has_names:
             return [lambda: part.rename(columns=self._renamed)]
-        if self._width:  # It was fitted on an array, or on columns that are called by numbers.
-            return [array, part.copy]
         first = part.iloc[:, 0]
-        if len(self._labels) == 1 and first.dtype.kind == "O":  # Models of texts take no table.
+        if len(self._labels) == 1 and first.dtype.kind == "O" and not self._width:  # Texts
             return [first.copy, first.astype(object).where(first.notna(), "").tolist, part.copy]
-        return [part.copy, array]
+        return [part.copy, array, lambda: part.to_dict("records")]
 
 
 def _decided(column: Series, written: Series, expected: ColumnValues) -> Series:

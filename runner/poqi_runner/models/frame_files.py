@@ -6,7 +6,9 @@ PoQI's own reader decides which rows and columns there are, and finds separator 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import cache
 from pathlib import Path
+from typing import cast
 from warnings import catch_warnings
 
 import pandas
@@ -42,16 +44,17 @@ def frame_of_file(table: Table, dialect: TableOptions, cells: Cells) -> InputFra
     if ending not in (*WORKBOOKS, *_TEXTS):
         return InputFrame(DataFrame(cells))
     frame = _as_pandas_reads(table, dialect, cells) or _as_poqi_splits(table, dialect)
-    assert frame.written is not None
-    # The index counts the rows, and so puts each number beside its text.
-    index = frame.read.index[[not is_blank for is_blank in frame.blank_rows()]]
+    index = frame.read.index  # It counts the rows, and so puts each number beside its text.
+    if len(frame) > table.rows:
+        index = index[[not is_blank for is_blank in frame.blank_rows()]]
     numbers = {
         label: Series(own, index, float)
         for name, own in cells.items()
         if (label := frame.label_of(name)) is not None and frame.read[label].dtype.kind == "O"
         if all(isinstance(cell, int | float | None) for cell in own)
     }
-    head = [*frame.written.head(_HEAD).itertuples(index=False)] if numbers else []
+    written = frame.written() if numbers else None
+    head = [] if written is None else [*written.head(_HEAD).itertuples(index=False)]
     with suppress(ValueError):
         if (dialect.decimal or decimal_mark(head, path)) == ",":  # Then 1.234 is not a fraction.
             return replace(frame, read=with_columns(frame.read, numbers))
@@ -61,12 +64,21 @@ def frame_of_file(table: Table, dialect: TableOptions, cells: Cells) -> InputFra
 def frame_of_json(path: Path, records: Sequence[Mapping[str, object]]) -> InputFrame:
     """Read a JSON file with pandas, unless that finds other ``records`` than PoQI."""
     own = replace(frame_of_records(records), is_ordered=True)
-    assert own.written is not None
-    with suppress(ValueError), path.open("rb") as file:
-        with decoded(file, path, TableOptions()) as text:
-            read = pandas.read_json(text, lines=ending_of(path) != ".json")
-        if len(read) == len(own) and [*map(str, read)] == [*map(str, own.read)]:
-            return InputFrame(read, own.written.set_axis(read.columns, axis=1))
+
+    def read(**options: object) -> DataFrame:
+        with path.open("rb") as file, decoded(file, path, TableOptions()) as text:
+            return pandas.read_json(text, lines=ending_of(path) != ".json", **options)
+
+    with suppress(ValueError):
+        found = read()
+        if len(found) == len(own) and [*map(str, found)] == [*map(str, own.read)]:
+            # pandas takes the numbers under a name like "created_at" for dates.  These are only
+            # for an estimator that refuses the numbers.
+            dates = found.select_dtypes(["datetime", "datetimetz"])
+            plain = dates if dates.empty else read(convert_dates=False)[dates.columns]
+            numbers = {**plain.select_dtypes("number")}
+            written = cast("DataFrame", own.written()).set_axis(found.columns, axis=1)
+            return InputFrame(with_columns(found, numbers), lambda: written, dates[[*numbers]])
     return own
 
 
@@ -104,12 +116,18 @@ def _as_pandas_reads(table: Table, dialect: TableOptions, cells: Cells) -> Input
             options |= {"sep": mark.replace("\\t", "\t"), "low_memory": False}
             return pandas.read_csv(text, header=dialect.header, **options)
 
+    @cache
+    def written() -> DataFrame:
+        with catch_warnings(action="ignore"):
+            return read(dtype=texts, na_filter=False).fillna("")
+
     with suppress(ValueError), catch_warnings(action="ignore"):
-        frame = InputFrame(read(), read(dtype=texts, na_filter=False).fillna(""))
+        frame = InputFrame(read(), written)
         # pandas takes surplus cells for an index, and shifts all columns.
         is_shifted = not frame.read.index.equals(pandas.RangeIndex(len(frame)))
         has_columns = None not in map(frame.label_of, cells)
-        if has_columns and not is_shifted and frame.blank_rows().count(False) == table.rows:
+        has_rows = len(frame) == table.rows or frame.blank_rows().count(False) == table.rows
+        if has_columns and has_rows and not is_shifted:
             return frame
     return None
 
@@ -118,4 +136,4 @@ def _as_poqi_splits(table: Table, dialect: TableOptions) -> InputFrame:
     """Let pandas convert the cells of a file that it cannot split, such as one with ``sep=;``."""
     columns = table_of_texts(table.path, dialect).columns
     written = DataFrame({one.name: one.coded.decoded().tolist() for one in columns}).astype(str)
-    return InputFrame(converted(written), written)
+    return InputFrame(converted(written), lambda: written)

@@ -4,22 +4,23 @@ PoQI's own reader trims cells and keeps no types.  That suits votes, but not a m
 on what pandas has read.
 """
 
-import hashlib
-import marshal
 import pickle
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cache, cached_property
 from io import StringIO
 from math import nan
 from typing import Self, TypeAlias, cast
 
+import numpy as np
 import pandas
 from pandas import DataFrame, Series
 
+from poqi_runner.arrays import AnyArray
 from poqi_runner.formats.table import cleaned
 from poqi_runner.models.columns import ColumnFinder
+from poqi_runner.models.rows import hashes_of, marshalled, repeated, side_by_side
 
 Cells: TypeAlias = Mapping[str, Sequence[object]]
 """Name of each column -> its cells, as PoQI has read them."""
@@ -33,20 +34,16 @@ class InputFrame:
 
     Attributes:
         read: the frame that was given, or pandas' reading of the file.
-        written: the same cells before pandas has taken any for a gap or a number; None if the
-            table has types of its own.
-        numbers: the columns that pandas leaves as texts, such as ``1,234.5``, as numbers.
-        polars: the frame that was given, if it is one of polars.
+        written: gives the same cells before pandas has taken any for a gap or a number; or None
+            if the table has types of its own.
+        numbers: another reading of some columns, such as ``1,234.5`` as a number.
         is_ordered: False for records, whose fields have no order that a model could rely on.
-        fields: the names of the columns that are inputs, for a model that names none.
     """
 
     read: DataFrame
-    written: DataFrame | None = None
+    written: Callable[[], DataFrame | None] = lambda: None
     numbers: DataFrame = field(default_factory=DataFrame)
-    polars: object = None
     is_ordered: bool = True
-    fields: tuple[str, ...] = ()
 
     def __len__(self) -> int:
         return len(self.read)
@@ -58,33 +55,36 @@ class InputFrame:
 
     def blank_rows(self) -> list[bool]:
         """Return for each row whether the file has nothing but blanks in it."""
-        assert self.written is not None
-        rows = self.written.to_numpy()
+        rows = cast("DataFrame", self.written()).to_numpy()
         return [not any(cleaned(str(cell)) for cell in row) for row in rows]
 
     def with_rows(self, are_kept: Sequence[bool]) -> Self:
         """Return some of a file's rows."""
-        assert self.written is not None
         numbers = self.numbers if self.numbers.empty else self.numbers[are_kept]
-        read, written = self.read[are_kept], self.written[are_kept]
-        return replace(self, read=read, written=written, numbers=numbers)
+        read, written = self.read[are_kept], cast("DataFrame", self.written())[are_kept]
+        return replace(self, read=read, written=lambda: written, numbers=numbers)
 
-    def keys(self, names: Sequence[str]) -> list[bytes]:
-        """Return for each row a SHA-256 of all that a model gets from these columns."""
+    def keys(
+        self, names: Sequence[str], hashes: Sequence[bytes], *, as_written: bool
+    ) -> list[bytes]:
+        """Return for each row a hash of all that a model gets from these columns.
+
+        ``hashes`` are those of PoQI's own reading of the same cells; empty if there are none.
+        """
         labels = [label for label in map(self.label_of, names) if label is not None]
         columns = [self.read[label] for label in labels]
         types = [(str(one.name), str(one.dtype), _categories_of(one)) for one in columns]
-        start = hashlib.sha256(repr((types, self.polars is None)).encode(errors="surrogatepass"))
-        if self.written is not None:
-            columns += [self.written[label] for label in labels]
+        (start,) = hashes_of([repr(types).encode(errors="surrogatepass")])
+        if as_written and (written := self.written()) is not None:
+            columns += [written[label] for label in labels]
         if self.read.index.dtype.kind != "i":  # A pipeline may use dates or names in the index.
             columns.append(self.read.index.to_series())
-        keys = []
-        for row in zip([None] * len(self), *map(_plain_cells, columns), strict=True):
-            digest = start.copy()
-            digest.update(marshal.dumps(row, 2))  # Later versions depend on references.
-            keys.append(digest.digest())
-        return keys
+        are_numbers = all(isinstance(c.dtype, np.dtype) and c.dtype.kind in "biuf" for c in columns)
+        if hashes and are_numbers and len(columns) == len(labels):
+            # Both readings have the same numbers, so only the types are still to be added.
+            own = np.frombuffer(b"".join(hashes), np.uint8).reshape(len(hashes), -1)
+            return [*(own ^ np.frombuffer(start, np.uint8)).view(f"V{len(start)}").ravel().tolist()]
+        return hashes_of(side_by_side([repeated(start, len(self)), *map(_bytes_in, columns)]))
 
 
 def _categories_of(column: Series) -> object:
@@ -92,29 +92,30 @@ def _categories_of(column: Series) -> object:
     return (column.cat.categories.tolist(), column.cat.ordered) if is_categorical else None
 
 
-def _plain_cells(column: Series) -> list[object]:
-    cells: list[object] = column.tolist()
-    if {*map(type, cells)} <= _PLAIN:
-        return cells
-    return [cell if type(cell) in _PLAIN else pickle.dumps(cell) for cell in cells]
+def _bytes_in(column: Series) -> AnyArray | list[bytes]:
+    if isinstance(column.dtype, np.dtype) and not column.dtype.hasobject:
+        return np.ascontiguousarray(column).view(f"V{column.dtype.itemsize}")
+    cells = column.tolist()
+    return [marshalled(cell) if type(cell) in _PLAIN else pickle.dumps(cell) for cell in cells]
 
 
 def frame_of_object(given: object, cells: Cells) -> InputFrame:
     """Take a data frame of any library."""
     if isinstance(given, DataFrame):
         return InputFrame(given)
-    if type(given).__module__.partition(".")[0] != "polars":
-        return InputFrame(DataFrame(cells))
-    with suppress(ImportError):  # The conversion needs pyarrow.
-        return InputFrame(getattr(given, "to_pandas")(), polars=given)  # noqa: B009
-    return InputFrame(DataFrame(cells), polars=given)
+    with suppress(ImportError, AttributeError):  # The conversion of polars needs pyarrow.
+        read = getattr(given, "to_pandas")()  # noqa: B009
+        if [*map(str, read)] == [*cells]:  # Arrow can turn a column into the index.
+            return InputFrame(read)
+    return InputFrame(DataFrame(cells))
 
 
 def frame_of_records(records: Sequence[Mapping[str, object]]) -> InputFrame:
     """Take records, in which None is a gap."""
     # Whether None stays in a column must not depend on the other records.
     rows = [{key: nan if cell is None else cell for key, cell in one.items()} for one in records]
-    return InputFrame(DataFrame(rows), DataFrame(records, dtype=object), is_ordered=False)
+    written = cache(lambda: DataFrame(records, dtype=object))
+    return InputFrame(DataFrame(rows), written, is_ordered=False)
 
 
 def converted(texts: DataFrame) -> DataFrame:
@@ -140,15 +141,16 @@ def joined_frames(frames: Iterable[InputFrame]) -> InputFrame:
         return pandas.concat([*tables], ignore_index=True)
 
     read = joined(one.read for one in parts)
-    has_texts = any(one.written is not None for one in parts)
-    texts = (one.read if one.written is None else one.written for one in parts)
+
+    def written() -> DataFrame | None:
+        pairs = [(one.read, one.written()) for one in parts]
+        has_texts = any(texts is not None for _, texts in pairs)
+        return (
+            joined(own if texts is None else texts for own, texts in pairs) if has_texts else None
+        )
+
     labels = [*dict.fromkeys(label for one in parts for label in one.numbers)]
     numbers = (
         with_columns(one.read, cast("Mapping[Hashable, Series]", one.numbers)) for one in parts
     )
-    return InputFrame(
-        read,
-        joined(texts) if has_texts else None,
-        joined(numbers)[labels] if labels else DataFrame(),
-        fields=parts[0].fields,
-    )
+    return InputFrame(read, cache(written), joined(numbers)[labels] if labels else DataFrame())

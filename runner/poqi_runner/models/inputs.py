@@ -4,17 +4,15 @@ They come from a folder of pictures or texts, from a file, from a table, or from
 stay on disk until a model needs them.
 """
 
-import hashlib
 import json
-import marshal
 import os
 import re
+from array import array
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 from io import BytesIO
-from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias, cast
 
@@ -30,11 +28,20 @@ from poqi_runner.formats.table import Table, TableOptions
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.files import READERS, lines_of, naming_file, values_in
 from poqi_runner.models.leaks import Leaks, leaks_among
-from poqi_runner.models.model import Inputs, TableRow
+from poqi_runner.models.model import GivenRows, Inputs
 from poqi_runner.models.needs import ColumnNeeds
 from poqi_runner.models.pictures import ENDINGS, is_picture, pixels_in, thumbnail_of, with_pixels
 from poqi_runner.models.preparation import image_in
 from poqi_runner.models.prompts import PromptRow
+from poqi_runner.models.rows import (
+    Container,
+    SparseRows,
+    TableRow,
+    TableRows,
+    hashes_of,
+    labels_of,
+    marshalled,
+)
 from poqi_runner.models.written import JSON, Rows, table_of_texts, written_records, written_rows
 from poqi_runner.reading.names import ColumnRole, role_by_name
 
@@ -42,17 +49,12 @@ if TYPE_CHECKING:
     from poqi_runner.models.frames import InputFrame
 
 GivenInputs: TypeAlias = str | os.PathLike[str] | Iterable[object]
-"""A folder or a file; or a list, an array, a data frame, or a dict of inputs by their names."""
-
-HASH_BYTES = 16
+"""A folder or a file; or a list, an array, a table, a sparse matrix, or a dict of inputs."""
 
 _TEXT = ".txt"
 
 _STORED = {"bytes", "path"}
 """Fields of a cell in which Hugging Face stores a file."""
-
-_WITHOUT_REFERENCES = 2
-"""Version of ``marshal`` in which equal values give equal bytes."""
 
 
 @dataclass(frozen=True)
@@ -93,6 +95,8 @@ class InputSet(Mapping[str, str | bytes]):
         written: for prompts, the cells of each row as a file has them; empty without such a file.
         former: for old caches of chat models, these inputs as earlier releases have read them.
         frame: for estimators, the table with its types; it may go on after the last input.
+        given: for estimators, the object that the user has given; it may go on too.
+        fields: the columns that are inputs; None if there is no table.
     """
 
     cells: Sequence[object] | Inputs
@@ -110,9 +114,11 @@ class InputSet(Mapping[str, str | bytes]):
     written: Rows = ()
     former: tuple["InputSet", ...] = ()
     frame: "InputFrame | None" = None
+    given: object = None
+    fields: tuple[str, ...] | None = None
 
     def __getstate__(self) -> dict[str, object]:
-        return {**vars(self), "frame": None}  # A stored result opens without pandas.
+        return {**vars(self), "frame": None, "given": None}  # A stored result opens without pandas.
 
     def __setstate__(self, state: dict[str, object]) -> None:
         vars(self).update({"columns": {}}, **state)  # Release 0.5 has stored none.
@@ -157,6 +163,12 @@ class InputSet(Mapping[str, str | bytes]):
         own = cell if isinstance(cell, dict) else {self.input_column: cell}
         return {**own, **{name: self.columns[name][position] for name in beside}}
 
+    def rows(self, beside: Sequence[str]) -> GivenRows | None:
+        """Return the inputs for an estimator; None if they are neither an object nor a table."""
+        value = partial(self.record, beside=beside) if beside else self.value
+        is_whole = self.given is not None or self.frame is not None
+        return GivenRows(self.given, self.frame, self.fields, value) if is_whole else None
+
     @property
     def has_images(self) -> bool:
         """True if the inputs are images, judging by the first."""
@@ -185,7 +197,7 @@ class InputSet(Mapping[str, str | bytes]):
     @cached_property
     def hashes(self) -> list[bytes]:
         """A hash of each input's content."""
-        hashes = [hash_of(cell) for cell in self.cells]
+        hashes = hashes_of(_contents_of(self.cells))
         for name in self.prompted:
             pairs = zip(hashes, self.columns[name], strict=True)
             hashes = [hash_of([so_far.hex(), name, cell]) for so_far, cell in pairs]
@@ -217,7 +229,14 @@ class InputSet(Mapping[str, str | bytes]):
 
 def hash_of(cell: object) -> bytes:
     """Return a hash of an input, or of any value that JSON can hold."""
-    return hashlib.sha256(_bytes_of(cell)).digest()[:HASH_BYTES]
+    return hashes_of([_bytes_of(cell)])[0]
+
+
+def _contents_of(cells: Sequence[object] | Inputs) -> Iterator[bytes]:
+    with suppress(ValueError):
+        if isinstance(cells, SparseRows | TableRows):
+            return cells.contents()
+    return map(_bytes_of, cells)
 
 
 def _bytes_of(cell: object) -> bytes:
@@ -234,7 +253,7 @@ def _bytes_of(cell: object) -> bytes:
         return b"unreadable " + os.fsencode(cell)
     if isinstance(cell, TableRow):
         with suppress(ValueError):  # JSON takes ten times as long to write numbers.
-            return marshal.dumps({**cell}, _WITHOUT_REFERENCES)
+            return marshalled({**cell})
     try:
         return json.dumps(cell, default=_plain).encode()
     except (TypeError, ValueError) as error:
@@ -330,7 +349,7 @@ def _of_table(path: Path, columns: InputColumns, dialect: TableOptions) -> Input
         # Cells stay as they are written, or pandas converts them, so no doubt of ours matters.
         table = table_of_texts(path, dialect)
     cells = {column.name: _cells_in(column.cells, columns.classes) for column in table.columns}
-    rows = _rows_of(cells)
+    rows = TableRows(cells)
     if table.skipped and ending_of(path) in SOURCES:
         found = _with_binary_columns(table, cells, columns)
     else:
@@ -352,7 +371,7 @@ def _of_table(path: Path, columns: InputColumns, dialect: TableOptions) -> Input
             written = found.written and _with_blank_rows(found.written, are_filled, blank)
             found = _of_records(_with_blank_rows(rows, are_filled, blank), columns, path)
             found = replace(found, written=written)
-    return _with_frame(found, frame)
+    return replace(found, frame=frame)
 
 
 def _with_blank_rows(
@@ -360,13 +379,6 @@ def _with_blank_rows(
 ) -> list[dict[str, object]]:
     filled = iter(rows)
     return [TableRow(next(filled) if is_filled else blank) for is_filled in are_filled]
-
-
-def _with_frame(found: InputSet, frame: "InputFrame") -> InputSet:
-    """Give inputs the table from which they are, and tell it which of its columns they are."""
-    records = (cell for cell in found.cells if isinstance(cell, dict))
-    fields = [found.input_column] if found.input_column else chain.from_iterable(records)
-    return replace(found, frame=replace(frame, fields=(*dict.fromkeys(fields),)))
 
 
 def _with_binary_columns(
@@ -400,7 +412,7 @@ def _with_binary_columns(
                 **cells,
                 truth: [*map(dict[object, str](enumerate(classes)).get, cells[truth])],
             }
-    read = _of_records(_rows_of({**cells, **binary}), replace(columns, used=used), table.path)
+    read = _of_records(TableRows({**cells, **binary}), replace(columns, used=used), table.path)
     return replace(read, classes=classes)
 
 
@@ -434,6 +446,7 @@ def _joined(parts: Mapping[Path, InputSet]) -> InputSet:
             for each in zip(*(one.former for one in sets), strict=False)
         ),
         frame=_joined_frame([one.frame for one in sets]),
+        fields=sets[0].fields,
     )
 
 
@@ -498,7 +511,7 @@ def _of_arrays(path: Path, columns: InputColumns) -> InputSet:
             raise DataError(f"{path} has {len(found):,} inputs, but {len(cells):,} in {name}")
     meaning = f"the array {names[0]}" + (f"; true labels: {truth}" if truth else "")
     samples = _distinct(keys[columns.sample], path) if columns.sample else found.names
-    return InputSet(found.cells, samples, keys.get(truth or "", ()), meaning)
+    return InputSet(found.cells, samples, keys.get(truth or "", ()), meaning, given=found.given)
 
 
 def _of_object(
@@ -508,47 +521,56 @@ def _of_object(
     if isinstance(given, Mapping):
         found = _of_object([*given.values()], _ANY_COLUMNS) if given else InputSet([], [])
         return replace(found, names=_distinct([*map(str, given)], "the dict"))
+    whole = cast("Container", given)
     if hasattr(given, "columns") and hasattr(given, "__getitem__"):
-        cells = {str(name): _cells_of_series(given[name]) for name in given.columns}
-        found = _of_records(_rows_of(cells), columns, path)
+        cells = {str(name): _cells_of_series(whole[name]) for name in labels_of(given)}
+        found = replace(_of_records(TableRows(cells), columns, path), given=given)
         if not columns.needs.takes_frame:
             return found
         from poqi_runner.models.frames import frame_of_object
 
-        return _with_frame(found, frame_of_object(given, cells))
+        return replace(found, frame=frame_of_object(given, cells))
+    if hasattr(given, "tocsr"):
+        rows = SparseRows(whole.tocsr())
+        return InputSet(rows, _counted(len(rows)), meaning="arrays", given=given)
     if not isinstance(given, Iterable):
         raise DataError(
             f"the inputs must be a path, a list or an array, not a {type(given).__name__}"
         )
-    if hasattr(given, "__array__") and (array := np.asarray(given)).dtype.kind in "biuf":
-        return InputSet(cast("Inputs", array), _counted(len(array)), meaning="arrays")
+    if hasattr(given, "__array__") and (numbers := np.asarray(given)).dtype.kind in "biuf":
+        return InputSet(
+            cast("Inputs", numbers), _counted(len(numbers)), meaning="arrays", given=given
+        )
     try:
         values = cast("list[object]", with_pixels([*given]))
     except ValueError as error:
         raise DataError(str(error)) from None
     if values and all(isinstance(one, dict) for one in values):
         records = cast("list[dict[str, object]]", values)
-        found = _of_records(records, columns, path)
+        found = replace(_of_records(records, columns, path), given=None if path else records)
         if not columns.needs.takes_frame:
             return found
         from poqi_runner.models.frame_files import frame_of_json
         from poqi_runner.models.frames import frame_of_records
 
         frame = frame_of_json(path, records) if path else frame_of_records(records)
-        return _with_frame(found, frame)
+        return replace(found, frame=frame)
     _check_named(columns, [], path)
+    own = given if hasattr(given, "__array__") else values
     if all(isinstance(one, str) for one in values):
-        return InputSet([*map(str, values)], _counted(len(values)), meaning="texts")
+        return InputSet([*map(str, values)], _counted(len(values)), meaning="texts", given=own)
     with suppress(ValueError):  # Lists can differ in length.
         if not any(isinstance(one, np.ndarray | str) for one in values):
-            if (array := np.asarray(values)).dtype.kind in "biuf":
-                return _of_object(array, columns)
-    return InputSet(values, _counted(len(values)), meaning="values")
+            if (numbers := np.asarray(values)).dtype.kind in "biuf":
+                return replace(_of_object(numbers, columns), given=None if path else own)
+    return InputSet(values, _counted(len(values)), meaning="values", given=own)
 
 
-def _cells_of_series(column: object) -> list[object]:
+def _cells_of_series(column: object) -> Sequence[object]:
     """Return the cells of a frame's column, with None for pandas' ``NA``, which has no truth."""
     cells = np.asarray(column)
+    if cells.dtype == float and cells.ndim == 1:
+        return array("d", cells.tobytes())
     if cells.dtype != object:
         return [*cells.tolist()]
     return [None if type(cell).__name__ == "NAType" else cell for cell in cells.tolist()]
@@ -558,7 +580,7 @@ def _counted(count: int) -> list[str]:
     return [*map(str, range(count))]
 
 
-def _cells_in(column: Inputs, classes: Sequence[str]) -> list[object]:
+def _cells_in(column: Inputs, classes: Sequence[str]) -> Sequence[object]:
     """Return a column's cells: numbers if all are, with None for a missing one; or else texts."""
     numbers = (
         to_numbers(cast("np.typing.NDArray[np.float64]", column)) if column.ndim == 1 else None
@@ -568,7 +590,10 @@ def _cells_in(column: Inputs, classes: Sequence[str]) -> list[object]:
         return [*column.tolist()]
     if column.dtype.kind in "biu":
         return [*column.tolist()]
-    is_whole = (np.nan_to_num(numbers, posinf=0.5, neginf=0.5) % 1 == 0).all()
+    finite = np.nan_to_num(numbers, posinf=0.5, neginf=0.5)
+    is_whole = (finite == np.floor(finite)).all()
+    if not is_whole and not np.isnan(numbers).any():
+        return array("d", numbers.astype(float).tobytes())
     return [None if one != one else int(one) if is_whole else one for one in numbers.tolist()]
 
 
@@ -583,15 +608,12 @@ def _are_named_like_gaps(texts: Sequence[object], classes: Sequence[str]) -> boo
     return not literal.isdisjoint(texts) and {*texts} <= {"", *classes, *literal}
 
 
-def _rows_of(columns: Mapping[str, Sequence[object]]) -> list[dict[str, object]]:
-    return [TableRow(zip(columns, row, strict=True)) for row in zip(*columns.values(), strict=True)]
-
-
 def _of_records(
     records: Sequence[dict[str, object]], columns: InputColumns, path: Path | None
 ) -> InputSet:
     """Split records into names, true labels and inputs.  A single field of texts gives texts."""
-    fields = [*dict.fromkeys(name for one in records for name in one)]
+    some = [records.columns] if isinstance(records, TableRows) else records
+    fields = [*dict.fromkeys(name for one in some for name in one)]
     _check_named(columns, fields, path)
     truth, sample, pictures, free = _roles_of_fields(records, fields, columns, path)
     labels = _texts(records, truth) if truth else ()
@@ -649,7 +671,8 @@ def _roles_of_fields(
         truth = _truth_among(records, [one for one in free if one not in fitted], columns, path)
     free, pictures = ([one for one in own if one != truth] for own in (free, pictures))
     sample = columns.sample
-    if sample is None and (columns.used or free[1:]):
+    is_counted = len(free) in columns.needs.widths  # A model takes each of them as a feature.
+    if sample is None and (columns.used or (free[1:] and not is_counted)):
         sample = _column_of_names(records, [one for one in free if one not in pictures])
     return _FieldRoles(truth, sample, pictures, [one for one in free if one != sample])
 
@@ -692,11 +715,16 @@ def _inputs_in(
         files = [*map(_name_in, _cells(records, used[0]))]
         are_distinct = len({*files} - {""}) == len(files)
         cells = [_picture_in(cell, folder) for cell in _cells(records, used[0])]
-        return InputSet(cells, files if are_distinct else names)
+        return InputSet(cells, files if are_distinct else names, fields=())
     if len(used) == 1 and any(isinstance(cell, str) for cell in _cells(records, used[0])):
         texts = _texts(records, used[0])
-        return InputSet(texts, names, columns={used[0]: texts}, input_column=used[0])
-    return InputSet([_with_fields(one, used) for one in records], names)
+        return InputSet(
+            texts, names, columns={used[0]: texts}, input_column=used[0], fields=(*used,)
+        )
+    if isinstance(records, TableRows) and used:
+        kept = TableRows({name: records.columns[name] for name in used})
+        return InputSet(kept, names, fields=(*used,))
+    return InputSet([_with_fields(one, used) for one in records], names, fields=(*used,))
 
 
 def _column_of_names(records: Sequence[dict[str, object]], fields: list[str]) -> str | None:
@@ -711,6 +739,8 @@ def _in_rows(labels: Sequence[str], rows: int) -> Sequence[str]:
 
 
 def _cells(records: Sequence[dict[str, object]], name: str) -> Iterator[object]:
+    if isinstance(records, TableRows):
+        return iter(records.columns[name])
     return (one.get(name) for one in records)
 
 

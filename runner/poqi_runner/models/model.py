@@ -16,6 +16,8 @@ from numpy.typing import NDArray
 
 from poqi_runner.errors import DataError
 from poqi_runner.kinds.texts.options import match_option
+from poqi_runner.models.rows import TableRow as TableRow  # Stored results look for it here.
+from poqi_runner.provenance import Note
 
 if TYPE_CHECKING:
     from poqi_runner.models.frames import InputFrame
@@ -81,20 +83,23 @@ class RefusedError(ValueError):
 class Features(NamedTuple):
     """The fields of a record that a model takes by name; or their number, if it goes by position.
 
-    Both are empty for a model that does not say, such as a function.  An estimator takes them from
-    a data frame.
+    Both are empty for a model that does not say, such as a function.  ``reads_texts`` is False for
+    an estimator that lists no categories and takes no texts, so that 7 and 7.0 are one input.
     """
 
     names: tuple[str, ...] = ()
     width: int = 0
     is_estimator: bool = False
+    reads_texts: bool = True
 
 
-class TableRow(dict[str, object]):
-    """Record whose fields have the order of a table's columns.
+class GivenRows(NamedTuple):
+    """All inputs of an estimator; see :class:`.InputSet`.  ``value`` gives one by its position."""
 
-    Other records have no order that a model could rely on: nodes get their fields sorted.
-    """
+    given: object
+    frame: "InputFrame | None"
+    fields: Sequence[str] | None
+    value: Callable[[int], object]
 
 
 @dataclass(frozen=True)
@@ -109,7 +114,8 @@ class LoadedModel:
         warnings: says what the user should know about how the model has got its inputs.
         features: the columns of a table that the model takes, by its own configuration.
         checkpoint: which weights the model has, if its file has several sets.
-        on_frame: for an estimator, makes a function that answers a table's rows by their positions.
+        on_rows: for an estimator, makes a function that answers inputs by their positions.
+        labels: gives an estimator's ``classes``, and the ``type`` of what it has predicted.
     """
 
     function: Callable[[InputBatch], object]
@@ -121,7 +127,8 @@ class LoadedModel:
     warnings: Callable[[], Sequence[str]] = tuple
     features: Features = field(default_factory=Features)
     checkpoint: str = ""
-    on_frame: "Callable[[InputFrame], Callable[[Sequence[int]], object]] | None" = None
+    on_rows: Callable[[GivenRows], Callable[[list[int]], object]] | None = None
+    labels: Callable[[], Note] = dict
 
     def __call__(self, inputs: InputBatch) -> object:
         """Return what the model answers."""

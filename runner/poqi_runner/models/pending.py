@@ -29,7 +29,7 @@ class PendingInputs:
 
     def begin_again(self) -> None:
         """Count the cached answers, and forget all failures."""
-        self.cached = sum(key in self.answers for key in self.keys)
+        self.cached = sum(map(self.answers.__contains__, self.keys))
         self.failures: dict[int, str] = {}
 
     @property
@@ -49,7 +49,7 @@ class PendingInputs:
         """Return the inputs without an answer.  Of equal ones, only the first is asked."""
         keys = self.keys
         first = dict(zip(reversed(keys), reversed(range(len(keys))), strict=True))
-        return sorted(position for key, position in first.items() if key not in self.answers)
+        return sorted([position for key, position in first.items() if key not in self.answers])
 
     def to_check(self) -> list[int]:
         """Choose some answered inputs, with as many different answers as there are."""
@@ -62,8 +62,5 @@ class PendingInputs:
 
     def unanswered(self) -> dict[int, str]:
         """Return the position of each input without a vote, and the reason if it is known."""
-        return {
-            position: self.failures.get(position, "")
-            for position, key in enumerate(self.keys)
-            if self.answers.get(key) is None
-        }
+        answers = enumerate(map(self.answers.get, self.keys))
+        return {at: self.failures.get(at, "") for at, said in answers if said is None}

@@ -42,11 +42,12 @@ from poqi_runner.models.cache import (
     note_in,
     read_outputs,
 )
-from poqi_runner.models.inputs import HASH_BYTES, InputSet, hash_of
+from poqi_runner.models.inputs import InputSet, hash_of
 from poqi_runner.models.model import Author
 from poqi_runner.models.names import address_of, alias_of, answering_part, form_of
 from poqi_runner.models.prompts import filled
 from poqi_runner.models.reads import Dependencies
+from poqi_runner.models.rows import HASH_BYTES
 from poqi_runner.provenance import FORMAT, Note, check_format
 
 _LOGGED = (AUTHORS, "served_as", "warnings")

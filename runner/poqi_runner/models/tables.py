@@ -2,7 +2,7 @@
 
 import hashlib
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple, cast
@@ -126,6 +126,7 @@ def described(
         }
         if kind != "classes":
             request = request._replace(settings=request.settings._replace(kind=kind))
+    _note_labels(files, [own for name, own in saved.items() if name not in left_out], request)
     # Beside named classes, a function that answers "N/A" and means none of them abstains.
     literal = frozenset[str]() if request.named_answers and request.kind != "texts" else None
     for name, own in [*saved.items()]:
@@ -141,6 +142,19 @@ def described(
         schemas = _schemas_of([*saved.values()], request.kind)
         request = request._replace(schemas=tuple(map(schema.over, schemas)))
     return request, versions
+
+
+def _note_labels(files: GivenFiles, saved: Sequence[_Saved], request: ReadRequest) -> None:
+    """Note the values and the types of the models' labels, which the reader takes as texts."""
+    for own in saved:
+        noted = labels if isinstance(labels := own.about("labels"), dict) else {}
+        files.labels += cast("list[Hashable]", noted.get("classes", ()))
+        said = own.arrays.get("answers", np.zeros(0))
+        if said.dtype.kind in "biuf":  # Whole numbers are floats beside a missing answer.
+            values = np.unique(said[np.isfinite(said)]).tolist()
+            files.labels += [int(one) if isinstance(one, float) else one for one in values]
+        is_score = np.ndim(own.arrays.get("scores", 0)) == 1 and request.kind != "numbers"
+        files.label_types += [str(noted["type"])] if noted.get("type") and not is_score else []
 
 
 def _may_take_folders(request: ReadRequest) -> bool:
@@ -249,6 +263,13 @@ def _kind_of(saved: _Saved, request: ReadRequest, warnings: list[str]) -> str:
     """Return a model's kind of answers; replies in words become the classes that they name."""
     kind = str(saved.about("kind"))
     classes = [*map(text_of, request.classes or request.parts[0].classes or saved.given_classes)]
+    # An estimator without classes has no scores for them.
+    if (
+        saved.about("labels")
+        and not (kind or classes)
+        and np.ndim(saved.arrays.get("scores", 0)) == 1
+    ):
+        return "numbers"
     if kind != "texts" or not classes or request.kind == "texts" or request.parts[0].has_replies:
         return kind
     replies = [*map(text_of, saved.arrays["answers"].tolist())]

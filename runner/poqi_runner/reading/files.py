@@ -3,7 +3,7 @@
 import os
 import re
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -65,6 +65,8 @@ class GivenFiles:
         authors: name of a model that PoQI has asked -> the models that its server's replies name.
         later: in a trial, the true label or "" of each input about which no model was asked.
         has_folder_classes: True if the subfolders of the inputs name classes that models number.
+        labels: the classes of each model that PoQI has asked, in their own types.
+        label_types: the dtype in which each estimator has predicted.
     """
 
     root: Path = Path()
@@ -81,6 +83,8 @@ class GivenFiles:
     authors: dict[str, list[str]] = field(default_factory=dict)
     later: Sequence[str] = ()
     has_folder_classes: bool = False
+    labels: list[Hashable] = field(default_factory=list)
+    label_types: list[str] = field(default_factory=list)
 
     @property
     def tables(self) -> list[Table]:

@@ -1,7 +1,7 @@
 """Agreed answers as an array that works wherever a model's own predictions work."""
 
 from collections.abc import Hashable, Sequence
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING, TypeAlias, TypeVar, cast
 
 import numpy as np
 from numpy.typing import NDArray
@@ -12,9 +12,11 @@ from poqi_runner.voting.decisions import UNDECIDED
 AgreedAnswers: TypeAlias = NDArray[np.int64 | np.bool_ | np.object_]
 """Whole numbers, booleans, or any other answers as Python objects."""
 
+_Array = TypeVar("_Array", AgreedAnswers, NDArray[np.float64])
+
 
 class AnswerArray(np.ndarray[tuple[int, ...], np.dtype[np.int64 | np.bool_]]):
-    """Array of int64 or bool whose elements come out as Python's ``int`` or ``bool``.
+    """Array with a dtype such as int64, whose elements come out as Python's own, such as ``int``.
 
     Programs rely on that, as ``answers`` was an array of objects up to 0.6: ``json`` refuses
     NumPy's scalars, ``sqlite3`` stores them as bytes, and ``answers[0] is True`` would be false.
@@ -32,7 +34,7 @@ class AnswerArray(np.ndarray[tuple[int, ...], np.dtype[np.int64 | np.bool_]]):
 
         def __setitem__(self, index, value):
             # NumPy would silently store None as False, "unsure" as True, and 0.5 as 0.
-            if self.dtype.kind in "bi" and not _can_store(self.dtype, value):
+            if self.dtype.kind in "biuU" and not _can_store(self.dtype, value):
                 raise TypeError(
                     f"the answers are {self.dtype}, as all samples are decided; to store other "
                     "values among them, take result.answers.astype(object)"
@@ -76,11 +78,19 @@ def answers_of(labels: NDArray[np.int64], classes: Sequence[Hashable]) -> Agreed
     return np.asarray(names[labels], np.object_)
 
 
+def in_type(answers: _Array, dtype: str) -> _Array:
+    """Return the answers in an estimator's ``dtype``, unless that is empty or would change one."""
+    if not dtype or answers.dtype == dtype or not _can_store(np.dtype(dtype), answers):
+        return answers
+    typed = np.asarray(answers).astype(dtype)
+    return cast("_Array", typed if typed.dtype.hasobject else typed.view(AnswerArray))
+
+
 def _can_store(dtype: np.dtype[np.int64 | np.bool_], value: object) -> bool:
     given = np.asarray(value, np.object_)
     try:
         return bool((given.astype(dtype) == given).all())
-    except (TypeError, ValueError):
+    except (TypeError, ValueError, OverflowError):
         return False
 
 

@@ -12,7 +12,7 @@ from poqi_core.node.step_outputs import DecisionRule
 from poqi_runner.simulation.run import SimulatedRun
 from poqi_runner.votes import KeyColumns, NodeAnswers
 from poqi_runner.voting.accuracy import Accuracy, VoterRecords
-from poqi_runner.voting.answer_array import AgreedAnswers, answers_of
+from poqi_runner.voting.answer_array import AgreedAnswers, answers_of, in_type
 from poqi_runner.voting.capture import Counting, DecidingBloc, deciding_bloc
 from poqi_runner.voting.certainty import Certainty, Evidence, certainty_of
 from poqi_runner.voting.decisions import UNDECIDED, Gate
@@ -64,6 +64,7 @@ class VoteFindings:
         counting: how to repeat the vote without a :attr:`bloc`; None if it can have none.
         keeps_numbers: True if only the folders of the inputs name the ``classes``.  Reports show
             these names, but ``answers`` and tables have the numbers that the models give.
+        answer_type: the dtype in which most of the asked estimators predict; empty without any.
     """
 
     labels: NDArray[np.int64]
@@ -89,6 +90,7 @@ class VoteFindings:
     key_columns: KeyColumns | None = None
     counting: Counting | None = None
     keeps_numbers: bool = False
+    answer_type: str = ""
 
     def __setstate__(self, state: dict[str, object]) -> None:
         # Earlier releases stored the votes as predictions.
@@ -113,8 +115,9 @@ class VoteFindings:
         """The agreed class of each sample, by name if classes have names; None if undecided.
 
         The array is int64 or bool if all samples are decided and all answers are whole numbers or
-        booleans; otherwise it has objects.  If samples can have several labels, the answer is a set
-        of labels.
+        booleans; otherwise it has objects.  If estimators were asked and all samples are decided,
+        it has the dtype of their ``predict``.  If samples can have several labels, the answer is a
+        set of labels.
         """
         if self.labels_of_sets:
             sets = np.empty(len(self.labels), dtype=np.object_)
@@ -123,7 +126,8 @@ class VoteFindings:
                 for one in self.labels
             ]
             return sets
-        return answers_of(self.labels, () if self.keeps_numbers else self.classes)
+        answers = answers_of(self.labels, () if self.keeps_numbers else self.classes)
+        return answers if (self.labels == UNDECIDED).any() else in_type(answers, self.answer_type)
 
     @property
     def undecided(self) -> NDArray[np.int64]:

@@ -15,6 +15,7 @@ from poqi_runner.kinds.checks import (
     agreeing_by_chance,
     warnings_about_accuracy,
     warnings_about_copies,
+    warnings_about_numbers,
 )
 from poqi_runner.kinds.classes.encoding import Encoded, encoded
 from poqi_runner.kinds.classes.evaluation import (
@@ -51,6 +52,8 @@ def read(aligned: AlignedAnswers) -> LoadedAnswers:
     if aligned.has_schema and not isinstance(votes, SparseVotes):
         encoding = _without_other_orders(job, encoding, votes)
     answers, kinds, count, ordered = encoding
+    if not (kinds or job.kind or job.classes):
+        job.complaints.warn(*warnings_about_numbers(answers))
     count = count or max(
         2, 1 + int((votes.label if isinstance(votes, SparseVotes) else votes).max(initial=0))
     )
@@ -155,6 +158,7 @@ def _completed(result: Agreement, reading: LoadedAnswers, rules: Rules) -> Agree
         versions=reading.versions,
         caveats=reading.caveats,
         keeps_numbers=reading.answers.keeps_numbers,
+        answer_type=reading.answers.answer_type,
         counting=_counting(result, rules),
     )
 

@@ -19,6 +19,7 @@ from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.truth import TrueLabels
 from poqi_runner.reading.align import column_beside
 from poqi_runner.votes import NodeAnswers
+from poqi_runner.voting.answer_array import in_type
 from poqi_runner.voting.medians import medians_of
 from poqi_runner.voting.rules import Rules
 
@@ -84,8 +85,11 @@ def vote(reading: LoadedNumbers, rules: Rules) -> AgreedNumbers:
         raise ValueError(f"the median of numbers has no weights; leave out {option}")
     numbers, answers = reading.numbers, reading.answers
     gate = rules.gate(np.where(np.isnan(numbers), -1, 0), may_be_crowd=answers.may_be_crowd)
+    medians, lowest, highest = medians_of(numbers, gate.faults, gate.min_support)
     return AgreedNumbers(
-        *medians_of(numbers, gate.faults, gate.min_support),
+        in_type(medians, answers.answer_type),
+        lowest,
+        highest,
         predictions=numbers,
         faults=rules.tolerated_faults(len(numbers)),
         nodes=answers.nodes,

@@ -34,7 +34,8 @@ class AgreedNumbers:
     ``repr`` prints the first ten numbers, each with the range of the honest models' median.
 
     Attributes:
-        answers: the median of all models for each sample, NaN if too few models answer; float64.
+        answers: the median of all models for each sample, NaN if too few models answer; float64,
+            or the dtype of the asked estimators if that holds all medians.
         lowest: the median without the f largest answers.  If f models lie, the median of the honest
             models is at least this number.
         highest: the median without the f smallest answers.  If f models lie, the median of the
