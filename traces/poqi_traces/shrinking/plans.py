@@ -14,6 +14,7 @@ from typing import NamedTuple, TypeAlias
 from poqi_core.messages.events import BallotTimeOut, Crash, Received, Sample
 from poqi_core.messages.message_types import (
     LABEL_MESSAGES,
+    UNNAMED,
     BallotChange,
     Relay,
     SignedPrediction,
@@ -43,8 +44,9 @@ class Plans:
         self._run, self._steps, self._freedom = run, steps, freedom
         self._phases = [self._phase_of(step) for step in steps]
         self._lies = [index for index, one in enumerate(run.deliveries) if is_lie(run, one)]
-        is_from_the_start = not (run.start_sample or run.start_rewards or run.partition)
-        self._may_rename = freedom.lies and is_from_the_start
+        # These settings name nodes or samples, and so tie the run to its numbers.
+        ties = run.start_sample, run.start_rewards, run.partition, run.truth, run.names
+        self._may_rename = freedom.lies and not any(ties)
 
     # Whole samples, views and ballots
 
@@ -126,7 +128,8 @@ class Plans:
             return event.index
         about = event.message if isinstance(event, Received) else event
         about = about.prediction if isinstance(about, Relay) else about
-        return getattr(about, "sample", step.before.sample)
+        sample: int = getattr(about, "sample", UNNAMED)
+        return step.before.sample if sample == UNNAMED else sample
 
     def _with_only(
         self, kept: Sequence[bool], sample: int | None, merged: Iterable[_Phase] = ()
