@@ -63,7 +63,7 @@ def asked(name: str, nodes: int, faults: int, profile: str = "paper", **more: ob
 QUESTIONS = {
     "deadlock": asked("termination", 7, 2),
     "obedience": asked("agreement", 7, 3, "experiments", network="rounds"),
-    "no lock": asked("agreement", 4, 1, "hardened", samples=3, readings={"lock": "none"}),
+    "no lock": asked("evidence-agreement", 4, 1, "hardened", samples=3, readings={"lock": "none"}),
     "crash": asked("termination", 4, 1, network="rounds", samples=2, fault=CRASH),
     "views": asked("view-consistency", 4, 1, samples=2),
 }
@@ -109,13 +109,17 @@ def test_a_long_random_run_comes_within_twice_the_known_length(name: str, known:
     ("command", "keeps_predictions"),
     [
         ("poqi check -n 7 -f 3 --predictions 'AB???BA'", True),
-        ("poqi simulate --predictions=AB???BA", True),
-        ("poqi check --adversary-labels 2", True),
-        ("poqi certify -f 2", True),
-        ("poqi check 'unclosed", True),
-        ("", True),
         ("poqi check --faulty-nodes 2,3,4", False),
-        ("poqi check --byzantine=2,3,4", False),
+        *(
+            pytest.param(command, keeps_predictions, marks=pytest.mark.slow)
+            for command, keeps_predictions in (
+                ("poqi simulate --predictions=AB???BA", True),
+                ("poqi check --adversary-labels 2", True),
+                ("poqi certify -f 2", True),
+                ("poqi check 'unclosed", True),
+                ("poqi check --byzantine=2,3,4", False),
+            )
+        ),
     ],
 )
 def test_what_the_command_has_fixed_stays(command: str, keeps_predictions: bool) -> None:
@@ -126,6 +130,7 @@ def test_what_the_command_has_fixed_stays(command: str, keeps_predictions: bool)
     assert shrunk.run.predicted == trace.run.predicted or not keeps_predictions
 
 
+@pytest.mark.slow
 def test_liars_with_few_labels_get_no_new_message() -> None:
     trace = long_attack()
     origin = trace.origin._replace(command="poqi check --adversary-labels 1")

@@ -5,22 +5,25 @@ Each function yields *plans*: edited runs, which :mod:`.guided_replay` turns int
 dropped, the nodes are renamed: whoever led a later phase still leads it.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from statistics import mode
 from typing import NamedTuple, TypeAlias
 
-from poqi_core.messages.events import BallotTimeOut, Crash, Received, Sample
+from poqi_core.messages.events import BallotCollectionClosed, Crash, Received, Sample
 from poqi_core.messages.message_types import (
     LABEL_MESSAGES,
     UNNAMED,
-    BallotChange,
+    Commit,
+    EvidenceCommit,
+    Proposal,
     Relay,
     SignedPrediction,
     view_of,
 )
 from poqi_core.messages.prediction import ABSTAINS, Label
+from poqi_core.node.step_outputs import Send
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.shrinking.freedom import Freedom
@@ -43,6 +46,12 @@ class Plans:
     def __init__(self, run: Run, steps: Sequence[ExecutedStep], freedom: Freedom) -> None:
         self._run, self._steps, self._freedom = run, steps, freedom
         self._phases = [self._phase_of(step) for step in steps]
+        self._committing = {
+            phase
+            for phase, step in zip(self._phases, steps, strict=True)
+            for one in step.outputs
+            if isinstance(one, Send) and isinstance(one.message, Commit | EvidenceCommit)
+        }
         self._lies = [index for index, one in enumerate(run.deliveries) if is_lie(run, one)]
         # These settings name nodes or samples, and so tie the run to its numbers.
         ties = run.start_sample, run.start_rewards, run.partition, run.truth, run.names
@@ -67,20 +76,16 @@ class Plans:
                 yield from self._timings(partial(self._with_only, kept, sample))
 
     def without_phases(self) -> Iterator[Plan]:
-        """Drop consecutive views or ballots: first all before some phase, then fewer."""
+        """Drop views or ballots: all without a commit, all before some phase, then fewer."""
         phases = sorted({phase for phase in self._phases if phase is not None})
         spans = [(0, end) for end in range(len(phases) - 1, 0, -1)]
         spans += [(1, end) for end in range(len(phases) - 1, 2, -1)]
         spans += [(start, start + 1) for start in range(1, len(phases) - 1)]
-        for start, end in spans if self._may_rename else ():
-            dropped = set(phases[start:end])
+        quiet = {*phases[:-1]} - self._committing
+        choices = [quiet, *({*phases[start:end]} for start, end in spans)]
+        for dropped in filter(None, choices) if self._may_rename else ():
             kept = [phase not in dropped for phase in self._phases]
             yield from self._timings(partial(self._with_only, kept, None))
-            if self._run.config.has_ballots:
-                # A node may have skipped the next ballot, or have entered it in another way.
-                moves = map(_changes_ballot, self._run.deliveries)
-                more = [one or other for one, other in zip(kept, moves, strict=True)]
-                yield partial(self._with_only, more, None, dropped)
 
     def with_lies_of_one_view(self) -> Iterator[Plan]:
         """Keep a single view, and repeat its lies to the other nodes with another label."""
@@ -131,25 +136,25 @@ class Plans:
         sample: int = getattr(about, "sample", UNNAMED)
         return step.before.sample if sample == UNNAMED else sample
 
-    def _with_only(
-        self, kept: Sequence[bool], sample: int | None, merged: Iterable[_Phase] = ()
-    ) -> Run | None:
+    def _with_only(self, kept: Sequence[bool], sample: int | None) -> Run | None:
         """Keep some steps, and close the gaps that the dropped phases and ``sample`` leave."""
         run, config = self._run, self._run.config
         order = sorted(range(len(run.predicted)), key=lambda one: one == sample)
         samples = {old: new for new, old in enumerate(order)}
         staying = {phase for phase, stays in zip(self._phases, kept, strict=True) if stays}
-        gone = {phase for phase in {*self._phases} - staying if phase} | {*merged}
+        gone = {phase for phase in {*self._phases} - staying if phase}
         numbers: dict[_Phase, int] = {}
         leaders: dict[int, int] = {}
-        for phase in sorted(filter(None, staying), reverse=True):
+        # If not every leader can keep its phase, those of commits and of late phases do.
+        by_weight = sorted(filter(None, staying), key=lambda one: (one in self._committing, one))
+        for phase in reversed(by_weight):
             below = sum(one.sample == phase.sample and one < phase for one in gone)
             numbers[phase] = number = phase.number - below
             if config.has_ballots:
                 old, new = config.leader(*phase), config.leader(samples[phase.sample], number)
             else:
                 old, new = config.primary(phase.number), config.primary(number)
-            if phase not in gone and new not in leaders.values():
+            if new not in leaders.values():
                 leaders.setdefault(old, new)
         renaming = Renaming(
             nodes=self._permutation(leaders),
@@ -163,7 +168,8 @@ class Plans:
             for delivery, stays in zip(run.deliveries, kept, strict=True)
             if stays
         )
-        return self._renamed(replace(run, deliveries=deliveries), renaming)
+        renamed = self._renamed(replace(run, deliveries=deliveries), renaming)
+        return renamed and replace(renamed, deliveries=tuple(_with_true_leaders(renamed)))
 
     def _rounds_without(self, kept: Sequence[bool]) -> dict[int, int]:
         """Return old round -> new round, without the rounds in which only dropped steps happen."""
@@ -297,9 +303,20 @@ def is_lie(run: Run, delivery: Delivery) -> bool:
     return isinstance(delivery.event, Received) and delivery.event.sender not in run.running
 
 
-def _changes_ballot(delivery: Delivery) -> bool:
-    event = delivery.event
-    return isinstance(getattr(event, "message", event), BallotChange | BallotTimeOut)
+def _with_true_leaders(run: Run) -> Iterator[Delivery]:
+    """Yield the events of ``run``; a ballot's new leader proposes the evidence of the old one."""
+    for delivery in run.deliveries:
+        proposal = getattr(delivery.event, "message", None)
+        if not isinstance(proposal, Proposal):
+            yield delivery
+            continue
+        sample, ballot = proposal.sample, proposal.ballot
+        leader = run.config.leader(sample, ballot)
+        if leader != proposal.leader and leader in run.honest:
+            signed = [Received(one.node, one) for one in proposal.evidence if one.node != leader]
+            for event in Sample(sample, 0), *signed, BallotCollectionClosed(sample, ballot):
+                yield Delivery(leader, event, delivery.round)
+        yield delivery._replace(event=Received(leader, replace(proposal, leader=leader)))
 
 
 def _at_once(plan: Plan) -> Run | None:

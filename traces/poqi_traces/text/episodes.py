@@ -19,6 +19,7 @@ from poqi_core.messages.message_types import (
     DecisionProof,
     Evidence,
     Message,
+    SignedPrediction,
     ViewChange,
 )
 from poqi_core.node.state import NodeState
@@ -205,7 +206,9 @@ def _results(episode: Episode, config: Config, *, has_samples: bool) -> Iterator
         if node in episode.quorums:
             did[node] += f" on the commits of {node_names(episode.quorums[node])}"
     if not did:  # The view did not end, so the reader wants to know how far it got.
-        for node, (*_, message) in sorted(episode.sent.items()):
+        for node, sent in sorted(episode.sent.items()):
+            # A node hands in its prediction again whenever it leaves a ballot.
+            message = ([one for one in sent if not isinstance(one, SignedPrediction)] or sent)[-1]
             did[node] = f"last sent {_named(message, episode)}"
             if node in episode.counted_for:
                 did[node] += f" (counted towards sample {episode.counted_for[node]})"
