@@ -163,7 +163,7 @@ def test_a_proof_hides_no_wrong_outcome(monkeypatch: pytest.MonkeyPatch) -> None
 def test_hardened_keeps_every_promise_in_one_ballot_whoever_is_faulty(placement: int) -> None:
     found = answer(Question(4, 1, HARDENED, byzantine=(placement,), ballots=1, labels=3))
     assert {result.verdict.value for result in found.results} == {"holds"}
-    assert found.instances == found.finished == 3**3
+    assert found.instances == found.finished == 4**3  # Three labels, or no answer.
 
 
 @pytest.mark.parametrize(("pattern", "ballots"), [("?AAB", 1), ("A?AB", 2), ("AB?A", 2)])

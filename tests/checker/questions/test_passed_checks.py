@@ -86,4 +86,4 @@ def test_runs_are_played_once_for_built_in_properties_only(monkeypatch) -> None:
     for entry, is_played in (agreement, True), (agreement, False), (own, True), (own, True):
         played.clear()
         found = answer(Question(3, 0, views=1, predictions=((0, 0, 1),), properties=(entry,)))
-        assert (bool(played), found.random_runs) == (is_played, 10)
+        assert (bool(played), found.random_runs) == (is_played, 30)

@@ -309,6 +309,8 @@ def _runs_before_a_search(question: Question, entry: Property) -> int:
     nodes, cases, most = question.nodes, question.instances_count, _LAST_HOPE * runs_for(question)
     # With several samples, each further node makes a case about four times as large.
     size = cases * (4 ** max(0, nodes - 3) if question.samples > 1 else 1)
+    if size >= most:
+        return most  # Without the tests of the rules, which take seconds at this size.
     # In rounds, a violation that needs a late message leaves its case to a search of all nodes.
     if composes(question, entry) and (question.network != "rounds" or cases == 1):
         if size <= _SHORT_SEARCH and (question.samples == 1 or nodes <= 3):
