@@ -88,7 +88,7 @@ def add_model_options(parser: argparse.ArgumentParser) -> None:
         "--batch-size",
         metavar="K",
         type=whole_number_from(1),
-        help="inputs in one call of a model (default: grows while calls are quick)",
+        help="inputs in one call of a model (default: grows while that saves time)",
     )
 
 

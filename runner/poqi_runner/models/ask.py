@@ -87,10 +87,11 @@ def ask(
             the address of a server.  It can also be a function, an ``nn.Module`` or an estimator
             itself, which is run again every time.
         inputs: a folder of images or texts, whose subfolders are the true labels; a file with a
-            text on each line, an array or a table; or a list, an array or a data frame.
+            text on each line, an array or a table; or a list, an array, a sparse matrix, a data
+            frame or an Arrow table.  An estimator gets slices of these.
         classes: the names of the classes, for models that give scores or numbers without names.
         cache: the folder for the answers.
-        batch_size: the number of inputs in one call.  By default it grows while calls are quick.
+        batch_size: the number of inputs in one call.  By default it grows while that saves time.
             Chat models have no batches.
         label_col: a table's column with the true labels, unless it has a name such as ``label``.
         usecols: a table's columns with the inputs; by default all others, except those that

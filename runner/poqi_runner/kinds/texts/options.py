@@ -27,7 +27,7 @@ _BOTH = re.compile(r"\b(?:yes|no)(?: or | and |/)(?:yes|no)\b")
 """The choice that a text repeats, which names neither option."""
 
 _DENIAL = re.compile(
-    r"(?: ?[:=?(\u2013\u2014\u2192]| -+>?| is)\s?'?(?:(?:definitely|probably|clearly) )?"
+    r"(?: ?[:=?(|\u2013\u2014\u2192]| -+>?| is)\s?'?(?:(?:definitely|probably|clearly) )?"
     r"(?:false\b|(?:no|n|nope|none|not(?: really| at all)?|0(?:\.0+)?)"
     r"(?= ?(?:$|[\n,;!()'|\u2013\u2014]|[.-](?!\w)|because\b)))"
 )
