@@ -369,6 +369,9 @@ class Leadership:
         has_votes = leads and state.prediction is not None and not lacks_votes
         is_new = has_votes and self._measured != state.sample
         self._measured = state.sample if has_votes else self._measured
+        if lacks_votes:
+            heard = {signed.node for signed in state.ballots.collected}
+            self._speed.is_disturbed |= any(one.node not in heard for one in state.ballots.changes)
         self._speed.note_collection(lacks_votes=lacks_votes, has_votes=is_new)
 
     def choose_batch(self) -> BatchFrame | None:

@@ -314,7 +314,7 @@ class ClusterNode:
             self._declarations.note_decision(decision.parts, self.history.recorder.size // TILE)
             self.history.record(decision, answers)
         self._speed.note_decision(decision)
-        self._turns.note_decision(decision, self._timeouts.timeout())
+        self._turns.note_decision(decision, self._timeouts.timeout(), self.connections.connected)
         self._pause.note_decision(waiting, sources.count(self.number), self._batch.began)
         self._missed.must_ask |= not self._batch.names
         self._waits_since = None
@@ -419,7 +419,8 @@ class ClusterNode:
             known = before._requests.find(name)
             if known is not None and not known.needs_no_model:
                 self._answers.take_over(name, before._answers)
-                self._requests.add(name, replace(known, source=self.number, received_by=set()))
+                own = replace(known, source=self.number, received_by=set(), backs_off=False)
+                self._requests.add(name, own)
 
     def give_up(self, certificate: asyncio.Future[Certificate]) -> None:
         """Forget a client that no longer waits for the ``certificate`` from :meth:`classify`.
@@ -536,6 +537,7 @@ class ClusterNode:
                     self._send_written((sender,), packed(answer))
                 self._wake()
             case FetchFrame(names):
+                self._speed.is_disturbed = True
                 self._sender.send_missing(sender, names)
 
     def _handle_catching_up(self, sender: int, frame: Frame) -> None:

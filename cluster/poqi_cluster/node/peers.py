@@ -53,13 +53,15 @@ class SpeedOfNodes:
     Attributes:
         usual: the moving average of the seconds from this node's vote as a leader until it has N-f
             votes.  The honest nodes alone give that many, so no faulty one can lengthen this time.
+        is_disturbed: True if a peer has lacked inputs or left the ballot during this wait.  A
+            faulty node can cause that, so the wait cannot raise the average.
         late_voters: the peers whose votes this node has awaited in vain as a leader.
         late_leaders: the peers whose ballots have timed out at this node.
     """
 
     def __init__(self, number: int, config: Config) -> None:
         self._number, self._config = number, config
-        self.usual = 0.0
+        self.usual, self.is_disturbed = 0.0, False
         self.late_voters, self.late_leaders = Suspects(), Suspects()
         self._collects_since: float | None = None
 
@@ -77,13 +79,14 @@ class SpeedOfNodes:
         since, now = self._collects_since, time.monotonic()
         self._collects_since = (since or now) if lacks_votes else None
         if has_votes:
-            seconds = min(now - (since or now), 2 * self.usual + _OUTLIER_MARGIN)
-            self.usual += (seconds - self.usual) / 2
+            most = self.usual if self.is_disturbed else 2 * self.usual + _OUTLIER_MARGIN
+            self.usual += (min(now - (since or now), most) - self.usual) / 2
 
     def note_decision(self, decision: DecidedBatch) -> None:
         """Clear the leader of a decided ballot; if that is this node, clear its voters."""
         leader = self._config.leader(decision.sample, decision.proof.ballot)
         self.late_leaders.clear(leader)
+        self.is_disturbed = False
         if leader == self._number:
             for vote in decision.evidence:
                 self.late_voters.clear(vote.node)
@@ -117,19 +120,25 @@ class Turns:
         """Seconds for which requests have waited since the last decision."""
         return _seconds_since(self._any_since)
 
-    def note_decision(self, decision: DecidedBatch, timeout: float) -> None:
+    def note_decision(
+        self, decision: DecidedBatch, timeout: float, connected: Collection[int]
+    ) -> None:
         """End the turn of a batch's first leader; ``timeout`` is that of a first ballot."""
         # An honest leader's model needs about as long as this one, which may be in a call already.
         model = min(self._model.busy_seconds - self._busy_before, 2 * self._model.latest_seconds)
         seconds, self._long = self.waited - model, timeout / 2
-        if decision.proof.ballot:
-            is_telling = seconds > self._long  # Otherwise the nodes have skipped this leader.
+        leader = self._config.leader(decision.sample, 0)
+        earlier = self._seconds[leader]
+        if decision.proof.ballot and seconds <= self._long:  # The nodes have skipped this leader.
+            seconds, is_telling = earlier[-1] if earlier and leader in connected else 0.0, True
+        elif decision.proof.ballot:
+            is_telling = True
         elif self._own_since:
             seconds, is_telling = _seconds_since(self._own_since) - model, True
         else:  # A faulty peer may have kept its requests from the leader, to get it named.
             is_telling = seconds <= self._long
         if is_telling and self._any_since:
-            self._seconds[self._config.leader(decision.sample, 0)].append(seconds)
+            earlier.append(seconds)
         self._any_since = self._own_since = None
 
     def slow(self) -> dict[int, float]:
@@ -137,7 +146,7 @@ class Turns:
 
         They are compared with each other: if all are long, as on busy machines, nobody is to blame.
         """
-        least = {member: min(seconds) for member, seconds in self._seconds.items()}
+        least = {member: min(seconds, default=0.0) for member, seconds in self._seconds.items()}
         others = sorted(least.values(), reverse=True)[self._config.faults :]
         return {
             member: seconds

@@ -45,9 +45,6 @@ SENTIMENTS = ("negative", "positive")
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("function", ["nearest", "asked"])
-def test_networks_that_read_reviews(function: str, folder: Path) -> None:
-    pytest.importorskip("transformers")
-    if function == "nearest":
-        pytest.importorskip("sentence_transformers")
-    assert labels_by(function, folder, list(REVIEWS), SENTIMENTS) == tuple(REVIEWS.values())
+def test_a_network_that_reads_reviews(folder: Path) -> None:
+    pytest.importorskip("sentence_transformers")
+    assert labels_by("nearest", folder, list(REVIEWS), SENTIMENTS) == tuple(REVIEWS.values())

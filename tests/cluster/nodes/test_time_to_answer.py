@@ -282,6 +282,30 @@ def test_a_peer_cannot_withdraw_the_request_of_another_node_for_good(tmp_path):
 
 
 @pytest.mark.slow
+def test_a_peer_cannot_lengthen_timeouts_by_delaying_honest_votes(tmp_path):
+    """Node 3 gives its inputs only to the leader, and tells the others that they are coming."""
+
+    async def scenario(lab):
+        await with_models(lab, *[0.01] * 4)
+        FaultyPeer(lab, KINDS, "withholds")
+        times = []
+        for label in range(50):
+            await lab.caught_up()
+            leader, (name, data) = lab.nodes[0].state.sample % 4, request_of(new_input(1))
+            if leader != 3:
+                for peer in {0, 1, 2} - {leader}:
+                    lab.network.send(3, peer, packed(wire.AwaitedFrame((), (name,))))
+                lab.network.send(3, leader, data)
+                await lab.until(lambda leader=leader: lab.nodes[0].state.sample % 4 != leader)
+            else:
+                await asyncio.sleep(5)
+                times.append(await seconds_to_answer(lab, label, at=0))
+        assert max(times) < 3 * timeout(0.01)
+
+    run_simulated(tmp_path, scenario)
+
+
+@pytest.mark.slow
 def test_useless_votes_clear_no_suspicion(tmp_path):
     async def scenario(lab):
         await with_models(lab, *[0.6] * 4)
