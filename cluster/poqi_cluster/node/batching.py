@@ -17,6 +17,7 @@ from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 from typing import TypeAlias
 
+from poqi_cluster.history.entry import with_time
 from poqi_cluster.inputs import MOST_INPUTS, batch_digest
 from poqi_cluster.membership.changes import ACCEPTED
 from poqi_cluster.models.queue import Request
@@ -217,10 +218,12 @@ class CurrentBatch:
     def _given(self, parts: tuple[BatchPart, ...]) -> Labels | None:
         """Return the node's earlier vote on this batch, or on one that differs only in its time."""
         answers = self._core.answers
-        if answers and (digest := batch_digest(parts)) in answers:
-            return answers[digest]
-        is_same = _requests_in(parts) == _requests_in(self.parts)
-        return answers.get(self._current.digest) if is_same else None
+        if not answers:
+            return None
+        # With other declarations, the history could name another model for the same vote.
+        is_same = bool(self.parts) and with_time(parts, 0) == with_time(self.parts, 0)
+        earlier = answers.get(self._current.digest) if is_same else None
+        return answers.get(batch_digest(parts), earlier)
 
     def _labels(self, parts: tuple[BatchPart, ...]) -> Labels | None:
         """Return the node's vote on a batch; None while it lacks inputs or their labels."""
@@ -238,10 +241,6 @@ class CurrentBatch:
             return False
         labels = self._labels(self.parts)
         return labels is not None and self._core.process(ClassifiedEntry(self.parts, labels))
-
-
-def _requests_in(parts: tuple[BatchPart, ...]) -> list[tuple[bytes, int]]:
-    return [(part.request, part.inputs) for part in parts]
 
 
 _LONGEST_PAUSE = 0.025
@@ -337,8 +336,6 @@ class Leadership:
         self._number, self._core, self._requests, self._batch = number, core, requests, batch
         self._pause, self._speed, self._connected = pause, speed, connected
         self.is_pausing = False
-        self._measured = -1
-        """The latest sample for which the node has measured how long the votes took."""
 
     def leader(self) -> int:
         """Return the number of the node that leads the current ballot."""
@@ -362,17 +359,10 @@ class Leadership:
         is_few = len(log.collected) < config.evidence_size
         return is_first and is_few and self.leader() == self._number
 
-    def measure_collection(self) -> None:
-        """Measure, once in each of this node's turns, how long it waits for enough votes."""
-        state, lacks_votes = self._core.state, self.lacks_votes
-        leads = state.ballots.ballot == 0 and self.leader() == self._number
-        has_votes = leads and state.prediction is not None and not lacks_votes
-        is_new = has_votes and self._measured != state.sample
-        self._measured = state.sample if has_votes else self._measured
-        if lacks_votes:
-            heard = {signed.node for signed in state.ballots.collected}
-            self._speed.is_disturbed |= any(one.node not in heard for one in state.ballots.changes)
-        self._speed.note_collection(lacks_votes=lacks_votes, has_votes=is_new)
+    def measure_waits(self) -> None:
+        """Measure how long this node waits for its peers in its own turns."""
+        leads, log = self.leader() == self._number, self._core.state.ballots
+        self._speed.note_ballot(log, leads=leads, lacks_votes=self.lacks_votes)
 
     def choose_batch(self) -> BatchFrame | None:
         """Choose the next batch as the leader, or adopt the leader's batch as a follower.

@@ -262,7 +262,7 @@ class ClusterNode:
             self.end_epoch(self._changes.proof())
             self._missed.answer()
             self._timers.run(self._timeouts.needed())
-            self._leadership.measure_collection()
+            self._leadership.measure_waits()
             self._turns.note_waiting(
                 requests=len(self._requests) > 0, own_clients=bool(self._answers.awaited())
             )

@@ -10,9 +10,10 @@ from collections.abc import Collection
 from poqi_cluster.decision import DecidedBatch
 from poqi_cluster.models.queue import ModelQueue
 from poqi_core import Config
+from poqi_core.node.state import BallotLog
 
 _OUTLIER_MARGIN = 0.3
-"""A wait enters :attr:`SpeedOfNodes.usual` with at most twice that average plus this many seconds,
+"""A wait enters an average with at most twice that average plus this many seconds,
 because a long outage says little about the next batch."""
 
 _FIRST_SUSPICION, _MOST_DOUBLINGS, _LONGEST_SUSPICION = 4, 4, 60.0
@@ -47,23 +48,51 @@ class Suspects:
         return {peer for peer, (_, until) in self._known.items() if now < until}
 
 
+class Wait:
+    """Moving average of how long a leader waits for something."""
+
+    def __init__(self) -> None:
+        self.average = 0.0
+        self._since: float | None = None
+
+    def begin(self) -> None:
+        """Begin to wait, unless the node waits already."""
+        self._since = self._since or time.monotonic()
+
+    def end(self, *, may_rise: bool) -> None:
+        """Add the time since :meth:`begin` to the average, if the node was waiting."""
+        if self._since is not None:
+            most = 2 * self.average + _OUTLIER_MARGIN if may_rise else self.average
+            self.average += (min(_seconds_since(self._since), most) - self.average) / 2
+        self.cancel()
+
+    def cancel(self) -> None:
+        """Stop waiting, and leave the average as it is."""
+        self._since = None
+
+
 class SpeedOfNodes:
     """One node's measurements of how long its peers take.
 
+    It measures only the first ballots that it leads, and there only its waits for N-f votes and for
+    a quorum of commits.  The honest nodes alone are that many, so no faulty one can lengthen them.
+
     Attributes:
-        usual: the moving average of the seconds from this node's vote as a leader until it has N-f
-            votes.  The honest nodes alone give that many, so no faulty one can lengthen this time.
-        is_disturbed: True if a peer has lacked inputs or left the ballot during this wait.  A
-            faulty node can cause that, so the wait cannot raise the average.
+        is_disturbed: True if a peer has lacked inputs or left the ballot early.  A faulty node can
+            cause that, so the waits for this batch cannot raise the averages.
         late_voters: the peers whose votes this node has awaited in vain as a leader.
         late_leaders: the peers whose ballots have timed out at this node.
     """
 
     def __init__(self, number: int, config: Config) -> None:
         self._number, self._config = number, config
-        self.usual, self.is_disturbed = 0.0, False
+        self._votes, self._commits, self.is_disturbed = Wait(), Wait(), False
         self.late_voters, self.late_leaders = Suspects(), Suspects()
-        self._collects_since: float | None = None
+
+    @property
+    def usual(self) -> float:
+        """Seconds for which this node usually waits for its peers in a ballot that it leads."""
+        return self._votes.average + self._commits.average
 
     def absent(self, connected: Collection[int], suspects: Collection[int]) -> set[int]:
         """Return the peers that this node does not wait for: disconnected ones and ``suspects``.
@@ -74,18 +103,26 @@ class SpeedOfNodes:
         choices = away.union(suspects), away, set[int]()
         return next(peers for peers in choices if len(peers) <= self._config.faults)
 
-    def note_collection(self, *, lacks_votes: bool, has_votes: bool) -> None:
-        """Measure for how long this node ``lacks_votes`` as a leader, until it ``has_votes``."""
-        since, now = self._collects_since, time.monotonic()
-        self._collects_since = (since or now) if lacks_votes else None
-        if has_votes:
-            most = self.usual if self.is_disturbed else 2 * self.usual + _OUTLIER_MARGIN
-            self.usual += (min(now - (since or now), most) - self.usual) / 2
+    def note_ballot(self, log: BallotLog, *, leads: bool, lacks_votes: bool) -> None:
+        """Note what the node waits for in the ballot of this ``log``, if it ``leads`` it."""
+        if not leads or log.ballot:
+            self._votes.cancel()
+            self._commits.cancel()
+        elif lacks_votes:
+            heard = {signed.node for signed in log.collected}
+            self.is_disturbed |= any(change.node not in heard for change in log.changes)
+            self._votes.begin()
+        else:
+            self._votes.end(may_rise=not self.is_disturbed)
+            if log.candidate is not None:
+                self.is_disturbed |= bool(log.changes)
+                self._commits.begin()
 
     def note_decision(self, decision: DecidedBatch) -> None:
         """Clear the leader of a decided ballot; if that is this node, clear its voters."""
         leader = self._config.leader(decision.sample, decision.proof.ballot)
         self.late_leaders.clear(leader)
+        self._commits.end(may_rise=not (self.is_disturbed or decision.proof.ballot))
         self.is_disturbed = False
         if leader == self._number:
             for vote in decision.evidence:

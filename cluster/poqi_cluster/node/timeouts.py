@@ -9,6 +9,7 @@ chooses: the latest call of the node's own model, and :attr:`.SpeedOfNodes.usual
 import asyncio
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
+from functools import partial
 from typing import NamedTuple
 
 from poqi_cluster.node.batching import CurrentBatch, Leadership, RequestPause, next_batch
@@ -49,7 +50,7 @@ def patience(usual: float, ballot: int, model: float) -> float:
     """Return the timeout of a ballot in seconds, which doubles with each failed ballot.
 
     Args:
-        usual: how many seconds this node usually waits for enough votes, as a leader.
+        usual: how many seconds this node usually waits for enough peers, as a leader.
         ballot: how many ballots have failed already.
         model: how many seconds the latest call of this node's model took.
     """
@@ -85,11 +86,13 @@ class DelayedActions:
             if action not in wanted or wanted[action].waits_for != waits_for:
                 handle.cancel()
                 del self._running[action]
-        loop = asyncio.get_running_loop()
         for action, timer in wanted.items():
             if action not in self._running:
-                handle = loop.call_later(timer.seconds, self._run_out, action)
+                handle = self._call_later(timer.seconds, partial(self._run_out, action))
                 self._running[action] = timer.waits_for, handle
+
+    def _call_later(self, seconds: float, call: Callable[[], object]) -> asyncio.TimerHandle:
+        return asyncio.get_running_loop().call_later(seconds, call)
 
     def _run_out(self, action: Callable[[], object]) -> None:
         timer = self._running[action]

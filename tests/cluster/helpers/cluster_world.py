@@ -90,6 +90,23 @@ def _is_free(port: int) -> bool:
     return True
 
 
+class SteadyTimer:
+    """Timer that counts steps of 20 ms, so that a stall of this process is one step at most.
+
+    All nodes of a test stall together.  With real timers, a busy machine would make leaders give up
+    on votes that are merely waiting to be read.
+    """
+
+    def __init__(self, seconds: float, call: Callable[[], object]) -> None:
+        self._left, self._call = seconds, call
+        self._step()
+
+    def _step(self) -> None:
+        seconds, self._left = min(self._left, 0.02), self._left - 0.02
+        following = self._step if self._left > 0 else self._call
+        self.cancel = asyncio.get_running_loop().call_later(seconds, following).cancel
+
+
 class LabService(Service):
     """Node whose messages to other nodes go through :meth:`Lab.send`, which can hold them back."""
 
@@ -104,6 +121,8 @@ class LabService(Service):
         connections.send = partial(send, connections.send, self._number)
         connections.send_long = partial(send, connections.send_long, self._number)
         node._requests.model_queue._seconds = 0.2  # By default a new model gets four seconds.
+        if isinstance(asyncio.get_running_loop(), uvloop.Loop):  # The clock is not controlled.
+            node._timers._call_later = SteadyTimer
         return node
 
 

@@ -10,6 +10,7 @@ from random import Random
 import pytest
 from cluster_world import PATIENCE, QuickModel, inputs, run_lab
 from histories import create_single, files_of, one_history
+from simulated_cluster import run_simulated
 
 from poqi_cluster.history.listing import ListedInput, Listing, Selection
 from poqi_cluster.history.reader import HistoryReader
@@ -61,6 +62,31 @@ def test_the_last_vote_has_the_model_that_was_loaded_for_it(tmp_path, monkeypatc
     assert votes == {("1", 1), ("2", 2)}
 
 
+def test_a_vote_is_not_repeated_for_a_batch_that_names_another_model(tmp_path, monkeypatch):
+    """Node 2 votes alone with its second model, which the leader's batch then leaves out."""
+
+    async def scenario(lab):
+        await lab.nodes[0].classify(inputs(1))
+        await lab.caught_up()
+        await lab.kill(3)
+        lab.partition(2)
+        node, model = lab.nodes[2], lab.models[2]
+        model.crash_after_a_new_file()
+        asked = node.classify(inputs(2))
+        await lab.until(lambda: node.state.prediction)
+        model.crash_after_a_new_file()
+        await model.start()
+        await node.change_model(model)
+        lab.heal()
+        await asked
+        await one_history(lab)
+
+    monkeypatch.setattr("cluster_world.QuickModel", Versioned)
+    votes = votes_in(run_simulated(tmp_path, scenario))
+    assert len(votes) > 4
+    assert [vote for vote in votes if vote[1] != str(vote[2])] == []
+
+
 def test_waiting_requests_get_their_labels_from_the_new_model():
     async def scenario():
         model, waiting = Versioned(), {}
@@ -102,7 +128,7 @@ def test_models_and_nodes_restart_at_random_moments(tmp_path, monkeypatch, seed)
         await one_history(lab)
 
     monkeypatch.setattr("cluster_world.QuickModel", Versioned)
-    votes = votes_in(run_lab(tmp_path, scenario))
+    votes = votes_in(run_simulated(tmp_path, scenario))
     assert len({(node, digest) for node, digest, _ in votes}) > 8
     assert [vote for vote in votes if vote[1] != str(vote[2])] == []
 
