@@ -1,6 +1,15 @@
 """Edit a function of the core in this process, until the test ends."""
 
 import inspect
+import linecache
+from hashlib import sha256
+
+
+def run_source(source: str, names: dict) -> None:
+    """Run ``source`` as a notebook runs a cell, so that its functions have a source."""
+    file = f"<cell {sha256(source.encode()).hexdigest()[:8]}>"
+    linecache.cache[file] = len(source), None, source.splitlines(keepends=True), file
+    exec(compile(source, file, "exec", dont_inherit=True), names)
 
 
 def edit(monkeypatch, module, function: str, old: str, new: str) -> None:
@@ -9,5 +18,5 @@ def edit(monkeypatch, module, function: str, old: str, new: str) -> None:
     source = inspect.getsource(original)
     assert old in source, "the core has changed; bring the edit up to date"
     names = dict(vars(module))
-    exec(source.replace(old, new, 1), names)
+    run_source(source.replace(old, new, 1), names)
     monkeypatch.setattr(original, "__code__", names[function].__code__)

@@ -1,0 +1,757 @@
+"""Calls, expressions and statements.
+
+The method ``_Name`` evaluates an ``ast.Name``, and so on.  A node without a method is outside the
+subset.  The method of a statement returns the condition under which the next statement runs.
+"""
+
+import ast
+import dataclasses
+import inspect
+import itertools
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import Enum
+from functools import cache, cached_property, partial
+from types import FunctionType, MemberDescriptorType, ModuleType, NoneType, UnionType
+
+from poqi_checker.budget import check_budget
+from poqi_checker.symbolic import source
+from poqi_checker.symbolic.containers import DICTIONARIES
+from poqi_checker.symbolic.functions import MISSING, Functions
+from poqi_checker.symbolic.source import UnsupportedError, is_of_python, is_record
+from poqi_checker.symbolic.terms import Bool, and_, fresh, if_, not_, or_, term, times
+from poqi_checker.symbolic.values import (
+    Binding,
+    Either,
+    Items,
+    ItemSlot,
+    Lazy,
+    Mutable,
+    Native,
+    Opaque,
+    Path,
+    Struct,
+    Value,
+    Vector,
+    class_of,
+    is_number,
+    is_truth,
+    leaves_of,
+    serials,
+)
+
+_DEEPEST_CALL = 30
+_MOST_ROUNDS = 4
+"""How often the body of a ``while`` loop is followed."""
+
+
+@dataclass
+class _Frame:
+    """The variables of a call, lambda or comprehension, and how its statements were left."""
+
+    function: FunctionType
+    cells: dict[str, Binding]
+    outer: "_Frame | None" = None
+    returns: list[tuple[Path, Value]] = field(default_factory=list)
+    yields: list[tuple[Path, ItemSlot]] = field(default_factory=list)
+    jumps: dict[type, list[Bool]] = field(default_factory=dict)
+
+
+@dataclass
+class _Spread:
+    """The last arguments of a call, if their number is not a constant."""
+
+    slots: list[ItemSlot]
+
+
+class Executor(Functions):
+    """Runs functions on symbolic values.  It must not outlive a change of the code."""
+
+    def __init__(self, width: int) -> None:
+        super().__init__(width)
+        self._depth, self._is_in_block, self._identities = 0, False, itertools.count()
+        self._lifted: dict[int, tuple[object, Value]] = {}
+        self.fields_of = cache(source.fields_of)
+        self._signature = cache(_signature)
+        self._definition = cache(source.definition_of)
+        self.natives |= {
+            getattr: lambda x, name, default=MISSING: self.attribute(x, name, default),
+            dataclasses.replace: lambda x, /, **changes: self._replace(x, changes),
+            tuple.__new__: self._new_tuple,
+        }
+
+    def lift(self, x: object) -> Value:
+        """Return an object of the program as a symbolic value."""
+        cls = type(x)
+        if cls in (int, bool, str) or not (cls in (tuple, list, dict, frozenset) or is_record(cls)):
+            return x
+        if id(x) not in self._lifted:
+            self._lifted[id(x)] = x, self._lift_parts(x)
+        return self._lifted[id(x)][1]
+
+    def _lift_parts(self, x: object) -> Value:
+        if is_record(cls := type(x)):
+            fields = {name: self.lift(getattr(x, name)) for name in self.fields_of(cls)}
+            for name in getattr(x, "__dict__", ()):
+                if name not in fields and not isinstance(getattr(cls, name, 0), cached_property):
+                    raise UnsupportedError(f"uses a {cls.__name__} with the attribute {name}")
+            return Struct(cls, fields, next(self._identities))
+        assert isinstance(x, Iterable)
+        slots = [
+            ItemSlot(True, self.lift(one)) for one in (x.items() if isinstance(x, dict) else x)
+        ]
+        if cls is frozenset:
+            return Items(slots, set)
+        return Items(slots) if cls is tuple else Mutable(cls, None, slots)
+
+    # Attributes and calls
+
+    def attribute(self, x: Value, name: Value, default: Value = MISSING) -> Value:
+        """Return ``getattr(x, name, default)``."""
+        if isinstance(name, Either):
+            return self.each(name, lambda one: self.attribute(x, one, default))
+        if type(name) is not str:
+            raise UnsupportedError("reads an attribute whose name is not a constant")
+        if isinstance(x, Either):
+            return self.each(x, lambda one: self.attribute(one, name, default))
+        if isinstance(x, Struct) and name in x.fields:
+            return x.fields[name]
+        if isinstance(x, Mutable) and name in x.cells:
+            self.seen.add(x)
+            return self.read(x.cells[name])
+        if isinstance(x, Opaque) and name in x.attributes:
+            return term(f"?{name}", x.number)
+        if isinstance(x, ModuleType):
+            return self.lift(vars(x)[name])
+        if isinstance(x, type) and (x is tuple or issubclass(x, Enum) or name == "__name__"):
+            return self.lift(getattr(x, name))
+        if (method := self.method(x, name)) is not None:
+            return Native(method)
+        return self._member(x, name, default)
+
+    def _member(self, x: Value, name: str, default: Value) -> Value:
+        """Return an attribute that the class of ``x`` defines."""
+        cls = class_of(x)
+        if isinstance(x, Enum):
+            self.check_plain(cls)
+            if name in ("name", "value"):
+                return self.lift(getattr(x, name))
+        member = next((vars(base)[name] for base in cls.__mro__ if name in vars(base)), MISSING)
+        has_dictionary = not (x is None or is_number(x) or isinstance(x, Struct | Items))
+        if member is MISSING and default is not MISSING and not has_dictionary:
+            return default
+        if member is not MISSING and isinstance(x, Struct | Mutable | Enum):
+            if type(member) is property or type(member) is cached_property:
+                is_cached = isinstance(member, cached_property)
+                return self.call(member.func if is_cached else member.fget, [x], {})
+            if name == "_replace" and is_of_python(member):
+                return Native(lambda **changes: self._replace(x, changes))
+            if isinstance(member, FunctionType):
+                return Native(lambda *args, **named: self.call(member, [x, *args], named))
+            if not hasattr(member, "__get__") and not isinstance(x, Enum):
+                return self.lift(member)
+        raise UnsupportedError(f"reads the attribute {name} of a {cls.__name__}")
+
+    def _replace(self, x: Value, changes: Mapping[str, Value]) -> Value:
+        if not isinstance(x, Struct):
+            raise UnsupportedError(f"replaces fields of a {class_of(x).__name__}")
+        return self._construct(x.cls, (), {**x.fields, **changes})
+
+    def _new_tuple(self, cls: Value, items: Value) -> Value:
+        if not (isinstance(cls, type) and issubclass(cls, tuple)):
+            raise UnsupportedError("calls tuple.__new__ for something else than a named tuple")
+        fields = dict(zip(self.fields_of(cls), self.fixed(items), strict=True))
+        return Struct(cls, fields, next(self._identities))
+
+    def _construct(self, cls: type, args: Sequence[Value], named: Mapping[str, Value]) -> Value:
+        if is_record(cls) and not hasattr(cls, "__post_init__"):
+            names = self.fields_of(cls)
+            given = self._bind(self._signature(cls), args, named)
+            return Struct(cls, {name: given[name] for name in names}, next(self._identities))
+        if cls.__bases__ != (object,) or not {"__slots__", "__init__"} <= vars(cls).keys():
+            raise UnsupportedError(f"makes a {cls.__name__}")
+        self.check_plain(cls, "__init__")
+        slots = (name for name, one in vars(cls).items() if isinstance(one, MemberDescriptorType))
+        made = Mutable(cls, self.path, cells={name: Binding() for name in slots})
+        self.call(vars(cls)["__init__"], [made, *args], named)
+        return made
+
+    def call(self, function: Value, args: Sequence[Value], named: Mapping[str, Value]) -> Value:
+        """Return ``function(*args, **named)``."""
+        if isinstance(function, Either):
+            return self.each(function, lambda one: self.call(one, args, named))
+        native = function.run if isinstance(function, Native) else self.natives.get(function)
+        if isinstance(function, FunctionType) and native is None and not is_of_python(function):
+            return self._call_python(function, args, named)
+        if any(isinstance(one, _Spread) for one in args):
+            raise UnsupportedError("passes a variable number of arguments")
+        if callable(native):
+            return native(*args, **named)
+        if isinstance(function, type):
+            return self._construct(function, args, named)
+        raise UnsupportedError(f"calls {getattr(function, '__name__', 'an object')}")
+
+    def _bind(
+        self, signature: inspect.Signature, args: Sequence[Value], named: Mapping[str, Value]
+    ) -> dict[str, Value]:
+        given, bound = signature.bind(*args, **named).arguments, dict[str, Value]()
+        for name, parameter in signature.parameters.items():
+            x = given.get(name, parameter.default)
+            if parameter.kind is parameter.VAR_POSITIONAL:
+                slots = (_slots_of_argument(one) for one in given.get(name, ()))
+                bound[name] = Items([slot for some in slots for slot in some])
+            elif parameter.kind is parameter.VAR_KEYWORD or isinstance(x, _Spread):
+                raise UnsupportedError("passes a variable number of arguments")
+            elif name not in given and type(x).__module__ == dataclasses.__name__:
+                raise UnsupportedError(f"leaves {name} to a default factory")
+            else:
+                bound[name] = x if name in given else self.lift(x)
+        return bound
+
+    def _call_python(
+        self, function: FunctionType, args: Sequence[Value], named: Mapping[str, Value]
+    ) -> Value:
+        check_budget()
+        code = function.__code__
+        definition = self._definition(code)
+        frame = _Frame(function, {name: Binding() for name in code.co_varnames + code.co_cellvars})
+        for name, x in self._bind(self._signature(function), args, named).items():
+            self.write(frame.cells[name], x)
+        if isinstance(definition, ast.Lambda):
+            self._check_lambda(definition)
+            body: list[ast.stmt] = [ast.copy_location(ast.Return(definition.body), definition)]
+        else:
+            body = definition.body
+        if code.co_flags & inspect.CO_GENERATOR:
+            return Lazy(lambda: self._generate(body, frame))
+        ends = self._run_body(body, frame)
+        returned = [(and_(*(path - self.path)), x) for path, x in frame.returns]
+        return self.choose([*returned, (ends, None)])
+
+    def _generate(self, body: Sequence[ast.stmt], frame: _Frame) -> Items:
+        self._run_body(body, frame)
+        _close(frame)
+        pairs = ((and_(*(path - self.path), slot.there), slot) for path, slot in frame.yields)
+        return Items([slot._replace(there=there) for there, slot in pairs])
+
+    def _run_body(self, body: Sequence[ast.stmt], frame: _Frame) -> Bool:
+        if self._depth >= _DEEPEST_CALL:
+            raise UnsupportedError(f"nests more than {_DEEPEST_CALL} calls")
+        self._depth += 1
+        try:
+            return self._branch(True, body, frame)
+        finally:
+            self._depth -= 1
+
+    # Expressions
+
+    def _value(self, node: ast.expr | None, frame: _Frame) -> Value:
+        return None if node is None else self._visit(node, frame)
+
+    def _visit(self, node: ast.expr | ast.stmt, frame: _Frame) -> Value:
+        method = getattr(self, f"_{type(node).__name__}", None)
+        if method is None:
+            raise UnsupportedError(f"uses the syntax {type(node).__name__}")
+        return method(node, frame)
+
+    def _test(self, node: ast.expr, frame: _Frame) -> Bool:
+        return self.known(self.truth(self._value(node, frame)))
+
+    def _either(self, c: Bool, then: Callable[[], Value], otherwise: Callable[[], Value]) -> Value:
+        return self.choose([*self.under(c, then), *self.under(not_(c), otherwise)])
+
+    def _Constant(self, node: ast.Constant, frame: _Frame) -> Value:
+        return node.value
+
+    def _Name(self, node: ast.Name, frame: _Frame) -> Value:
+        name, function = _unmangled(node.id), frame.function
+        scope: _Frame | None = frame
+        while scope is not None:
+            if name in scope.cells:
+                return self.read(scope.cells[name])
+            scope = scope.outer
+        if name in (free := function.__code__.co_freevars):
+            return self.lift((function.__closure__ or ())[free.index(name)].cell_contents)
+        names = function.__globals__ if name in function.__globals__ else function.__builtins__
+        return self.lift(names[name])
+
+    def _Attribute(self, node: ast.Attribute, frame: _Frame) -> Value:
+        return self.attribute(self._value(node.value, frame), _unmangled(node.attr))
+
+    def _Subscript(self, node: ast.Subscript, frame: _Frame) -> Value:
+        x, index = self._value(node.value, frame), node.slice
+        if isinstance(index, ast.Slice) and index.step is None:
+            start, stop = self._value(index.lower, frame), self._value(index.upper, frame)
+            return self.each(x, lambda one: self.sliced(one, start, stop))
+        key = self._value(index, frame)
+        return self.each(x, lambda one: self.subscript(one, key))
+
+    def _display(self, nodes: Sequence[ast.expr], frame: _Frame) -> list[ItemSlot]:
+        slots = []
+        for node in nodes:
+            if isinstance(node, ast.Starred):
+                slots += self.slots(self._value(node.value, frame))
+            else:
+                slots.append(ItemSlot(True, self._value(node, frame)))
+        return slots
+
+    def _Tuple(self, node: ast.Tuple, frame: _Frame) -> Value:
+        return Items(self._display(node.elts, frame))
+
+    def _List(self, node: ast.List, frame: _Frame) -> Value:
+        return Mutable(list, self.path, self._display(node.elts, frame))
+
+    def _Set(self, node: ast.Set, frame: _Frame) -> Value:
+        return self.make_set(Items(self._display(node.elts, frame)))
+
+    def _Dict(self, node: ast.Dict, frame: _Frame) -> Value:
+        made = Mutable(dict, self.path)
+        for key, value in zip(node.keys, node.values, strict=True):
+            if key is not None:
+                self.store(made, self._value(key, frame), self._value(value, frame))
+            elif isinstance(x := self._value(value, frame), Mutable) and x.cls in DICTIONARIES:
+                self.seen.add(x)
+                entries = [(slot.there, slot.item) for slot in x.slots]
+                self.mapped(entries, lambda pair: self.store(made, *self.fixed(pair)))
+            else:
+                raise UnsupportedError("unpacks something else than one dictionary")
+        return made
+
+    def _JoinedStr(self, node: ast.JoinedStr, frame: _Frame) -> Value:
+        for part in node.values:
+            if isinstance(part, ast.FormattedValue):
+                leaves = leaves_of(self._value(part.value, frame))
+                is_plain = all(is_number(x) or type(x) in (str, NoneType, Vector) for x in leaves)
+                if part.format_spec is not None or not is_plain:
+                    raise UnsupportedError("formats something else than plain data")
+        return Opaque("a formatted text", fresh())
+
+    def _UnaryOp(self, node: ast.UnaryOp, frame: _Frame) -> Value:
+        if isinstance(node.op, ast.Not):
+            return not_(self._test(node.operand, frame))
+        x = self.integer(self._value(node.operand, frame))
+        if not isinstance(node.op, ast.USub):
+            raise UnsupportedError(f"uses the operator {type(node.op).__name__}")
+        return times(-1, x)
+
+    def _BinOp(self, node: ast.BinOp, frame: _Frame) -> Value:
+        return self._binary(node.op, self._value(node.left, frame), self._value(node.right, frame))
+
+    def _binary(self, op: ast.operator, a: Value, b: Value) -> Value:
+        if isinstance(a, Either) or isinstance(b, Either):
+            return self.each(a, lambda x: self.each(b, lambda y: self._binary(op, x, y)))
+        if isinstance(a, type | UnionType) and isinstance(b, type | UnionType):
+            if isinstance(op, ast.BitOr):
+                return a | b
+        if class_of(a) not in (tuple, list):
+            return self.arithmetic(op, a, b)
+        if isinstance(op, ast.Add) and class_of(a) is class_of(b):
+            slots = self.slots(a) + self.slots(b)
+        elif isinstance(op, ast.Mult) and type(b) is int:
+            slots = self.slots(a) * b
+        else:
+            raise UnsupportedError(f"applies the operator {type(op).__name__} to a sequence")
+        return Items(slots) if class_of(a) is tuple else Mutable(list, self.path, slots)
+
+    def _BoolOp(self, node: ast.BoolOp, frame: _Frame, start: int = 0) -> Value:
+        first = self._value(node.values[start], frame)
+        if start == len(node.values) - 1:
+            return first
+        is_or, truth = isinstance(node.op, ast.Or), self.truth(first)
+        rest = partial(self._BoolOp, node, frame, start + 1)
+        return self._either(
+            not_(truth) if is_or else truth, rest, lambda: is_or if is_truth(first) else first
+        )
+
+    def _IfExp(self, node: ast.IfExp, frame: _Frame) -> Value:
+        then, otherwise = (partial(self._value, one, frame) for one in (node.body, node.orelse))
+        return self._either(self._test(node.test, frame), then, otherwise)
+
+    def _Compare(self, node: ast.Compare, frame: _Frame) -> Value:
+        def from_here(at: int, left: Value) -> Value:
+            right = self._value(node.comparators[at], frame)
+            holds = self._compare(node.ops[at], left, right)
+            if at == len(node.ops) - 1:
+                return holds
+            return self._either(holds, lambda: from_here(at + 1, right), lambda: False)
+
+        return from_here(0, self._value(node.left, frame))
+
+    def _compare(self, op: ast.cmpop, a: Value, b: Value) -> Bool:
+        if isinstance(op, ast.In | ast.NotIn):
+            holds = self.contains(b, a)
+        elif isinstance(op, ast.Eq | ast.NotEq):
+            holds = self.equal(a, b)
+        elif isinstance(op, ast.Is | ast.IsNot):
+            holds = self.identical(a, b)
+        else:
+            holds = self.less(a, b) if isinstance(op, ast.Lt | ast.GtE) else self.less(b, a)
+        is_negated = isinstance(op, ast.NotIn | ast.NotEq | ast.IsNot | ast.GtE | ast.LtE)
+        return not_(holds) if is_negated else holds
+
+    def _NamedExpr(self, node: ast.NamedExpr, frame: _Frame) -> Value:
+        if frame.outer is not None:
+            raise UnsupportedError("assigns inside a comprehension")
+        self._assign(node.target, x := self._value(node.value, frame), frame)
+        return x
+
+    def _Call(self, node: ast.Call, frame: _Frame) -> Value:
+        function, slots = self._value(node.func, frame), self._display(node.args, frame)
+        args: list[Value] = []
+        while slots and slots[0].there is True and slots[0].many is False:
+            args.append(slots.pop(0).item)
+        if any(one.arg is None for one in node.keywords):
+            raise UnsupportedError("passes arguments with **")
+        named = {str(one.arg): self._value(one.value, frame) for one in node.keywords}
+        return self.call(function, [*args, _Spread(slots)] if slots else args, named)
+
+    def _check_lambda(self, node: ast.Lambda) -> None:
+        if any(
+            isinstance(one, ast.Yield | ast.YieldFrom | ast.NamedExpr) for one in ast.walk(node)
+        ):
+            raise UnsupportedError("yields or assigns inside a lambda")
+
+    def _Lambda(self, node: ast.Lambda, frame: _Frame) -> Value:
+        self._check_lambda(node)
+        names = [one.arg for one in node.args.args]
+        if ast.unparse(node.args) != ", ".join(names):
+            raise UnsupportedError("makes a lambda with other than plain parameters")
+
+        def run(*args: Value) -> Value:
+            cells = {name: Binding([(frozenset(), x)]) for name, x in zip(names, args, strict=True)}
+            return self._value(node.body, _Frame(frame.function, cells, frame))
+
+        return Native(run)
+
+    # Comprehensions
+
+    def _comprehension(
+        self, loops: Sequence[ast.comprehension], item: ast.expr, frame: _Frame
+    ) -> Callable[[], Items]:
+        """Evaluate the first iterable at once, as CPython does, and return the rest of the work."""
+        first = self._value(loops[0].iter, frame)
+        targets = (one for loop in loops for one in ast.walk(loop.target))
+        cells = {one.id: Binding() for one in targets if isinstance(one, ast.Name)}
+        inner = _Frame(frame.function, cells, frame)
+
+        def loop_over(depth: int, x: Value) -> Items:
+            with self.iterating(x) as source:
+                found = [
+                    one
+                    for slot in source.slots
+                    for _, one in self.under(slot.there, partial(take, depth, slot))
+                ]
+            has_order = not any(one.cls is set for one in (source, *found))
+            return Items([slot for one in found for slot in one.slots], tuple if has_order else set)
+
+        def take(depth: int, slot: ItemSlot) -> Items:
+            if slot.many is False:
+                return passing(depth, slot.item, slot.there)
+            if self._is_in_block:  # Both loops would take the same one item.
+                raise UnsupportedError("nests two loops over sequences that can have any length")
+            self._is_in_block = True
+            try:
+                with self.without_effects():
+                    made = passing(depth, slot.item, slot.there)
+            finally:
+                self._is_in_block = False
+            return Items([_of_block(slot, one) for one in made.slots], made.cls)
+
+        def passing(depth: int, x: Value, there: Bool) -> Items:
+            self._assign(loops[depth].target, x, inner)
+            for test in loops[depth].ifs:
+                self.assume(passes := self._test(test, inner))
+                there = and_(there, passes)
+            if depth == len(loops) - 1:
+                return Items([ItemSlot(there, self._value(item, inner))])
+            made = loop_over(depth + 1, self._value(loops[depth + 1].iter, inner))
+            return Items(
+                [one._replace(there=and_(there, one.there)) for one in made.slots], made.cls
+            )
+
+        def run() -> Items:
+            made = loop_over(0, first)
+            _close(inner)
+            return made
+
+        return run
+
+    def _GeneratorExp(self, node: ast.GeneratorExp, frame: _Frame) -> Value:
+        return Lazy(self._comprehension(node.generators, node.elt, frame))
+
+    def _ListComp(self, node: ast.ListComp, frame: _Frame) -> Value:
+        made = self._comprehension(node.generators, node.elt, frame)()
+        return Mutable(list, self.path, self.slots(made))
+
+    def _SetComp(self, node: ast.SetComp, frame: _Frame) -> Value:
+        return self.make_set(self._comprehension(node.generators, node.elt, frame)())
+
+    def _DictComp(self, node: ast.DictComp, frame: _Frame) -> Value:
+        pairs = self._comprehension(node.generators, ast.Tuple([node.key, node.value]), frame)()
+        made = Mutable(dict, self.path)
+        self.mapped(self.singles(pairs), lambda pair: self.store(made, *self.fixed(pair)))
+        return made
+
+    # Statements
+
+    def _branch(self, condition: Bool, body: Sequence[ast.stmt], frame: _Frame) -> Bool:
+        """Run ``body`` where ``condition`` is true; return when it is left at its end."""
+
+        def run() -> Bool:
+            ends: Bool = True
+            for node in body:
+                self.place = frame.function.__code__.co_filename, node.lineno
+                goes_on = self._visit(node, frame)
+                goes_on = self.known(goes_on) if is_truth(goes_on) else True
+                self.assume(goes_on)
+                ends = and_(ends, goes_on)
+            return ends
+
+        return or_(*(ends for _, ends in self.under(condition, run)))
+
+    def _assign(self, target: ast.expr, x: Value, frame: _Frame) -> None:
+        if isinstance(target, ast.Name) and target.id in frame.cells:
+            self.write(frame.cells[target.id], x)
+        elif isinstance(target, ast.Tuple | ast.List):
+            for part, item in zip(target.elts, self._unpack(x, target.elts), strict=True):
+                self._assign(part.value if isinstance(part, ast.Starred) else part, item, frame)
+        else:
+            self._place_of(target, frame)[1](x)
+
+    def _unpack(self, x: Value, targets: Sequence[ast.expr]) -> list[Value]:
+        items = Items([ItemSlot(*case) for case in self.singles(x)])
+        stars = [at for at, one in enumerate(targets) if isinstance(one, ast.Starred)]
+        if not stars:
+            has_length = self.equal(self.length(items), len(targets))
+            self.problem(not_(has_length), "unpacks a sequence of another length")
+            return [self.subscript(items, at) for at in range(len(targets))]
+        after = stars[0] + 1 - len(targets)
+        self.problem(self.less(self.length(items), len(targets) - 1), "unpacks too few items")
+        rest = Mutable(list, self.path, self.slots(self.sliced(items, stars[0], after or None)))
+        ends = [self.subscript(items, at) for at in (*range(stars[0]), *range(after, 0))]
+        return [*ends[: stars[0]], rest, *ends[stars[0] :]]
+
+    def _place_of(
+        self, target: ast.expr, frame: _Frame
+    ) -> tuple[Callable[[], Value], Callable[[Value], object]]:
+        """Evaluate the parts of a target once; return how to read it, and how to assign to it."""
+        if isinstance(target, ast.Name) and target.id in frame.cells:
+            return partial(self._Name, target, frame), partial(self.write, frame.cells[target.id])
+        if isinstance(target, ast.Subscript):
+            owner, key = self._value(target.value, frame), self._value(target.slice, frame)
+            return partial(self.subscript, owner, key), partial(self.store, owner, key)
+        if isinstance(target, ast.Attribute):
+            owner, name = self._value(target.value, frame), _unmangled(target.attr)
+            return partial(self.attribute, owner, name), partial(self._set_attribute, owner, name)
+        raise UnsupportedError(f"assigns to {ast.unparse(target)}")
+
+    def _set_attribute(self, x: Value, name: str, value: Value) -> None:
+        if isinstance(x, Mutable) and name in x.cells:
+            self.changing(x)
+            self.write(x.cells[name], value)
+        elif isinstance(x, Mutable) and type(member := vars(x.cls).get(name)) is property:
+            self.call(member.fset, [x, value], {})
+        else:
+            raise UnsupportedError(f"sets the attribute {name}")
+
+    def _Assign(self, node: ast.Assign, frame: _Frame) -> None:
+        x = self._value(node.value, frame)
+        for target in node.targets:
+            self._assign(target, x, frame)
+
+    def _AnnAssign(self, node: ast.AnnAssign, frame: _Frame) -> None:
+        if node.value is not None:
+            self._assign(node.target, self._value(node.value, frame), frame)
+        elif not node.simple:
+            raise UnsupportedError(f"annotates {ast.unparse(node.target)}")
+
+    def _AugAssign(self, node: ast.AugAssign, frame: _Frame) -> None:
+        def changed(old: Value) -> Value:
+            if not isinstance(old, Mutable):
+                return self._binary(node.op, old, x)
+            if not (old.cls is list and isinstance(node.op, ast.Add)):
+                raise UnsupportedError(f"changes a {old.cls.__name__} in place")
+            self.extend(old, x)
+            return old
+
+        read, assign = self._place_of(node.target, frame)
+        before, x = read(), self._value(node.value, frame)
+        assign(self.each(before, changed))
+
+    def _Delete(self, node: ast.Delete, frame: _Frame) -> None:
+        for target in node.targets:
+            if not isinstance(target, ast.Subscript):
+                raise UnsupportedError(f"deletes {ast.unparse(target)}")
+            self.delete(self._value(target.value, frame), self._value(target.slice, frame))
+
+    def _Expr(self, node: ast.Expr, frame: _Frame) -> None:
+        if not isinstance(node.value, ast.Yield | ast.YieldFrom):
+            self._value(node.value, frame)
+            return
+        x = self._value(node.value.value, frame)
+        slots = [ItemSlot(True, x)] if isinstance(node.value, ast.Yield) else self.slots(x)
+        frame.yields += [(self.path, slot) for slot in slots]
+        self.frozen = next(serials)  # Its caller would see the item before any later change.
+
+    def _Pass(self, node: ast.Pass, frame: _Frame) -> None:
+        pass
+
+    def _Return(self, node: ast.Return, frame: _Frame) -> Bool:
+        x = self._value(node.value, frame)
+        frame.returns.append((self.path, x))
+        return False
+
+    def _Assert(self, node: ast.Assert, frame: _Frame) -> None:
+        with self.without_effects():  # Python can be told to skip assertions.
+            self.problem(not_(self._test(node.test, frame)), "fails an assertion")
+
+    def _If(self, node: ast.If, frame: _Frame) -> Bool:
+        test = self._test(node.test, frame)
+        then = self._branch(test, node.body, frame)
+        return if_(test, then, self._branch(not_(test), node.orelse, frame))
+
+    def _Break(self, node: ast.Break | ast.Continue, frame: _Frame) -> Bool:
+        frame.jumps[type(node)].append(and_(*self.path))
+        return False
+
+    _Continue = _Break
+
+    def _loop(
+        self, node: ast.For | ast.While, rounds: Iterable[Callable[[Bool], Bool]], frame: _Frame
+    ) -> Bool:
+        """Run the rounds; each gets the condition that the loop goes on, and returns its own."""
+        outer, broken = frame.jumps, list[Bool]()
+        goes_on: Bool = True
+        try:
+            for begin in rounds:
+                frame.jumps = {ast.Break: broken, ast.Continue: []}
+                runs = begin(goes_on)
+                ends = self._branch(and_(goes_on, runs), node.body, frame)
+                goes_on = and_(goes_on, or_(not_(runs), ends, *frame.jumps[ast.Continue]))
+        finally:
+            frame.jumps = outer
+        return or_(and_(goes_on, self._branch(goes_on, node.orelse, frame)), *broken)
+
+    def _For(self, node: ast.For, frame: _Frame) -> Bool:
+        def begin(there: Bool, item: Value, goes_on: Bool) -> Bool:
+            self.under(and_(goes_on, there), lambda: self._assign(node.target, item, frame))
+            return there
+
+        with self.iterating(self._value(node.iter, frame)) as source:
+            return self._loop(node, [partial(begin, *one) for one in self.singles(source)], frame)
+
+    def _While(self, node: ast.While, frame: _Frame) -> Bool:
+        def begin(number: int, goes_on: Bool) -> Bool:
+            found = self.under(and_(goes_on, *ran), lambda: self._test(node.test, frame))
+            ran.append(or_(*(test for _, test in found)))
+            if number < _MOST_ROUNDS:
+                return and_(*ran)
+            self.problem(and_(goes_on, *ran), f"loops more than {_MOST_ROUNDS} times")
+            return False
+
+        ran: list[Bool] = []
+        return self._loop(node, [partial(begin, one) for one in range(_MOST_ROUNDS + 1)], frame)
+
+    def _Match(self, node: ast.Match, frame: _Frame) -> Bool:
+        def from_here(at: int) -> Bool:
+            if at == len(node.cases):
+                return True
+            case = node.cases[at]
+            bound: dict[str, Value] = {}
+            fits = self.known(self._matches(case.pattern, subject, frame, bound))
+            for name, x in bound.items():  # CPython binds only if the whole pattern matches.
+                self.under(fits, partial(self._assign, ast.Name(name), x, frame))
+            if (guard := case.guard) is not None:
+                fits = or_(
+                    *(and_(*one) for one in self.under(fits, lambda: self._test(guard, frame)))
+                )
+            then = self._branch(fits, case.body, frame)
+            others = self.under(not_(fits), lambda: from_here(at + 1))
+            return if_(fits, then, or_(*(goes_on for _, goes_on in others)))
+
+        subject = self._value(node.subject, frame)
+        return from_here(0)
+
+    def _matches(
+        self, pattern: ast.pattern, x: Value, frame: _Frame, bound: dict[str, Value]
+    ) -> Bool:
+        captures = [one for one in ast.walk(pattern) if isinstance(one, ast.MatchAs) and one.name]
+        match pattern:
+            case ast.MatchAs(None, name):
+                if name is not None:
+                    bound[name] = x
+                return True
+            case ast.MatchOr(patterns) if not captures:
+                return or_(*(self._matches(one, x, frame, bound) for one in patterns))
+            case ast.MatchValue(value):
+                return self.equal(x, self._value(value, frame))
+            case ast.MatchSingleton(constant):
+                return self.identical(x, constant)
+            case ast.MatchSequence(parts) if class_of(x) is tuple and not _has_star(parts):
+                items = self.fixed(x)
+                return len(items) == len(parts) and self._all_match(
+                    parts, items, True, frame, bound
+                )
+            case ast.MatchClass(named, parts, [], _):
+                fits = self.is_instance(x, cls := self._value(named, frame))
+                if cls in (int, bool, tuple):
+                    items = [x] if parts else []
+                else:
+                    names = (
+                        inspect.getattr_static(cls, "__match_args__")[: len(parts)] if parts else ()
+                    )
+                    found = self.under(fits, lambda: [self.attribute(x, name) for name in names])
+                    items = found[0][1] if found else []
+                return self._all_match(parts, items, fits, frame, bound)
+        raise UnsupportedError(f"uses the pattern {ast.unparse(pattern)}")
+
+    def _all_match(
+        self,
+        parts: Sequence[ast.pattern],
+        items: Sequence[Value],
+        fits: Bool,
+        frame: _Frame,
+        bound: dict[str, Value],
+    ) -> Bool:
+        for part, item in zip(parts, items, strict=self.known(fits) is not False):
+            found = self.under(fits, partial(self._matches, part, item, frame, bound))
+            fits = or_(*(and_(*one) for one in found))
+        return fits
+
+
+def _has_star(patterns: Iterable[ast.pattern]) -> bool:
+    return any(isinstance(one, ast.MatchStar) for one in patterns)
+
+
+def _of_block(block: ItemSlot, made: ItemSlot) -> ItemSlot:
+    """Return what a comprehension makes of ``block``, if it makes ``made`` of its one item."""
+    if made.there is block.there:
+        origin = block.origin if made.item is block.item else fresh()
+        return ItemSlot(block.there, made.item, or_(block.many, made.many), origin)
+    there = if_(block.many, and_(block.there, fresh(is_bool=True)), made.there)
+    return ItemSlot(there, made.item, or_(block.many, made.many), fresh())
+
+
+def _close(frame: _Frame) -> None:
+    """Unbind the variables of a generator: a lambda would see later values than in CPython."""
+    for cell in frame.cells.values():
+        cell.writes.clear()
+
+
+def _slots_of_argument(x: Value) -> list[ItemSlot]:
+    return x.slots if isinstance(x, _Spread) else [ItemSlot(True, x)]
+
+
+def _signature(function: FunctionType | type) -> inspect.Signature:
+    if isinstance(function, type):
+        return inspect.signature(function)
+    # A copy has none of the attributes with which a decorator claims another signature.
+    bare = FunctionType(function.__code__, {}, None, function.__defaults__, function.__closure__)
+    bare.__kwdefaults__ = function.__kwdefaults__
+    return inspect.signature(bare)
+
+
+def _unmangled(name: str) -> str:
+    if name.startswith("__") and not name.endswith("__"):
+        raise UnsupportedError(f"uses the name {name}, which Python may change")
+    return name

@@ -1,0 +1,361 @@
+"""The built-in functions and methods of the subset."""
+
+import dataclasses
+import itertools
+import typing
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from functools import partial
+from types import UnionType
+
+from poqi_checker.symbolic.containers import DICTIONARIES, Containers, unknown_in_block
+from poqi_checker.symbolic.source import UnsupportedError
+from poqi_checker.symbolic.terms import (
+    Bool,
+    Expr,
+    add,
+    and_,
+    count,
+    eq,
+    fresh,
+    ite,
+    le,
+    lt,
+    natural,
+    not_,
+    or_,
+    term,
+    times,
+)
+from poqi_checker.symbolic.values import (
+    Case,
+    Items,
+    ItemSlot,
+    Lazy,
+    Mutable,
+    Struct,
+    Value,
+    Vector,
+    as_integer,
+    cases_of,
+    class_of,
+    first_of,
+    is_number,
+    is_truth,
+    merge,
+    tuple_of,
+)
+
+MISSING = object()
+"""An argument that was not given."""
+_LONGEST_RANGE = 1_000
+
+
+class Functions(Containers):
+    """Python's functions on symbolic values; they take the arguments that Python's take.
+
+    Attributes:
+        natives: function -> what is called in its place, with symbolic values.
+    """
+
+    def __init__(self, width: int) -> None:
+        super().__init__(width)
+        self.natives: dict[object, object] = {
+            abs: lambda x: ite(lt(n := self.integer(x), 0), times(-1, n), n),
+            all: lambda x: not_(self._any(x, is_negated=True)),
+            any: lambda x: self._any(x, is_negated=False),
+            bool: self.truth,
+            enumerate: self._enumerate,
+            int: self.integer,
+            isinstance: self.is_instance,
+            len: self.length,
+            list: lambda x="": Mutable(list, self.path, self.slots(x)),
+            map: lambda function, x: Lazy(lambda: self._map(function, x)),
+            max: partial(self._extreme, "max"),
+            min: partial(self._extreme, "min"),
+            next: self._next,
+            range: self._range,
+            reversed: self._reversed,
+            set: self.make_set,
+            sorted: self._sorted,
+            sum: self._sum,
+            tuple: self._tuple,
+            type: lambda x: self.each(x, class_of),
+            zip: self._zip,
+            Counter: self._counter,
+            itertools.pairwise: lambda x: Lazy(lambda: self._pairwise(x)),
+        }
+
+    def call(self, function: Value, args: Sequence[Value], named: Mapping[str, Value]) -> Value:
+        """Return ``function(*args, **named)``."""
+        raise NotImplementedError
+
+    def method(self, x: Value, name: str) -> object:
+        """Return a method of a built-in type; None if it is not in the subset."""
+        methods: dict[str, object] = {}
+        if is_number(x):
+            methods = {
+                "as_integer_ratio": lambda: tuple_of((as_integer(x), 1)),
+                "bit_count": lambda: self.bit_count(x),
+                "bit_length": lambda: self.bit_length(x),
+            }
+        elif isinstance(x, Mutable) and x.cls in DICTIONARIES:
+            methods = {
+                "get": lambda key, default=None: self.choose(
+                    [*self.lookup(x, key), (True, default)]
+                ),
+                "items": lambda: Lazy(lambda: self._entries(x, None)),
+                "keys": lambda: Lazy(lambda: self._entries(x, 0)),
+                "values": lambda: Lazy(lambda: self._entries(x, 1)),
+            }
+        elif class_of(x) in (tuple, list):
+            methods = {
+                "count": lambda item: count(self.is_among(item, [one]) for one in self.singles(x)),
+                "index": lambda item: self._index(x, item),
+            }
+            if isinstance(x, Mutable):
+                methods |= {
+                    "append": lambda item: self.extend(x, tuple_of([item])),
+                    "copy": lambda: Mutable(list, self.path, self.slots(x)),
+                    "extend": lambda items: self.extend(x, items),
+                    "insert": lambda at, item: self._insert(x, at, item),
+                }
+        return methods.get(name)
+
+    # Changes
+
+    def extend(self, x: Mutable, items: Value) -> None:
+        """Do ``x.extend(items)``."""
+        with self.iterating(items) as added:
+            here = self.changing(x)
+            x.slots += [one._replace(there=and_(here, one.there)) for one in self.slots(added)]
+
+    def _insert(self, x: Mutable, at: Value, item: Value) -> None:
+        is_sure = (self.known(one.there) is True and one.many is False for one in x.slots)
+        if not (type(at) is int and 0 <= at <= len([*itertools.takewhile(bool, is_sure)])):
+            raise UnsupportedError("inserts into a list at a variable place")
+        x.slots.insert(at, ItemSlot(self.changing(x), item))
+
+    def delete(self, x: Value, key: Value) -> None:
+        """Do ``del x[key]``."""
+        if not (isinstance(x, Mutable) and x.cls in DICTIONARIES):
+            raise UnsupportedError(f"deletes from a {class_of(x).__name__}")
+        self.subscript(x, key)  # Only a counter accepts a key that is missing.
+        here, pairs = self.changing(x), zip(x.slots, self.lookup(x, key), strict=True)
+        x.slots = [ItemSlot(and_(s.there, not_(and_(here, hit))), s.item) for s, (hit, _) in pairs]
+
+    # New containers
+
+    def _tuple(self, x: Value = "") -> Value:
+        is_tuple = isinstance(x, Vector) or (isinstance(x, Items) and x.cls is tuple)
+        return x if is_tuple else Items(self.slots(x))
+
+    def make_set(self, x: Value = "") -> Items:
+        """Return ``set(x)``."""
+        slots = self.slots(x, in_order=False)
+        if len(slots) > 1:  # A block may repeat other items.
+            slots = [ItemSlot(*case) for case in self.singles(Items(slots))]
+        cases = [(slot.there, slot.item) for slot in slots]
+        self.check_hashable(Items(slots))
+        is_new = [not_(self.is_among(item, cases[:at])) for at, (_, item) in enumerate(cases)]
+        pairs = zip(slots, is_new, strict=True)
+        return Items([slot._replace(there=and_(slot.there, new)) for slot, new in pairs], set)
+
+    def _counter(self, x: Value = "") -> Mutable:
+        if any(isinstance(one, Mutable) and one.cls is not list for _, one in cases_of(x)):
+            raise UnsupportedError("makes a counter from a dictionary")
+        cases = self.singles(x)
+        slots = []
+        for at, (there, item) in enumerate(cases):
+            self.check_hashable(item)
+            same = [self.is_among(item, [case]) for case in cases]
+            slots.append(
+                ItemSlot(and_(there, not_(or_(*same[:at]))), tuple_of((item, count(same))))
+            )
+        return Mutable(Counter, self.path, slots)
+
+    def _entries(self, x: Mutable, part: int | None) -> Items:
+        self.seen.add(x)
+        if part is None:
+            return Items(list(x.slots))
+        return Items([ItemSlot(slot.there, self.fixed(slot.item)[part]) for slot in x.slots])
+
+    def _range(self, *ends: Value) -> Items:
+        start, stop = map(self.integer, (0, *ends) if len(ends) == 1 else ends)
+        if isinstance(start, int) and isinstance(stop, int) and stop - start < _LONGEST_RANGE:
+            return Items([ItemSlot(True, number) for number in range(start, stop)], range)
+        slots = [ItemSlot(lt(add(start, at), stop), add(start, at)) for at in range(self.width)]
+        rest = add(start, self.width)
+        return Items(
+            [*slots, ItemSlot(lt(rest, stop), add(rest, natural(fresh())), True, fresh())], range
+        )
+
+    def _map(self, function: Value, x: Value) -> Items:
+        source, slots = self.contents(x), list[ItemSlot]()
+        for slot in source.slots:
+            found = self.under(slot.there, partial(self.call, function, [slot.item], {}))
+            slots += [slot._replace(item=item, origin=fresh()) for _, item in found]
+        return Items(slots, source.cls)
+
+    def _enumerate(self, x: Value, start: Value = 0) -> Lazy:
+        def run() -> Items:
+            cases = self.singles(x)
+            places = (count(there for there, _ in cases[:at]) for at in range(len(cases)))
+            pairs = zip(cases, places, strict=True)
+            return Items([ItemSlot(c, tuple_of((add(first, at), item))) for (c, item), at in pairs])
+
+        first = self.integer(start)
+        return Lazy(run)
+
+    def _zip(self, *columns: Value, strict: Value = False) -> Lazy:
+        def run() -> Items:
+            rows = zip(*map(self.fixed, columns), strict=self.truth(strict) is not False)
+            return tuple_of(map(tuple_of, rows))
+
+        return Lazy(run)
+
+    def _reversed(self, x: Value) -> Lazy:
+        class_of(x)  # An iterator cannot be reversed.
+        slots = [ItemSlot(*case) for case in reversed(self.singles(x))]
+        if isinstance(x, Mutable):
+            raise UnsupportedError("reverses a container that can change")
+        return Lazy(lambda: Items(slots))
+
+    def _pairwise(self, x: Value) -> Items:
+        cases, slots = self.singles(x), []
+        for at, (there, item) in list(enumerate(cases))[1:]:
+            has_pair = and_(there, or_(*(earlier for earlier, _ in cases[:at])))
+            slots.append(ItemSlot(has_pair, tuple_of((first_of(cases[at - 1 :: -1]), item))))
+        return Items(slots)
+
+    # Questions
+
+    def is_instance(self, x: Value, classes: Value) -> Bool:
+        """Return ``isinstance(x, classes)``."""
+        if isinstance(classes, Items | UnionType):
+            each = self.fixed(classes) if isinstance(classes, Items) else typing.get_args(classes)
+            return self._in_cases(x, each)
+        return self._in_cases(x, [classes])
+
+    def _in_cases(self, x: Value, classes: Sequence[Value]) -> Bool:
+        plain = tuple(cls for cls in classes if isinstance(cls, type))
+        if len(plain) < len(classes):
+            raise UnsupportedError("tests for something else than classes")
+        for cls in plain:
+            if type(cls) is not type:
+                self.check_plain(cls)
+        found = [c for c, one in cases_of(x) if issubclass(class_of(one), plain)]
+        return len(found) == len(cases_of(x)) or or_(*found)
+
+    def _any(self, x: Value, *, is_negated: bool) -> Bool:
+        found = []
+        for slot in self.slots(x, in_order=False):
+            for there, truth in self.mapped([(slot.there, slot.item)], self.truth):
+                found.append(
+                    unknown_in_block(slot, and_(there, not_(truth) if is_negated else truth))
+                )
+        return or_(*found)
+
+    def _sum(self, x: Value, start: Value = 0) -> Value:
+        cases = self.singles(x, in_order=False)
+        truths = [and_(there, item) for there, item in cases if is_truth(item)]
+        others = self.mapped([case for case in cases if not is_truth(case[1])], self.integer)
+        return add(self.integer(start), count(truths), *(ite(c, item, 0) for c, item in others))
+
+    def _next(self, x: Value, default: Value = MISSING) -> Value:
+        if not isinstance(x, Lazy):
+            raise UnsupportedError("takes the next item of something else than a generator")
+        return self._first(self.singles(x), default, "takes the next item of nothing")
+
+    def _index(self, x: Value, item: Value) -> Value:
+        cases = self.singles(x)
+        places = [count(there for there, _ in cases[:at]) for at in range(len(cases))]
+        found = [(self.is_among(item, [case]), at) for case, at in zip(cases, places, strict=True)]
+        return self._first(found, MISSING, "seeks the index of an item that is missing")
+
+    def _first(self, cases: Sequence[Case], default: Value, what: str) -> Value:
+        if default is not MISSING:
+            return self.choose([*cases, (True, default)])
+        self.problem(not_(or_(*(there for there, _ in cases))), what)
+        return self.choose(cases)
+
+    # Order
+
+    def _ranked(self, x: Value, key: Value) -> list[tuple[Bool, Value, Value]]:
+        """Return whether each item is there, its key, and the item."""
+        with self.without_effects():
+            cases = self.singles(x, in_order=key is not None)
+            found = self.mapped(
+                cases, lambda one: (one if key is None else self.call(key, [one], {}), one)
+            )
+        return [(there, rank, item) for there, (rank, item) in found]
+
+    def _extreme(
+        self, name: str, *args: Value, key: Value = None, default: Value = MISSING
+    ) -> Value:
+        x = self.contents(args[0]) if len(args) == 1 else tuple_of(args)
+        if key is None and [(one.many, is_number(one.item)) for one in x.slots] == [(True, True)]:
+            only = x.slots[0].there, term(f"?{name}", x.slots[0].origin)
+            return self._first([only], default, f"takes the {name} of nothing")
+        best: list[tuple[Bool, Value, Value]] = []
+        for there, rank, item in self._ranked(x, key):
+            for has, known_rank, known in best:
+                is_better = self.less(
+                    *((known_rank, rank) if name == "max" else (rank, known_rank))
+                )
+                takes = and_(there, or_(not_(has), is_better))
+                there = or_(there, has)
+                rank, item = merge(takes, rank, known_rank), merge(takes, item, known)
+            best = [(there, rank, item)]
+        found = [(there, item) for there, _, item in best]
+        return self._first(found, default, f"takes the {name} of nothing")
+
+    def _sorted(self, x: Value, *, key: Value = None, reverse: Value = False) -> Mutable:
+        if not isinstance(reverse, bool):
+            raise UnsupportedError("sorts in a variable direction")
+        ranked = self._ranked(x, key)
+        leads = [rank if is_number(rank) else self.subscript(rank, 0) for _, rank, _ in ranked]
+        if sum(type(lead) is int for lead in leads) >= self.width and not reverse:
+            if all(isinstance(item, Struct) for _, _, item in ranked):
+                return Mutable(list, self.path, self._by_buckets(ranked, leads))
+        # An insertion sort: each item moves all that are greater by one place.
+        done: list[tuple[Bool, Value]] = []
+        for there, rank, item in ranked:
+            pair, result = tuple_of((rank, item)), []
+            moved: Case = False, pair
+            for has, known in done:
+                other = self.fixed(known)[0]
+                precedes = self.less(*((other, rank) if reverse else (rank, other)))
+                is_moved = and_(there, or_(not_(has), precedes))
+                result.append(merge(is_moved, merge(*moved, pair), known))
+                moved = is_moved, known
+            result.append(merge(*moved, pair))
+            total = count([*(has for has, _, _ in ranked[: len(done)]), there])
+            done = [(lt(at, total), one) for at, one in enumerate(result)]
+        slots = [ItemSlot(has, _as_one_term(self.fixed(one)[1])) for has, one in done]
+        return Mutable(list, self.path, slots)
+
+    def _by_buckets(
+        self, ranked: Sequence[tuple[Bool, Value, Value]], leads: Sequence[Value]
+    ) -> list[ItemSlot]:
+        """Sort records whose keys begin with different numbers below ``width``: a slot for each.
+
+        A record then keeps its slot, which makes counts far easier for the solver.
+        """
+        buckets: list[list[Case]] = [[] for _ in range(self.width)]
+        for (there, _, item), lead in zip(ranked, map(as_integer, leads), strict=True):
+            assert isinstance(item, Struct)
+            is_outside = or_(lt(lead, 0), le(self.width, lead))
+            self.problem(and_(there, is_outside), "sorts records by a number that is out of range")
+            for at, bucket in enumerate(buckets):
+                if (is_here := and_(there, eq(lead, at))) is not False:
+                    is_taken = or_(*(other for other, _ in bucket))
+                    self.problem(and_(is_here, is_taken), "sorts two records with the same number")
+                    fields = {name: at if x is lead else x for name, x in item.fields.items()}
+                    bucket.append((is_here, dataclasses.replace(item, fields=fields)))
+        return [ItemSlot(or_(*(c for c, _ in one)), first_of(one)) for one in buckets if one]
+
+
+def _as_one_term(x: Value) -> Value:
+    """Hide the many cases of a sorted number, by which each comparison would be split."""
+    return term("+", x, 0) if isinstance(x, Expr) and x.op == "ite" and not x.is_bool else x

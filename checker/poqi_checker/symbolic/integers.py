@@ -1,0 +1,115 @@
+"""Arithmetic, and integers as sets of bits."""
+
+import ast
+
+from poqi_checker.symbolic.paths import Paths
+from poqi_checker.symbolic.source import UnsupportedError
+from poqi_checker.symbolic.terms import (
+    Bool,
+    Int,
+    add,
+    and_,
+    count,
+    eq,
+    fresh,
+    ite,
+    le,
+    lt,
+    natural,
+    not_,
+    or_,
+    term,
+    times,
+)
+from poqi_checker.symbolic.values import (
+    Mask,
+    Value,
+    as_integer,
+    as_mask,
+    divided,
+    first_of,
+    is_truth,
+)
+
+_LONGEST_SHIFT = 4096
+
+
+class Integers(Paths):
+    """The operators of ``int``.  Bit operations are exact in the lowest ``width`` bits."""
+
+    def __init__(self, width: int) -> None:
+        super().__init__()
+        self.width = width
+
+    def integer(self, x: Value) -> Int:
+        """Return the term of a value that must be a number."""
+        return as_integer(self.each(x, as_integer))
+
+    def arithmetic(self, op: ast.operator, a: Value, b: Value) -> Value:
+        """Apply a binary operator to two numbers."""
+        if isinstance(op, ast.BitOr | ast.BitAnd):
+            return self._bitwise(a, b, is_or=isinstance(op, ast.BitOr))
+        if isinstance(op, ast.LShift | ast.RShift):
+            self.problem(lt(by := as_integer(b), 0), "shifts by a negative number")
+            return self._left(a, by) if isinstance(op, ast.LShift) else self._right(a, by)
+        a, b = as_integer(a), as_integer(b)
+        if isinstance(op, ast.Add | ast.Sub):
+            return add(a, b if isinstance(op, ast.Add) else times(-1, b))
+        if isinstance(op, ast.Mult):
+            if isinstance(a, int):
+                return times(a, b)
+            return times(b, a) if isinstance(b, int) else term("?product", a, b)
+        if isinstance(op, ast.FloorDiv | ast.Mod):
+            self.problem(eq(b, 0), "divides by zero")
+            unknown = ite(eq(b, 1), a, term("?quotient", a, b)), term("?remainder", a, b)
+            results = divided(a, b) if isinstance(b, int) and b > 0 else unknown
+            return results[isinstance(op, ast.Mod)]
+        raise UnsupportedError(f"uses the operator {type(op).__name__}")
+
+    def _bitwise(self, a: Value, b: Value, *, is_or: bool) -> Value:
+        join = or_ if is_or else and_
+        if is_truth(a) and is_truth(b):
+            return join(a, b)
+        if type(a) is int and type(b) is int:
+            return a | b if is_or else a & b
+        a, b = as_mask(a, self.width), as_mask(b, self.width)
+        alone = (b.high, a.high) if is_or else (0, 0)
+        high = ite(eq(a.high, 0), alone[0], ite(eq(b.high, 0), alone[1], fresh()))
+        bits = [join(*pair) for pair in zip(a.bits, b.bits, strict=True)]
+        return Mask(bits, 0 if not is_or and 0 in (a.high, b.high) else high)
+
+    def _left(self, a: Value, by: Int) -> Value:
+        if isinstance(by, int) and by < _LONGEST_SHIFT:
+            return times(1 << by, as_integer(a))
+        if as_integer(a) != 1:
+            raise UnsupportedError("shifts something else than 1 to the left by a variable")
+        high = ite(lt(by, self.width), 0, add(natural(fresh()), 1))
+        return Mask([eq(by, place) for place in range(self.width)], high)
+
+    def _right(self, a: Value, by: Int) -> Value:
+        if isinstance(by, int) and by < _LONGEST_SHIFT and not isinstance(a, Mask):
+            return divided(as_integer(a), 1 << by)[0]
+        a, places = as_mask(a, self.width), range(self.width)
+        if by == self.width:
+            return a.high
+        is_wide, bits = not_(eq(a.high, 0)), list[Bool]()
+        for place in places:
+            inside = (and_(eq(by, source - place), a.bits[source]) for source in places[place:])
+            outside = and_(is_wide, le(self.width - place, by), fresh(is_bool=True))
+            bits.append(or_(*inside, outside))
+        return Mask(bits, ite(is_wide, fresh(), 0))
+
+    def bit_count(self, x: Value) -> Int:
+        """Return ``x.bit_count()``."""
+        if isinstance(x, int):
+            return x.bit_count()
+        x = as_mask(x, self.width)
+        return ite(eq(x.high, 0), count(x.bits), natural(fresh()))
+
+    def bit_length(self, x: Value) -> Int:
+        """Return ``x.bit_length()``."""
+        if isinstance(x, int):
+            return x.bit_length()
+        x = as_mask(x, self.width)
+        highest = [(bit, place + 1) for place, bit in enumerate(x.bits)][::-1]
+        return ite(eq(x.high, 0), as_integer(first_of([*highest, (True, 0)])), natural(fresh()))

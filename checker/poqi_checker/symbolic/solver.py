@@ -1,0 +1,145 @@
+"""Ask z3 about terms, within a limit of its counted work, which is the same on every machine."""
+
+import math
+import operator
+from collections.abc import Callable, Collection, Container, Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor, wait
+
+import z3
+
+from poqi_checker.budget import check_budget
+from poqi_checker.symbolic.terms import Bool, Expr, Int
+
+_MEANINGS: dict[str, Callable[[Sequence[int]], int]] = {
+    "not": lambda args: not args[0],
+    "and": all,
+    "ite": lambda args: args[1] if args[0] else args[2],
+    "=": lambda args: operator.eq(*args),
+    "<=": lambda args: args[0] <= args[1],
+    "+": sum,
+    "unary": sum,
+    "*": math.prod,
+    "div": lambda args: args[0] // args[1],
+    "mod": lambda args: args[0] % args[1],
+}
+
+
+class OutOfWorkError(Exception):
+    """z3 has used up its work without an answer."""
+
+
+def checked(solver: z3.Solver | z3.Optimize, *assumptions: z3.BoolRef) -> z3.CheckSatResult:
+    """Run ``solver`` in a second thread, so that Ctrl-C and the time limit still work.
+
+    In the main thread, z3 would catch Ctrl-C itself, and answer "unknown".
+    """
+    solver.set("ctrl_c", False)
+    with ThreadPoolExecutor(1) as thread:
+        found = thread.submit(solver.check, *assumptions)
+        try:
+            while not wait([found], 0.05).done:
+                check_budget()
+        finally:
+            while not found.done():  # An interrupt is lost if z3 has not begun yet.
+                solver.ctx.interrupt()
+                wait([found], 0.05)
+        return found.result()
+
+
+class Solver:
+    """Whether conditions can be true, given some facts."""
+
+    def __init__(self, facts: Bool, work: int) -> None:
+        """Each question may take ``work`` units of z3's own count (``rlimit``)."""
+        self._solver = z3.SimpleSolver(ctx=z3.Context())
+        self._solver.set("rlimit", work, "arith.solver", 2, "relevancy", 0)
+        self._defined: set[Expr] = set()
+        self._declared: set[str] = set()
+        self.assume(facts)
+
+    def assume(self, fact: Bool) -> None:
+        """Add a fact."""
+        self._solver.from_string(f"{self._definitions([fact])}(assert {_name(fact)})")
+
+    def model(self, needed: Bool, wishes: Collection[Bool] = ()) -> "Assignment | None":
+        """Return values with which ``needed`` is true, and many ``wishes``; None if there are none.
+
+        Of wishes that contradict each other, the last is given up.
+
+        Raises:
+            OutOfWorkError: z3 does not know.
+        """
+        first, *rest = self._switches([needed, *(one for one in wishes if isinstance(one, Expr))])
+        while (answer := checked(self._solver, first, *rest)) == z3.unsat:
+            core = {one.get_id() for one in self._solver.unsat_core()}
+            blamed = [place for place, one in enumerate(rest) if one.get_id() in core]
+            if not blamed:
+                return None
+            del rest[blamed[-1]]
+        if answer != z3.sat:
+            raise OutOfWorkError
+        return Assignment(self._solver.model())
+
+    def _switches(self, conditions: Sequence[Bool]) -> list[z3.BoolRef]:
+        """Return for each condition a variable of z3 that implies it."""
+        script = self._definitions(conditions)
+        names = [f"only_if_{_name(one)}" for one in conditions]
+        for name, one in zip(names, conditions, strict=True):
+            if name not in self._declared:
+                self._declared.add(name)
+                script += f"(declare-const {name} Bool)(assert (=> {name} {_name(one)}))"
+        self._solver.from_string(script)
+        return [z3.Bool(name, self._solver.ctx) for name in names]
+
+    def _definitions(self, roots: Iterable[Int]) -> str:
+        lines = []
+        for one in _subterms(roots, self._defined):
+            self._defined.add(one)
+            sort, names = "Bool" if one.is_bool else "Int", [*map(_name, one.args)]
+            if one.op.startswith("?") and one.op not in self._declared:
+                self._declared.add(one.op)
+                lines.append(f"(declare-fun {one.op} ({'Int ' * len(names)}) {sort})")
+            body = f"({one.op} {' '.join(names)})" if names else one.op
+            if one.op == "unary":
+                body = f"(+ 0 {' '.join(f'(ite {name} 1 0)' for name in names)})"
+            lines.append(f"(define-fun {_name(one)} () {sort} {body})")
+        return "\n".join(lines)
+
+
+class Assignment:
+    """A value for every term."""
+
+    def __init__(self, model: z3.ModelRef) -> None:
+        self._model = model
+        self._values: dict[Expr, int] = {}
+
+    def __getitem__(self, wanted: Int) -> int:
+        if isinstance(wanted, int):
+            return wanted
+        for one in _subterms([wanted], self._values):
+            args = [self._values[arg] if isinstance(arg, Expr) else arg for arg in one.args]
+            is_known = one.op in _MEANINGS
+            self._values[one] = _MEANINGS[one.op](args) if is_known else self._unknown(one, args)
+        return self._values[wanted]
+
+    def _unknown(self, one: Expr, args: Sequence[int]) -> int:
+        integer, truth = z3.IntSort(self._model.ctx), z3.BoolSort(self._model.ctx)
+        function = z3.Function(one.op, *[integer] * len(args), truth if one.is_bool else integer)
+        found = self._model.eval(function(*args), model_completion=True)
+        return bool(z3.is_true(found)) if one.is_bool else int(found.as_long())
+
+
+def _subterms(roots: Iterable[Int], known: Container[Expr]) -> list[Expr]:
+    """Return the parts of ``roots`` that are not ``known``, each after its own parts."""
+    found, left = set[Expr](), list(roots)
+    while left:
+        if isinstance(one := left.pop(), Expr) and one not in found and one not in known:
+            found.add(one)
+            left += one.args
+    return sorted(found, key=lambda one: one.serial)
+
+
+def _name(one: Int) -> str:
+    if isinstance(one, Expr):
+        return f"t{one.serial}"
+    return str(one).lower() if one >= 0 else f"(- {-one})"

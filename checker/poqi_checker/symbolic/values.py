@@ -1,0 +1,251 @@
+"""Symbolic values, and how two of them are merged.
+
+An integer or truth value is a term.  Other constants of the program, such as None, texts, members
+of enums, classes and functions, stand for themselves.
+"""
+
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import count, zip_longest
+from typing import NamedTuple, TypeAlias, TypeGuard
+
+from poqi_checker.symbolic.source import UnsupportedError
+from poqi_checker.symbolic.terms import Bool, Expr, Int, add, and_, eq, if_, ite, not_, term, times
+
+Value: TypeAlias = object
+Case: TypeAlias = tuple[Bool, Value]
+"""A value, and the condition under which it applies."""
+Path: TypeAlias = frozenset[Expr]
+"""The conditions under which a part of the code runs."""
+
+serials = count()
+"""Tells which of two mutable values is the older one."""
+
+
+@dataclass(eq=False)
+class Either:
+    """One of several values of different kinds; exactly one condition is true."""
+
+    cases: list[Case]
+
+
+@dataclass(eq=False)
+class Struct:
+    """A named tuple or a frozen data class; ``identity`` is for the operator ``is``."""
+
+    cls: type
+    fields: dict[str, Value]
+    identity: Int
+
+
+class ItemSlot(NamedTuple):
+    """A place in a container, which holds ``item`` if ``there`` is true.
+
+    If ``many`` is true, it holds a block of one or more items, of which ``item`` is any one.
+    Blocks with the same ``origin`` are equal.
+    """
+
+    there: Bool
+    item: Value
+    many: Bool = False
+    origin: Int = 0
+
+
+@dataclass(eq=False)
+class Items:
+    """A tuple, range or set.  ``merged`` has its two sources, from which its number follows."""
+
+    slots: list[ItemSlot]
+    cls: type = tuple
+    merged: "tuple[Bool, Items, Items] | None" = None
+
+
+@dataclass(eq=False)
+class Shape:
+    """A type of tuples of any length; ``known`` items have a slot of their own in an iteration."""
+
+    item: Callable[[Int, Int], Value]
+    """Returns an item, given the number of the tuple and an index."""
+    known: int
+
+
+@dataclass(eq=False)
+class Vector:
+    """A tuple of any length.  Tuples are equal if and only if their numbers are."""
+
+    shape: Shape
+    number: Int
+
+
+@dataclass(eq=False)
+class Mask:
+    """An integer that is used as a set: its lowest bits, and what a shift by these leaves."""
+
+    bits: list[Bool]
+    high: Int
+
+
+@dataclass(eq=False)
+class Opaque:
+    """A value that can only be passed on, or compared with another that has this ``name``."""
+
+    name: str
+    number: Int
+    attributes: tuple[str, ...] = ()
+    """The names of its attributes that are integers."""
+
+
+@dataclass(eq=False)
+class Binding:
+    """A variable or attribute: each value that was assigned to it, with the path."""
+
+    writes: list[tuple[Path, Value]] = field(default_factory=list)
+
+
+@dataclass(eq=False)
+class Mutable:
+    """A list, a dictionary, whose items are pairs, or an instance of a class with ``__slots__``.
+
+    ``born`` is the path on which it was made; None for a global one, which must not be changed.
+    """
+
+    cls: type
+    born: Path | None
+    slots: list[ItemSlot] = field(default_factory=list)
+    cells: dict[str, Binding] = field(default_factory=dict)
+    serial: int = field(default_factory=lambda: next(serials))
+
+
+@dataclass(eq=False)
+class Lazy:
+    """A generator or other iterator.  It runs as a whole when it is used, and can be used once."""
+
+    run: Callable[[], Items] | None
+
+
+@dataclass(eq=False)
+class Native:
+    """A function that takes and returns symbolic values."""
+
+    run: object
+
+
+def is_truth(x: Value) -> TypeGuard[Bool]:
+    """Return whether ``x`` is a ``bool``."""
+    return type(x) is bool or (isinstance(x, Expr) and x.is_bool)
+
+
+def is_number(x: Value) -> bool:
+    """Return whether ``x`` is an ``int`` or a ``bool``."""
+    return type(x) in (int, bool, Expr, Mask)
+
+
+def cases_of(x: Value) -> list[Case]:
+    """Return the alternatives of ``x``; only an :class:`Either` has several."""
+    return x.cases if isinstance(x, Either) else [(True, x)]
+
+
+def leaves_of(x: Value) -> Iterator[Value]:
+    """Yield the parts of ``x`` that are no alternatives, records or tuples of known items."""
+    if isinstance(x, Either | Struct):
+        for part in x.fields.values() if isinstance(x, Struct) else (one for _, one in x.cases):
+            yield from leaves_of(part)
+    elif isinstance(x, Items) and x.cls is tuple:
+        for slot in x.slots:
+            yield from leaves_of(slot.item)
+    else:
+        yield x
+
+
+def tuple_of(items: Iterable[Value]) -> Items:
+    """Return a tuple whose length is known."""
+    return Items([ItemSlot(True, item) for item in items])
+
+
+def class_of(x: Value) -> type:
+    """Return ``type(x)``."""
+    if is_number(x):
+        return bool if is_truth(x) else int
+    if isinstance(x, Opaque | Lazy | Native | Either):
+        raise UnsupportedError(f"looks into {getattr(x, 'name', 'a generator or function')}")
+    if isinstance(x, Struct | Items | Mutable):
+        return x.cls
+    return tuple if isinstance(x, Vector) else type(x)
+
+
+def as_integer(x: Value) -> Int:
+    """Return the term of a number."""
+    if isinstance(x, Mask):
+        low = (ite(bit, 1 << place, 0) for place, bit in enumerate(x.bits))
+        return add(*low, times(1 << len(x.bits), x.high))
+    if is_truth(x):
+        return ite(x, 1, 0)
+    if isinstance(x, Expr) or type(x) is int:
+        return x
+    raise UnsupportedError(f"takes a {class_of(x).__name__} for an integer")
+
+
+def divided(a: Int, b: int) -> tuple[Int, Int]:
+    """Return ``divmod(a, b)`` for a positive ``b``, for which z3 rounds as Python does."""
+    return divmod(a, b) if isinstance(a, int) else (term("div", a, b), term("mod", a, b))
+
+
+def as_mask(x: Value, width: int) -> Mask:
+    """Return a number as its ``width`` lowest bits and the rest."""
+    if isinstance(x, Mask):
+        return x
+    whole = as_integer(x)
+    bits = [eq(divided(divided(whole, 1 << place)[0], 2)[1], 1) for place in range(width)]
+    return Mask(bits, divided(whole, 1 << width)[0])
+
+
+def merge(condition: Bool, a: Value, b: Value) -> Value:
+    """Return ``a if condition else b``."""
+    if a is b or not isinstance(condition, Expr):
+        return b if condition is False else a
+    if isinstance(a, Either) or isinstance(b, Either) or _kind(a) != _kind(b):
+        left, right = ({_kind(x): ItemSlot(c, x) for c, x in cases_of(side)} for side in (a, b))
+        slots = (_merge_slot(condition, left.get(kind), right.get(kind)) for kind in left | right)
+        return Either([(slot.there, slot.item) for slot in slots])
+    if isinstance(a, Struct) and isinstance(b, Struct):
+        fields = {name: merge(condition, x, b.fields[name]) for name, x in a.fields.items()}
+        return Struct(a.cls, fields, ite(condition, a.identity, b.identity))
+    if isinstance(a, Items) and isinstance(b, Items):
+        pairs = zip_longest(a.slots, b.slots)
+        return Items([_merge_slot(condition, *pair) for pair in pairs], a.cls, (condition, a, b))
+    if isinstance(a, Vector | Opaque) and isinstance(b, Vector | Opaque):
+        return replace(a, number=ite(condition, a.number, b.number))
+    if is_truth(a) and is_truth(b):
+        return if_(condition, a, b)
+    if widths := [len(x.bits) for x in (a, b) if isinstance(x, Mask)]:
+        a, b = as_mask(a, widths[0]), as_mask(b, widths[0])
+        bits = [if_(condition, *pair) for pair in zip(a.bits, b.bits, strict=True)]
+        return Mask(bits, ite(condition, a.high, b.high))
+    return ite(condition, as_integer(a), as_integer(b))
+
+
+def first_of(cases: Sequence[Case]) -> Value:
+    """Return the value of the first case whose condition is true, or else of the last one."""
+    result = cases[-1][1]
+    for condition, x in reversed(cases[:-1]):
+        result = merge(condition, x, result)
+    return result
+
+
+def _kind(x: Value) -> Hashable:
+    """Return what two values must have in common to be merged part by part."""
+    if isinstance(x, Vector | Opaque):
+        return x.shape if isinstance(x, Vector) else x.name
+    return class_of(x) if is_number(x) or isinstance(x, Struct | Items) else id(x)
+
+
+def _merge_slot(condition: Bool, a: ItemSlot | None, b: ItemSlot | None) -> ItemSlot:
+    if a is None:
+        assert b is not None
+        return b._replace(there=and_(not_(condition), b.there))
+    if b is None:
+        return a._replace(there=and_(condition, a.there))
+    there, many = if_(condition, a.there, b.there), if_(condition, a.many, b.many)
+    return ItemSlot(
+        there, merge(condition, a.item, b.item), many, ite(condition, a.origin, b.origin)
+    )
