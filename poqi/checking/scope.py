@@ -5,7 +5,10 @@ from dataclasses import replace
 from poqi.checking.scope_table import scope_table
 from poqi_checker.budget import STOP_REASONS, Resource
 from poqi_checker.instance import pattern_text
-from poqi_checker.poqi_protocol.conformance.explanation import bounds_in_words
+from poqi_checker.poqi_protocol.conformance.explanation import (
+    only_tested_of_the_code,
+    proved_of_the_code,
+)
 from poqi_checker.poqi_protocol.evidence.engine import proof_covers
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
 from poqi_checker.question import Question
@@ -96,23 +99,24 @@ def _searched_for(answer: QuestionResult, result: PropertyResult, extent: str) -
 
 
 def proved_part(question: Question, answer: QuestionResult) -> str:
-    """Name what the answer takes from a proof, which is about a model and not about the code."""
-    if CheckMethod.PROOF not in answer.methods:
+    """Say what is proved of the code, and which proof of a model that lets the answer use."""
+    if not answer.rests_on_proof:
         return ""
+    of_the_code = f"of the code: {proved_of_the_code(question.config)}"
+    if CheckMethod.PROOF not in answer.methods:
+        return of_the_code
     if question.config.has_ballots:
-        return "of a model, for any number of ballots: agreement on the predictions, by poqi prove"
-    return "of a model: the broadcast, by Dolev and Strong (1983)"
+        return f"{of_the_code}; so nodes agree on the predictions, by poqi prove"
+    return f"{of_the_code}; so it is the broadcast of Dolev and Strong (1983)"
 
 
 def link_in_words(question: Question, answer: QuestionResult) -> str:
-    """Say how far the code was compared with the model of a proof; empty if none was used."""
-    if not answer.rests_on_proof:
-        return ""
-    return f"the code takes only the model's steps: {bounds_in_words(question.config)}"
+    """Say what the conformance check has only tested; empty if nothing."""
+    return only_tested_of_the_code(question.config) if answer.rests_on_proof else ""
 
 
 def tested(question: Question, answer: QuestionResult) -> str:
-    """Say what was tried on the code: the conformance check, and random runs."""
+    """Say what was only tried on the code: beyond the conformance check, and in random runs."""
     if not (answer.random_runs and _has_holds(answer)):
         return ""
     runs = counted(answer.random_runs, "random run")
@@ -130,9 +134,11 @@ def _proved_in_a_sentence(question: Question, answer: QuestionResult) -> str:
         how = "which is proved of a model for every N and f (poqi prove)"
     elif CheckMethod.BROADCAST in answer.methods:
         how = "which was searched with all nodes together, by sample and author"
+    rest = link_in_words(question, answer)
     return (
         f"; honest nodes agree on a set of predictions, {how}, and the search covers what follows "
-        f"from each set; the code was checked for {bounds_in_words(question.config)}"
+        f"from each set; proved of the code: {proved_of_the_code(question.config)}"
+        f"{rest and '; only tested: '}{rest}"
     )
 
 
@@ -161,7 +167,7 @@ def _length_of_sample(question: Question, each: str = "per sample") -> str:
     """Describe the bound on the views or ballots of a sample."""
     if question.config.has_ballots:
         if proof_covers(question):
-            return "any number of ballots in the model"
+            return "any number of ballots"
         return f"{counted(question.ballots_a_sample, 'ballot')} {each}"
     views = question.views_a_sample
     conflict = " (up to a conflict)" if views == question.config.conflict_after else ""

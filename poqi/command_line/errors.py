@@ -31,7 +31,6 @@ _EXTRAS = {
     "resvg_py": "pictures",
     "torch": "runner",
     "torchvision": "runner",
-    "z3": "prove",
     **dict.fromkeys(
         ("aiohttp", "cryptography", "msgspec", "nacl", "PIL", "tenacity", "uvloop"), "cluster"
     ),

@@ -1,4 +1,4 @@
-"""The guards that the link evaluates on the code are those that z3 gets.
+"""The guards that the conformance check evaluates on the code are those that z3 gets.
 
 Both are evaluated on random states of the model, with three nodes, three ballots and two values.
 """

@@ -103,7 +103,6 @@ def test_misuse_is_told_in_one_line_with_exit_status_2(
 @pytest.mark.parametrize(
     ("command", "package", "extra"),
     [
-        ("prove", "z3", "prove"),
         ("cluster status lab", "msgspec", "cluster"),
         ("paper train --network vgg11 --output w", "torch", "runner"),
         ("paper outputs --weights w --output o.npz", "torch", "runner"),

@@ -19,10 +19,8 @@ for every possible set of evidence.
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
-from fractions import Fraction
 from functools import lru_cache, partial
-from itertools import combinations, product, repeat
-from random import Random
+from itertools import combinations, product
 
 from poqi_checker.instance import Instance, Pattern, QuestionError
 from poqi_checker.poqi_protocol.analyses.outcomes import counts_answers, possible_outcomes
@@ -34,17 +32,11 @@ from poqi_checker.poqi_protocol.compositional.search import OneSampleSearch
 from poqi_checker.poqi_protocol.compositional.view import ExploredViews
 from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
 from poqi_checker.poqi_protocol.conformance.link import forbidden_step
-from poqi_checker.poqi_protocol.results.cache import cached_on_disk, notice_edits
+from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.question import Question
 from poqi_core.config import Config
-from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.messages.prediction import ABSTAINS, Label
-from poqi_core.node.step_outputs import Conflicted, Decided
-from poqi_core.protocols.outcome_from_evidence import compute_outcome
 from poqi_core.readings import HARDENED, PAPER, Readings
-
-_TRIALS = 300
-"""Number of random votes in which the core must decide by plurality."""
 
 
 @dataclass(frozen=True)
@@ -247,10 +239,12 @@ def _predicted(pattern: Pattern) -> frozenset[Label]:
 class RepairedProtocol:
     """Worst-case analysis of single samples under the repaired protocol."""
 
-    def __init__(self, nodes: int, faults: int, readings: Readings = HARDENED) -> None:
+    def __init__(
+        self, nodes: int, faults: int, readings: Readings = HARDENED, workers: int = 1
+    ) -> None:
         """Prepare to compute worst cases for a cluster of ``nodes`` nodes.
 
-        Up to ``faults`` of the nodes can be faulty.
+        Up to ``faults`` of the nodes can be faulty.  ``workers`` share the conformance check.
 
         Raises:
             QuestionError: the theorem that honest nodes agree on evidence does not apply, for
@@ -264,7 +258,7 @@ class RepairedProtocol:
             raise QuestionError(
                 f"agreement on evidence needs N >= 3f+1, but {nodes} < {3 * faults + 1}"
             )
-        step = forbidden_step(self._config)
+        step = forbidden_step(self._config, workers)
         if step is not None or not compares_labels(self._config):
             why = "" if step is None else f": {step_in_words(step)}"
             raise QuestionError(
@@ -276,7 +270,10 @@ class RepairedProtocol:
     @property
     def takes_most_votes(self) -> bool:
         """True if the core decides by plurality, so that counting gives the worst case."""
-        return self._config.counts_votes and _decides_by_plurality(self._config)
+        # The conformance check has shown the plurality, for the support of each size of evidence.
+        config = self._config
+        sizes = range(config.nodes - config.faults, config.nodes + 1)
+        return config.counts_votes and len(set(map(config.support, sizes))) == 1
 
     def canonical(self, pattern: Pattern) -> tuple[Pattern, tuple[Label, ...]]:
         """Convert ``pattern`` to a canonical form, so that equivalent patterns can share a result.
@@ -324,25 +321,3 @@ class RepairedProtocol:
                     for node, label in enumerate(pattern)
                 )
                 yield from product(*choices)
-
-
-@cached_on_disk
-def _decides_by_plurality(config: Config) -> bool:
-    """Try the core, which may have been edited, on random evidence and rewards."""
-    random = Random(0)
-    for _ in range(_TRIALS):
-        size, labels = random.randint(config.evidence_size, config.nodes), random.randint(1, 4)
-        odds = [random.random() ** 2 for _ in range(labels + 1)]
-        said = random.choices(range(ABSTAINS, labels), odds, k=size)
-        nodes = sorted(random.sample(range(config.nodes), size))
-        evidence = tuple(map(SignedPrediction, nodes, repeat(0), said))
-        rewards = tuple(Fraction(random.randint(1, 9)) for _ in range(config.nodes))
-        facts = compute_outcome(config, nodes[0], rewards, 0, evidence).facts
-        needed = max(config.support(config.nodes), *map(said.count, range(labels)))
-        leaders = {label for label in range(labels) if said.count(label) >= needed}
-        decided = {fact.label for fact in facts if isinstance(fact, Decided)}
-        in_conflict = any(isinstance(fact, Conflicted) for fact in facts)
-        is_leader = decided <= leaders and bool(decided) == bool(leaders)
-        if not is_leader or in_conflict == (len(leaders) == 1):
-            return False
-    return True

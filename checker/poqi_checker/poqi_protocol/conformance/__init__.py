@@ -1,9 +1,9 @@
-"""The link between the proofs and the protocol's code, which may have been edited.
+"""The conformance check: the code, which may have been edited, takes only the proof's steps.
 
-Before a verdict rests on a proof, one node goes through every state that it can reach within small
-bounds.  In each state it gets every message within them: the valid ones, and each of those with one
-field wrong.  Every step must be a step of the proved model, with its outputs and its next state.
+The real ``step`` is executed symbolically (:mod:`poqi_checker.symbolic`) from any state with an
+invariant, for any event.  z3 shows that the invariant is kept, and that the step meets its
+obligations.  Invariant and obligations are plain Python, so CPython confirms each refutation.
 
-:mod:`.link` is the entry, and :mod:`.exploration` has the search.  :mod:`.ballots` and
-:mod:`.broadcast` say which steps each proof allows, and :mod:`.settling` what follows a decision.
+What is proved stands in :mod:`.invariant`, :mod:`.obligations`, :mod:`.ballots`, :mod:`.broadcast`
+and :mod:`.outcome`.  :mod:`.link` is the entry.
 """

@@ -1,328 +1,233 @@
-"""The steps that the proof of agreement allows a node of the profile ``hardened``.
+"""What a step of the profile ``hardened`` must do, so that it is some steps of the proved model.
 
-A step is allowed if
+Each new signature, and the decision, is an action of the model, and must meet the guard of that
+action (:mod:`.guards`).  The actions count as taken in the order of their ballots; in a ballot, the
+change comes before the prepare, and that before the commit.  Of two changes of a node to one
+ballot, that with the older lock counts.
 
-1. each message that the node signs, and its decision, meets a guard of the proved model;
-2. it quotes and stores only signatures that it held before, has just received, or has just made;
-3. its next state still bounds all that it has signed, and changes nothing outside the ballots.
-
-By 2 and 3, what a state stands for (:mod:`.knowledge`) is true after every run, by induction.  So 1
-can be checked on the state alone, without the path that led there.
+A guard is about all that the node has ever signed.  Its state bounds that: it has left only earlier
+ballots, prepared only up to :func:`.last_prepared`, and committed only up to its lock.  A step must
+keep these bounds true.  The executor reads this module.
 """
 
-from collections.abc import Hashable, Iterator, Sequence
-from functools import cache
+from collections.abc import Collection, Iterator, Sequence
+from typing import NamedTuple
 
-from poqi_checker.poqi_protocol.conformance.ballot_events import BALLOTS, BallotEvents
-from poqi_checker.poqi_protocol.conformance.exploration import NodeModel, NotAllowedError
-from poqi_checker.poqi_protocol.conformance.guards import CONDITIONS, GUARDS, Conjunction, is_true
-from poqi_checker.poqi_protocol.conformance.knowledge import (
-    EVERY_BALLOT,
-    NO_LOCK,
-    NodeKnowledge,
-    OwnPast,
-    Signature,
-    SignatureReader,
-    Signatures,
-    lock_ballot,
-    own_past,
+from poqi_checker.poqi_protocol.conformance.guards import (
+    CONDITIONS,
+    GUARDS,
+    Conjunction,
+    is_true,
 )
-from poqi_checker.poqi_protocol.conformance.settling import Settling, check_state
-from poqi_checker.poqi_protocol.conformance.unknown_fields import known_part
-from poqi_core.config import Config
-from poqi_core.messages.events import Event, Received, Sample
+from poqi_checker.poqi_protocol.conformance.invariant import (
+    NO_LOCK,
+    Demands,
+    LockReport,
+    Signatures,
+    ballot_of,
+    each_of,
+    is_valid,
+    last_prepared,
+    report_of,
+)
+from poqi_core.messages.events import Event, Received
 from poqi_core.messages.message_types import (
+    BallotChange,
     DecisionProof,
     Evidence,
+    EvidenceCommit,
+    EvidencePrepare,
     Message,
-    PreparedCertificate,
-    author,
+    Proposal,
+    SignedPrediction,
 )
-from poqi_core.messages.prediction import ABSTAINS
-from poqi_core.messages.valid_evidence import is_valid_evidence
-from poqi_core.node.state import BallotLog, NodeState
-from poqi_core.node.step_outputs import Output, Send
-from poqi_traces.text.steps import lock_in_words, message_in_words
-from poqi_traces.text.words import evidence_letters
+from poqi_core.node.state import NodeState
 
-_KINDS_READ = {
-    "prepared": ("prepared", "changed"),
-    "committed": ("prepared",),
-    "changed": (),
-    "decided": ("committed",),
+ACTIONS = tuple(action for action in GUARDS if action != "certify")
+"""The actions that a single node takes."""
+
+_PARTS = {
+    action: tuple(
+        (part, f"misses the condition of {action} that {CONDITIONS[part]}")
+        for part in (guard.parts if isinstance(guard, Conjunction) else (guard,))
+    )
+    for action, guard in GUARDS.items()
+    if action in ACTIONS
 }
-"""What a node signs -> the kinds of signatures on which the guards for it depend."""
 
 
-class BallotModel(NodeModel):
-    """One node of the profile ``hardened``."""
+def ballots_to_try(known: Sequence[int]) -> Collection[int]:
+    """Return the ballots at which a guard can fail; z3 gets any ballot instead."""
+    return {0, *(ballot + more for ballot in known for more in (0, 1) if ballot >= 0)}
 
-    ACTIONS = tuple(action for action in GUARDS if action != "certify")  # No node takes that one.
 
-    def __init__(
-        self, config: Config, node: int, sample: int, ballots: int = BALLOTS, *, agrees: bool = True
-    ) -> None:
-        """Follow the node through ``ballots`` ballots.
+class _Knowledge(NamedTuple):
+    """What a node knows of the model's state as it signs ``acting``: a :class:`.PartialState`."""
 
-        With ``agrees`` False, quorums and locks are left to a search of all nodes.  Only the rest
-        is checked, which such a search needs to treat each sample by itself.
-        """
-        super().__init__(config, node, sample)
-        self._ballots, self._agrees = ballots, agrees
-        self._events = BallotEvents(config, node, self.peers, sample)
-        self._reader = SignatureReader(config)
-        for evidence in self._events.values:
-            self._reader.number(evidence)
-        self._no_ballots = known_part(self.start(sample)).ballots
-        self._settling = Settling(config)
-        self._before: tuple[NodeState | None, Signatures] = None, frozenset()
-        self._after: tuple[NodeState | None, Signatures] = None, frozenset()
-        self._action = cache(self._action_for)
-        self._is_valid_for_core = cache(self._core_accepts)
+    exist: Signatures
+    before: NodeState
+    reports: Sequence[LockReport]
+    acting: object = None
 
-    def start(self, sample: int) -> NodeState:
-        """Return the node as it waits for ``sample``, with the proof that it may have kept."""
-        state = super().start(sample)
-        if sample == self.sample or not self.config.proofs:
-            return state
-        everybody = (1 << self.config.nodes) - 1
-        proof = DecisionProof(self.node, self.sample, 0, self._events.values[0], everybody)
-        return state._replace(proofs=(proof,))
+    @property
+    def quorum(self) -> int:
+        return self.exist.quorum
 
-    def events(self, state: NodeState) -> Iterator[Event]:
-        """Yield the events of :class:`.BallotEvents`."""
-        return self._events.in_state(state)
+    def values_of(self, variable: str) -> Collection[object]:
+        if variable == "m":
+            return range(self.exist.config.nodes)
+        if variable in ("v", "w"):
+            return (None,)  # What is possible does not depend on the evidence.
+        known = [one.lock for one in self.reports] + [one.ballot for one in self.exist.made]
+        return ballots_to_try(known)
 
-    def orbit(self, state: NodeState) -> Hashable | None:
-        """Return ``state`` with numbers of peers in place of their names, and without evidence.
+    def holds(self, relation: str, row: tuple[object, ...], *, surely: bool) -> bool:
+        exist, sample = self.exist, self.before.sample
+        match relation, row:
+            case "below", (int(ballot), int(later)):
+                return ballot < later
+            case _ if not surely:
+                return self._is_possible(relation, row)
+            case "valid", (tuple(evidence),):
+                return is_valid(exist.config, sample, exist.signed, evidence)
+            case "certified", (ballot, evidence):
+                return is_true(GUARDS["certify"], {"b": ballot, "v": evidence}, self)
+            case "prepared", (int(node), int(ballot), tuple(evidence)):
+                return exist.has(EvidencePrepare(node, sample, ballot, evidence))
+            case "committed", (int(node), int(ballot), tuple(evidence)):
+                return exist.has(EvidenceCommit(node, sample, ballot, evidence))
+            case "changed", (node, ballot):
+                return any(one.node == node and one.ballot == ballot for one in self.reports)
+        return False
 
-        Of the evidence that the node has prepared, it keeps whether that is the locked one.
-        """
-        log = state.ballots
-        if not self._is_within_bounds(log):
-            return None
-        candidate, lock = log.candidate, log.lock
-        changes = sorted(
-            (change.ballot, change.node == self.node, lock_ballot(change.lock))
-            for change in log.changes
+    def _is_possible(self, relation: str, row: tuple[object, ...]) -> bool:
+        """Return False only if the relation cannot hold; all but reports are the node's own."""
+        log = self.before.ballots
+        match relation, row:
+            case "prepared", (_, int(ballot), _):
+                return ballot <= last_prepared(log) or self._signs(EvidencePrepare, ballot)
+            case "committed", (_, int(ballot), _):
+                return ballot <= ballot_of(log.lock) or self._signs(EvidenceCommit, ballot)
+            case "left", (_, int(ballot)):
+                return ballot < log.ballot
+            case "reported", (node, ballot, int(lock)):
+                return not any(
+                    one.node == node and one.ballot == ballot and one.lock < lock
+                    for one in self.reports
+                )
+        return relation != "decided"  # A node decides at most once in a step, and then moves on.
+
+    def _signs(self, vote: type, ballot: int) -> bool:
+        return any(
+            isinstance(one, vote) and one.ballot == ballot and one != self.acting
+            for one in self.exist.made
         )
-        votes = candidate and (
-            lock is not None and lock.evidence == candidate.evidence,
-            self._count(candidate.prepares),
-            self._count(candidate.commits),
-            candidate._replace(evidence=(), prepares=0, commits=0),
-        )
-        return (
-            state.prediction,
-            log._replace(collected=(), changes=(), candidate=None, lock=None),
-            tuple(sorted(signed.node == self.node for signed in log.collected)),
-            tuple(changes),
-            votes,
-            lock_ballot(lock),
-        )
-
-    def _is_within_bounds(self, log: BallotLog) -> bool:
-        latest = max([log.ballot, *(change.ballot for change in log.changes)])
-        if latest >= self._ballots:
-            return False
-        counted = sum({1 << signed.node for signed in log.collected})
-        if log.candidate is not None:
-            if self._reader.number(log.candidate.evidence) >= len(self._events.values):
-                return False
-            counted |= log.candidate.prepares | log.candidate.commits
-        # Changes for later ballots, beside all counts of votes, would take four times as long.
-        return latest == log.ballot or not counted & ~(1 << self.node)
-
-    def _count(self, mask: int) -> tuple[int, int]:
-        return mask.bit_count(), mask >> self.node & 1
-
-    def check_ignored(self, state: NodeState, event: Event) -> None:
-        """Do nothing: the proof is about safety, so a node may ignore any event."""
-
-    def check(
-        self, before: NodeState, event: Event, after: NodeState, outputs: Sequence[Output]
-    ) -> None:
-        """Check the three conditions for one step."""
-        prediction = before.prediction
-        if prediction is None and isinstance(event, Sample) and event.index == before.sample:
-            prediction = event.prediction
-        held, past = self._held(before, event), own_past(before.ballots)
-        if isinstance(prediction, int):
-            held |= {Signature("predicted", self.node, before.sample, 0, prediction)}
-        sent = [one.message for one in outputs if isinstance(one, Send)]
-        unsent = self._unsent(before, after, sent, held)
-        for message in sent:
-            if message not in before.proofs:
-                held, past = self._keeps(unsent, held, past)
-                held, past = self._signs(message, before.sample, held, past)
-        held, past = self._keeps(unsent, held, past)
-        evidence = self._settling.evidence_of(before, after, outputs)
-        if evidence is not None:
-            self._decides(evidence, before.sample, held, past)
-            return
-        unchanged = before._replace(
-            prediction=prediction, ballots=after.ballots, answered=after.answered
-        )
-        check_state(after, unchanged)
-        self._check_stored(before, after, held)
-        self._check_past(own_past(after.ballots), past)
-
-    def _held(self, state: NodeState, event: Event) -> Signatures:
-        """Return the signatures that the node has in ``state``, and the verified in ``event``."""
-        if self._before[0] is not state:
-            if state.prediction is None and state.ballots != self._no_ballots:
-                raise NotAllowedError("has taken part in a ballot before it has its prediction")
-            self._before = state, self._reader.held_in(state.ballots, state.sample)
-        held = self._before[1]
-        if isinstance(event, Received) and event.sender in self.peers:
-            return held | self._reader.verified_in(event)
-        return held
-
-    def _unsent(
-        self, before: NodeState, after: NodeState, sent: Sequence[Message], held: Signatures
-    ) -> list[Signature]:
-        """Return the node's own new votes that it only stores, as a leader may for itself."""
-        if after.ballots is before.ballots or after.sample != before.sample:
-            return []
-        new = self._stored_in(after) - held - {*map(self._reader.of_author, sent)}
-        return sorted(one for one in new if one.node == self.node and one.kind in _KINDS_READ)
-
-    def _stored_in(self, state: NodeState) -> Signatures:
-        if self._after[0] is not state:
-            self._after = state, self._reader.held_in(state.ballots, state.sample)
-        return self._after[1]
-
-    def _keeps(
-        self, unsent: Sequence[Signature], held: Signatures, past: OwnPast
-    ) -> tuple[Signatures, OwnPast]:
-        """Let the node make those of the ``unsent`` signatures that the model allows by now."""
-        for signature in unsent:
-            if signature not in held and self._is_allowed(signature, held, past):
-                held, past = held | {signature}, _past_with(signature, past)
-        return held, past
-
-    def _signs(
-        self, message: Message, sample: int, held: Signatures, past: OwnPast
-    ) -> tuple[Signatures, OwnPast]:
-        """Check that the node may send ``message``; return what it holds and has signed then."""
-        signature = self._reader.of_author(message)
-        is_own = author(message) == self.node and getattr(message, "sample", None) == sample
-        if not is_own:
-            raise NotAllowedError(f"{self._sends(message)} for another sample or node")
-        if not self._reader.quoted_in(message) <= held:
-            raise NotAllowedError(f"{self._sends(message)} with signatures that it has not seen")
-        # To repeat a message is not an action of the model.
-        if signature is None or signature in held:
-            return held, past
-        if signature.kind == "predicted":
-            raise NotAllowedError(f"{self._sends(message)}, which its model has not given")
-        if not self._is_allowed(signature, held, past):
-            missed = self._missed_condition(signature, held, past)
-            raise NotAllowedError(f"{self._sends(message)}, but misses the condition {missed}")
-        return held | {signature}, _past_with(signature, past)
-
-    def _sends(self, message: Message) -> str:
-        return f"sends {message_in_words(message, self.node)}"
-
-    def _decides(self, evidence: Evidence, sample: int, held: Signatures, past: OwnPast) -> None:
-        value = self._reader.number(evidence)
-        is_valid = self._reader.is_valid(value, sample) and self._is_valid_for_core(value, sample)
-        if not (is_valid and self._reader.of_evidence(evidence) <= held):
-            raise NotAllowedError(f"decides the invalid evidence {evidence_letters(evidence)}")
-        ballots = sorted({one.ballot for one in held if one.kind == "committed"})
-        decisions = (Signature("decided", self.node, sample, ballot, value) for ballot in ballots)
-        if not any(self._is_allowed(decision, held, past) for decision in decisions):
-            raise NotAllowedError(
-                f"decides {evidence_letters(evidence)} without the commits of a quorum"
-            )
-
-    def _core_accepts(self, value: int, sample: int) -> bool:
-        """Return whether the checker lists this evidence when it computes all outcomes."""
-        return is_valid_evidence(self.config, sample, self._reader.values[value])
-
-    def _is_allowed(self, signature: Signature, held: Signatures, past: OwnPast) -> bool:
-        if not self._agrees:
-            is_valid = self._reader.is_valid
-            return signature.kind != "prepared" or (
-                signature.ballot > past.prepared and is_valid(signature.about, signature.sample)
-            )
-        kinds = _KINDS_READ[signature.kind]
-        action = self._action(
-            signature, frozenset([one for one in held if one.kind in kinds]), past
-        )
-        if action is not None:
-            self.actions.add(action)
-        return action is not None
-
-    def _action_for(self, signature: Signature, held: Signatures, past: OwnPast) -> str | None:
-        """Return an action of the model by which the node makes ``signature``; None if none."""
-        state = NodeKnowledge(self.config, self._reader, signature.sample, held, past)
-        actions = _actions_for(signature, state, past)
-        return next((name for name, given in actions if is_true(GUARDS[name], given, state)), None)
-
-    def _missed_condition(self, signature: Signature, held: Signatures, past: OwnPast) -> str:
-        """Name the action that comes closest to ``signature``, and what it lacks."""
-        state = NodeKnowledge(self.config, self._reader, signature.sample, held, past)
-        for name, given in _actions_for(signature, state, past)[-1:]:
-            guard = GUARDS[name]
-            for part in guard.parts if isinstance(guard, Conjunction) else (guard,):
-                if not is_true(part, given, state):
-                    return f"of {name} that {CONDITIONS[part]}"
-        return "that it goes through the ballots in their order"
-
-    def _check_stored(self, before: NodeState, after: NodeState, held: Signatures) -> None:
-        """Check that the next state holds only true signatures, about its own sample."""
-        log = after.ballots
-        for new in sorted(self._stored_in(after) - self._before[1]):
-            what = f"that node {new.node} has {new.kind} in sample {after.sample}"
-            if new not in held or new.sample != after.sample:
-                raise NotAllowedError(f"records {what}, for which it has no signature")
-            if new.node not in range(self.config.nodes) or new.about < ABSTAINS:
-                raise NotAllowedError(f"records {what}, from a malformed message")
-        # The model would allow a node to store a bad lock and never use it.  But the states with
-        # such locks would be far too many.
-        for change in log.changes:
-            if change.lock is not None and not any(change is old for old in before.ballots.changes):
-                self._check_lock(change.lock, change.ballot, after.sample)
-
-    def _check_lock(self, lock: PreparedCertificate, ballot: int, sample: int) -> None:
-        is_valid = self._reader.is_valid(self._reader.number(lock.evidence), sample)
-        is_signed = lock.signers.bit_count() >= self.config.quorum
-        if not (is_valid and is_signed and 0 <= lock.ballot < ballot):
-            raise NotAllowedError(f"stores an invalid lock ({lock_in_words(lock)})")
-
-    def _check_past(self, stored: OwnPast, true: OwnPast) -> None:
-        if stored.ballot < true.ballot:
-            raise NotAllowedError(f"forgets that it has entered ballot {true.ballot}")
-        if stored.prepared < true.prepared:
-            raise NotAllowedError(f"forgets that it has prepared in ballot {true.prepared}")
-        if stored.committed < true.committed and self._agrees:
-            raise NotAllowedError(f"keeps no lock of its commit in ballot {true.committed}")
 
 
-def _past_with(signature: Signature, past: OwnPast) -> OwnPast:
-    """Return what a node has signed once it has made ``signature``."""
-    if signature.kind == "changed":
-        return past._replace(ballot=signature.ballot)
-    if signature.kind == "prepared":
-        return past._replace(prepared=signature.ballot)
-    return past._replace(committed=max(past.committed, signature.ballot))
+def signatures_made(
+    exist: Signatures, before: NodeState, after: NodeState, sent: Sequence[Message]
+) -> tuple[EvidencePrepare | EvidenceCommit | LockReport, ...]:
+    """Return the node's new signatures: those that it sends, and those that it only counts."""
+    me, sample, log = before.node, before.sample, after.ballots
+    made: list[EvidencePrepare | EvidenceCommit | LockReport] = []
+    made += [one for one in sent if isinstance(one, EvidencePrepare | EvidenceCommit)]
+    made += [report_of(one) for one in sent if isinstance(one, BallotChange)]
+    counted: list[EvidencePrepare | EvidenceCommit | LockReport] = []
+    if (own := next((one for one in log.changes if one.node == me), None)) is not None:
+        counted.append(report_of(own))
+    if log.candidate is not None:
+        counted.append(EvidencePrepare(me, sample, log.ballot, log.candidate.evidence))
+        if log.candidate.commits >> me & 1:
+            counted.append(EvidenceCommit(me, sample, log.ballot, log.candidate.evidence))
+    unsent = [one for one in counted if one not in made and after is not before]
+    return tuple(one for one in (*made, *unsent) if not exist.signed(one))
 
 
-def _actions_for(
-    signature: Signature, state: NodeKnowledge, past: OwnPast
-) -> list[tuple[str, dict[str, int]]]:
-    """Return the actions that could make ``signature``, with their values; the likeliest last."""
-    kind, node, _, ballot, about = signature
-    values = {"n": node, "b": ballot, "v": about}
-    if ballot not in EVERY_BALLOT:
-        return []
-    if kind == "changed":
-        # A second report for a ballot is bounded by the same commits as the first.
-        name = "change-free" if about == NO_LOCK else "change-locked"
-        return [(name, {"n": node, "c": ballot, "d": about})] if ballot >= past.ballot else []
-    if kind != "prepared":
-        return [("commit" if kind == "committed" else "decide", values)]
-    locks = (one for one in EVERY_BALLOT if state.holds("certified", (one, about), surely=True))
-    locked = [("prepare-locked", {**values, "e": lock}) for lock in locks]
-    return [("prepare-free" if ballot else "prepare-first", values), *locked]
+def actions(
+    exist: Signatures, before: NodeState, event: Event, settled: Sequence[Evidence]
+) -> Iterator[tuple[str, object, dict[str, object]]]:
+    """Yield each action of a step: its name, its signature, and the values of its variables."""
+    me, log = before.node, before.ballots
+    got = event.message if isinstance(event, Received) else None
+    held = log.lock, getattr(got, "lock", None), *(change.lock for change in log.changes)
+    locks = [lock for lock in held if lock is not None]
+    for one in each_of(exist.made):
+        if isinstance(one, LockReport):
+            if one.lock == NO_LOCK:
+                yield "change-free", one, {"n": me, "c": one.ballot}
+            else:
+                yield "change-locked", one, {"n": me, "c": one.ballot, "d": one.lock}
+            continue
+        values: dict[str, object] = {"n": me, "b": one.ballot, "v": one.evidence}
+        if isinstance(one, EvidenceCommit):
+            yield "commit", one, values
+        elif one.ballot == 0 or not exist.agrees:
+            yield "prepare-first", one, values
+        else:
+            same = (lock.ballot for lock in locks if lock.evidence == one.evidence)
+            latest = max((ballot for ballot in same if ballot < one.ballot), default=NO_LOCK)
+            if latest < 0:
+                yield "prepare-free", one, values
+            else:
+                yield "prepare-locked", one, {**values, "e": latest}
+    for evidence in each_of(settled):
+        ballot = got.ballot if isinstance(got, DecisionProof) else log.ballot
+        yield "decide", None, {"n": me, "b": ballot, "v": evidence}
+
+
+def in_ballots(
+    exist: Signatures,
+    before: NodeState,
+    event: Event,
+    after: NodeState,
+    sent: Sequence[Message],
+    settled: Sequence[Evidence],
+) -> Demands:
+    """Yield the obligations of a step that sends ``sent``, and decides the evidence ``settled``."""
+    old, new = before.ballots, after.ballots
+    for message in each_of(sent):
+        yield from _of_message(exist, before, message)
+    for evidence in each_of(settled):
+        is_good = is_valid(exist.config, before.sample, exist.signed, evidence)
+        yield "decides invalid evidence", is_good
+    got = [event.message] if isinstance(event, Received) else []
+    heard = [report_of(one) for one in (*old.changes, *got) if isinstance(one, BallotChange)]
+    reports = [one for one in heard if one.sample == before.sample and exist.signed(one)]
+    reports += [one for one in exist.made if isinstance(one, LockReport)]
+    for action, signature, values in actions(exist, before, event, settled):
+        knowledge = _Knowledge(exist, before, reports, signature)
+        # Without agreement, it remains that a node prepares once in a ballot, and valid evidence.
+        parts = _PARTS[action] if exist.agrees else _PARTS[action][: 2 * (action == ACTIONS[0])]
+        for part, failure in parts:
+            yield failure, is_true(part, values, knowledge)
+    if settled:
+        return
+    yield "returns to an earlier ballot", new.ballot >= old.ballot
+    yield "forgets a prepare", last_prepared(new) >= last_prepared(old)
+    yield "gives up its lock", ballot_of(new.lock) >= ballot_of(old.lock) or not exist.agrees
+    for one in each_of(exist.made):
+        if isinstance(one, LockReport):
+            yield "stays in a ballot that it has left", new.ballot >= one.ballot
+        elif isinstance(one, EvidencePrepare):
+            yield "forgets a prepare", last_prepared(new) >= one.ballot
+        elif exist.agrees:
+            yield "keeps no lock of its commit", ballot_of(new.lock) >= one.ballot
+
+
+def _of_message(exist: Signatures, before: NodeState, message: Message) -> Demands:
+    me, sample = before.node, before.sample
+    if isinstance(message, DecisionProof):
+        yield "sends a proof with signatures that it has not seen", exist.is_proof(message)
+    elif isinstance(message, SignedPrediction):
+        is_own = message.node == me and exist.signed(message)
+        yield "signs a prediction that its model has not given", is_own
+    elif isinstance(message, Proposal | EvidencePrepare | EvidenceCommit | BallotChange):
+        author = message.leader if isinstance(message, Proposal) else message.node
+        yield "signs for another node or sample", author == me and message.sample == sample
+        lock = getattr(message, "lock", None)
+        yield "sends an invalid lock", exist.is_lock(lock, sample, message.ballot - 1)
+        if not isinstance(message, BallotChange):
+            is_good = is_valid(exist.config, sample, exist.signed, message.evidence)
+            yield "sends invalid evidence", is_good
+    else:
+        yield "sends a message of another protocol", False

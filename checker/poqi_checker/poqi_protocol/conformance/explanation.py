@@ -1,12 +1,9 @@
-"""A step that a proof does not allow, and the bounds of the check, in words."""
+"""A step that a proof does not allow, and what the conformance check proves, in words."""
 
-from poqi_checker.poqi_protocol.conformance.ballot_events import BALLOTS
-from poqi_checker.poqi_protocol.conformance.exploration import VALUES_OF_UNKNOWN_FIELDS
-from poqi_checker.poqi_protocol.conformance.link import MOST_NODES, explored_config
-from poqi_checker.poqi_protocol.conformance.unknown_fields import unknown_fields
+from poqi_checker.poqi_protocol.conformance.link import outcome_config, proved_config
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
-from poqi_common.words import joined
 from poqi_core.config import Config
+from poqi_core.node.state import initial
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.text.steps import delivery_in_words
 
@@ -15,7 +12,7 @@ def step_in_words(step: ForbiddenStep) -> str:
     """Say what the node does, and list the events that lead there, one on each line."""
     config, start = step.config, step.start
     does = f"with N={config.nodes} and f={config.faults}, node {start.node} {step.reason}"
-    if not step.events:
+    if not (step.events and step.is_confirmed):
         return does
     # Any sender may be faulty, so none is marked as such; one may not even exist.
     run = Run(config, "asynchronous", start.view, tuple(range(config.nodes + 1)), (), ())
@@ -23,19 +20,27 @@ def step_in_words(step: ForbiddenStep) -> str:
         f"  {number}. {delivery_in_words(Delivery(start.node, event), run)}"
         for number, event in enumerate(step.events, 1)
     ]
-    return "\n".join([f"{does}, in the last of these steps from sample {start.sample}:", *events])
-
-
-def bounds_in_words(config: Config) -> str:
-    """Say how far one node is explored on behalf of ``config``."""
-    explored = explored_config(config)
-    bounds = "3 labels" if config.has_broadcast else f"{BALLOTS} ballots and 2 sets of evidence"
-    size = f"N={explored.nodes}, f={explored.faults}"
-    if config.nodes > MOST_NODES:
-        size += f" (at N={config.nodes} only the thresholds)"
-    if fields := [f"`{field}`" for field in unknown_fields()]:
-        size += (
-            f", and with up to {VALUES_OF_UNKNOWN_FIELDS} values in each state of what the proof "
-            f"does not know: {joined(fields)}"
+    if start == initial(config, start.node, start.view, start.sample):
+        return "\n".join(
+            [f"{does}, in the last of these steps from sample {start.sample}:", *events]
         )
-    return f"one node in every state within {bounds}, with peers counted by symmetry, at {size}"
+    log = start.ballots if config.has_ballots else start.broadcast
+    return "\n".join([f"{does}, from a state that no run may reach:", f"  {log}", *events])
+
+
+def proved_of_the_code(config: Config) -> str:
+    """Say what the conformance check has proved on behalf of ``config``, for which N."""
+    steps, outcome = proved_config(config), outcome_config(config)
+    rounds = "ballots" if config.has_ballots else "rounds"
+    proved = f"every step at N={steps.nodes}, for all {rounds}, samples and labels"
+    return proved if outcome is None else f"{proved}, and the outcome at N={outcome.nodes}"
+
+
+def only_tested_of_the_code(config: Config) -> str:
+    """Say what the conformance check has tested in place of a proof; empty if nothing."""
+    outcome, parts = outcome_config(config), []
+    if proved_config(config).nodes < config.nodes:
+        parts.append("the thresholds")
+    if outcome is None or outcome.nodes < config.nodes:
+        parts.append("the outcome")
+    return f"{' and '.join(parts)} at N={config.nodes}" if parts else ""

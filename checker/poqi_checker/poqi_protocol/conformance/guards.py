@@ -1,7 +1,7 @@
 """The guards of the proved model: when an honest node may sign a prepare, a commit and so on.
 
 The guards are data, so that there is one copy of them.  :mod:`..proofs` gives them to z3, and
-:mod:`.ballots` evaluates them on the steps of the protocol's code, without z3.
+:mod:`.ballots` evaluates them on the steps of the protocol's code.
 
 A variable is one letter, which also gives its sort: ``n`` and ``m`` are nodes, ``b`` to ``e`` are
 ballots, and ``v`` and ``w`` are evidence.  :mod:`..proofs` says what the relations mean.
@@ -79,6 +79,8 @@ _CERTIFIED = Atom("certified", "bv")
 _NOT_LEFT = Negation(Atom("left", "nb"))
 _NO_COMMIT = _never("bv", *_COMMITTED_BEFORE)
 _NO_LATER_COMMIT = _never("bv", *_COMMITTED_BEFORE, Atom("below", "db"))
+_COMMITS = InQuorum(Atom("committed", "mbv"))
+_UNDECIDED = _never("cw", Atom("decided", "ncw"))
 
 CONDITIONS: Mapping[Formula, str] = {
     _ONCE: "it has prepared nothing in this ballot",
@@ -91,8 +93,10 @@ CONDITIONS: Mapping[Formula, str] = {
     _NOT_LEFT: "it has not left this ballot",
     _NO_COMMIT: "it has committed nothing in earlier ballots",
     _NO_LATER_COMMIT: "its lock is as recent as all that it has committed",
+    _COMMITS: "a quorum has committed the evidence in one ballot",
+    _UNDECIDED: "it has not decided yet",
 }
-"""The parts of the guards for signing, in words."""
+"""The parts of the guards, in words."""
 
 GUARDS: Mapping[str, Formula] = {
     "prepare-first": _all(_ONCE, _VALID, _FIRST),
@@ -102,29 +106,27 @@ GUARDS: Mapping[str, Formula] = {
     "commit": _all(_CERTIFIED, _NOT_LEFT),
     "change-free": _NO_COMMIT,
     "change-locked": _NO_LATER_COMMIT,
-    "decide": _all(InQuorum(Atom("committed", "mbv")), _never("cw", Atom("decided", "ncw"))),
+    "decide": _all(_COMMITS, _UNDECIDED),
 }
 """Action -> its precondition.  ``docs/design/proofs.md`` has them in words."""
 
 
 class PartialState(Protocol):
-    """What is known about a state of the model.
+    """What is known about a state of the model."""
 
-    Attributes:
-        quorum: the least number of nodes in a quorum.
-    """
+    @property
+    def quorum(self) -> int:
+        """The least number of nodes in a quorum."""
 
-    quorum: int
-
-    def values_of(self, variable: str) -> Collection[int]:
+    def values_of(self, variable: str) -> Collection[object]:
         """Return the values over which ``variable`` ranges."""
 
-    def holds(self, relation: str, row: tuple[int, ...], *, surely: bool) -> bool:
+    def holds(self, relation: str, row: tuple[object, ...], *, surely: bool) -> bool:
         """Return whether ``relation`` holds for ``row``: surely, or else possibly."""
 
 
 def is_true(
-    formula: Formula, values: Mapping[str, int], state: PartialState, *, surely: bool = True
+    formula: Formula, values: Mapping[str, object], state: PartialState, *, surely: bool = True
 ) -> bool:
     """Return whether ``formula`` is sure to be true, whatever ``state`` leaves open.
 

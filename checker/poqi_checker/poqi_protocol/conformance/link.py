@@ -1,52 +1,54 @@
-"""Check that the code keeps to a proof: which sizes and nodes are explored for that."""
+"""The entry of the conformance check: which steps are proved at which size, and their cache."""
 
+import os
 from collections.abc import Iterator
+from contextlib import closing, nullcontext
 from dataclasses import replace
-from functools import lru_cache
-from typing import NamedTuple
+from functools import cache
+from typing import TYPE_CHECKING
 
-from poqi_checker.poqi_protocol.conformance.ballot_events import BALLOTS
-from poqi_checker.poqi_protocol.conformance.ballots import BallotModel
-from poqi_checker.poqi_protocol.conformance.broadcast import BroadcastModel
-from poqi_checker.poqi_protocol.conformance.exploration import (
-    SAMPLES,
-    NodeModel,
-    first_forbidden_step,
-)
-from poqi_checker.poqi_protocol.results.cache import cached_on_disk, until_edited
+from poqi_checker.budget import bounded_by, check_budget
+from poqi_checker.poqi_protocol.results.cache import has_passed, note_passes, until_edited
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
+from poqi_common.parallel import in_order
 from poqi_core.config import Config
 from poqi_core.messages.valid_evidence import is_quorum
-from poqi_core.node.state import NodeState, initial
+from poqi_core.node.state import initial
 
-MOST_NODES = 7
-"""The largest N that is explored.  With more nodes, only the thresholds are those of that N."""
+if TYPE_CHECKING:
+    from poqi_checker.poqi_protocol.conformance.steps import StepKind
+
+MOST_NODES = 10
+"""The largest N whose steps z3 proves within about a minute."""
+_STAND_IN = 7
+"""The N that is proved in place of a larger one, and the largest for the outcome."""
+_FEWEST_NODES = 4
+"""The N for the buffer of early messages, and the last that is tried if z3 runs out of work."""
+MOST_PROOFS = 2
+"""The most decision proofs that a node keeps in the proof."""
+_WORK = 1_000_000_000
+"""The limit of z3's counted work for one question, about ten times what the shipped rules need."""
 
 
-class _Bounds(NamedTuple):
-    """What is explored; the last two fields are those of :class:`.BallotModel`."""
-
-    config: Config
-    ballots: int = BALLOTS
-    agrees: bool = True
-
-
-def explored_config(config: Config) -> Config:
-    """Return the configuration in which one node is explored on behalf of ``config``."""
-    nodes, faults = max(config.nodes, 2), config.faults  # A single node sends nothing to check.
-    if nodes > MOST_NODES:
-        nodes, faults = MOST_NODES, (MOST_NODES - 1) // (2 if config.has_broadcast else 3)
-    proofs = min(config.proofs, 1)
-    return Config(nodes, faults, config.readings, samples=SAMPLES, proofs=proofs)
+def _at_most(config: Config, nodes: int) -> Config:
+    """Return ``config``, or else one with that many ``nodes`` and as many faults as they allow."""
+    if config.nodes <= nodes:
+        return config
+    return replace(config, nodes=nodes, faults=(nodes - 1) // (2 if config.has_broadcast else 3))
 
 
 def smallest_config(config: Config) -> Config:
-    """Return ``config`` with at most four nodes, where the link is quickest."""
-    return config if config.nodes <= 4 else replace(config, nodes=4, faults=1)
+    """Return ``config`` at the size at which the check is quickest."""
+    return _at_most(config, _FEWEST_NODES)
 
 
-def forbidden_step(config: Config) -> ForbiddenStep | None:
-    """Return a step of the code that the proof of agreement does not allow; None if there is none.
+def outcome_config(config: Config) -> Config | None:
+    """Return the size at which the outcome is proved on behalf of ``config``; None if it is not."""
+    return _at_most(config, _STAND_IN) if config.orders_labels else None
+
+
+def forbidden_step(config: Config, workers: int = 1) -> ForbiddenStep | None:
+    """Return a step of the code that the proofs may not allow; None if there is none.
 
     A check that has passed is remembered on disk until the code changes.
 
@@ -54,14 +56,19 @@ def forbidden_step(config: Config) -> ForbiddenStep | None:
         ExhaustedError: the budget of the running search is used up.
     """
     reason = next(_wrong_thresholds(config), None)
-    bounds = _Bounds(explored_config(config))
-    # A step shows more than a threshold, but seven nodes may not show it at all.
-    if (reason is None or config.nodes <= MOST_NODES) and not _conforms(bounds):
-        return _explore(bounds)
+    # A step shows more than a threshold, but fewer nodes may not show it at all.
+    if reason is None or config.nodes <= MOST_NODES:
+        if found := _of_outcome(_general(config)) or _of_steps(config, True, workers)[1]:
+            return found
     return None if reason is None else ForbiddenStep(config, initial(config, 0), (), reason)
 
 
-def treats_samples_alone(config: Config, ballots: int) -> bool:
+def proved_config(config: Config) -> Config:
+    """Return the size at which the steps are proved on behalf of ``config``, which has passed."""
+    return _of_steps(config, True, 1)[0]
+
+
+def treats_samples_alone(config: Config) -> bool:
     """Return whether a search of the ballots of one sample can stand for those of all samples.
 
     A node must prepare only valid evidence, and once in a ballot.  It must count no message about
@@ -70,46 +77,97 @@ def treats_samples_alone(config: Config, ballots: int) -> bool:
     Raises:
         ExhaustedError: the budget of the running search is used up.
     """
-    followed = min(ballots, BALLOTS - 1)  # The last ballot is there only for locks.
-    return _conforms(_Bounds(explored_config(config), followed, agrees=False))
+    return _of_steps(_at_most(config, _STAND_IN), False, 1)[1] is None
 
 
-def _models(bounds: _Bounds) -> Iterator[NodeModel]:
-    """Yield the nodes that are explored; they take the first, a middle and the last sample in turn.
-
-    A node's number matters only in which ballot it leads, so there is one node for each ballot.
-    The broadcast has few states, and every node is explored.
-    """
-    config = bounds.config
-    for number in range(max(config.nodes, SAMPLES) if config.has_broadcast else BALLOTS):
-        sample = number % SAMPLES
-        if config.has_broadcast:
-            yield BroadcastModel(config, number % config.nodes, sample)
-        else:
-            node = config.leader(sample, number) % config.nodes
-            yield BallotModel(config, node, sample, bounds.ballots, agrees=bounds.agrees)
-
-
-@cached_on_disk
-def _conforms(bounds: _Bounds) -> bool:
-    return _explore(bounds) is None
+def _general(config: Config) -> Config:
+    """Return ``config`` without what the proofs leave open; one node alone would send nothing."""
+    proofs = min(config.proofs, MOST_PROOFS)
+    return Config(max(config.nodes, 2), config.faults, config.readings, proofs=proofs)
 
 
 @until_edited
-@lru_cache
-def _explore(bounds: _Bounds) -> ForbiddenStep | None:
-    config, taken, earlier = bounds.config, set[str](), list[NodeState]()
-    for model in _models(bounds):
-        step = first_forbidden_step(model, earlier if model.sample else ())
-        if step is not None:
-            return step
-        taken |= model.actions
-        earlier = list(model.settled.values())
-    for action in model.ACTIONS if bounds.agrees else ():
-        if action not in taken:
-            reason = f"never takes the action {action}, and neither does another node"
-            return ForbiddenStep(config, initial(config, 0), (), reason)
+@cache
+def _results() -> dict[tuple[Config, bool], tuple[Config, ForbiddenStep | None]]:
+    return {}
+
+
+def _of_steps(config: Config, agrees: bool, workers: int) -> tuple[Config, ForbiddenStep | None]:
+    """Return the largest size for which z3's work is enough, and what it has found there."""
+    first = _general(config if config.nodes <= MOST_NODES else _at_most(config, _STAND_IN))
+    if (first, agrees) not in _results():
+        for size in dict.fromkeys(
+            _at_most(first, n) for n in (MOST_NODES, _STAND_IN, _FEWEST_NODES)
+        ):
+            is_decided, found = _at_size(size, agrees, workers)
+            if is_decided:
+                break
+        _results()[first, agrees] = size, found
+    return _results()[first, agrees]
+
+
+def _at_size(config: Config, agrees: bool, workers: int) -> tuple[bool, ForbiddenStep | None]:
+    if has_passed(check := ("steps", config, agrees)):
+        return True, None
+    # Lazy import: the result is usually in the cache, and z3 takes a while to load.
+    from poqi_checker.poqi_protocol.conformance import steps
+
+    if (found := steps.wrong_start(config, agrees)) is not None:
+        return True, found
+    buffered = replace(smallest_config(config), keep_early=True)
+    kinds = [*steps.kinds_of(config, agrees)]
+    if agrees:  # The search that needs less has no buffers.
+        kinds += (one for one in steps.kinds_of(buffered, agrees) if not has_passed(one))
+    # A refutation is found soonest among the small formulas.
+    kinds.sort(key=lambda kind: (kind.is_slow, kind.is_slow and kind.config.nodes))
+    missing, parent = set(steps.actions_of(config) if agrees else ()), os.getpid()
+
+    def prove(kind: "StepKind") -> "ForbiddenStep | set[str] | None":
+        with nullcontext() if os.getpid() == parent else bounded_by(None):
+            return steps.check(kind, _WORK)
+
+    with closing(in_order(prove, kinds, workers, meanwhile=check_budget)) as results:
+        for kind, result in zip(kinds, results, strict=False):
+            if result is None:
+                return False, _out_of_work(kind.config)
+            if isinstance(result, ForbiddenStep):
+                return True, result
+            missing -= result
+            if kind.config.keep_early:
+                note_passes(kind)
+    if missing:
+        reason = f"never takes the action {min(missing)}, and neither does another node"
+        return True, ForbiddenStep(config, initial(config, 0), (), reason)
+    note_passes(check)
+    return True, None
+
+
+@until_edited
+@cache
+def _of_outcome(config: Config) -> ForbiddenStep | None:
+    proved = outcome_config(config)
+    if proved is None or has_passed(("outcome", config)):
+        return None
+    from poqi_checker.poqi_protocol.conformance import votes  # Lazy import, as above.
+    from poqi_checker.symbolic.solver import OutOfWorkError
+
+    if found := votes.in_random_votes(config):
+        return found
+    try:
+        for size in range(proved.nodes - proved.faults, proved.nodes + 1):
+            if not has_passed(("votes", proved, size)):
+                if found := votes.in_all_votes(proved, size, _WORK):
+                    return found
+                note_passes(("votes", proved, size))
+    except OutOfWorkError:
+        return _out_of_work(proved)
+    note_passes(("outcome", config))
     return None
+
+
+def _out_of_work(config: Config) -> ForbiddenStep:
+    reason = "has rules that z3 does not decide within its limit of work"
+    return ForbiddenStep(config, initial(config, 0), (), reason, is_confirmed=False)
 
 
 def _wrong_thresholds(config: Config) -> Iterator[str]:

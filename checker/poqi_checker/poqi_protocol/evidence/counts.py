@@ -1,42 +1,32 @@
 """Check the outcomes of all evidence for all instances at once, by counting votes.
 
-If the outcome does not depend on the order of the nodes, evidence is only how often each label
-occurs in it.  If rewards only break ties, a sample does not depend on the earlier ones, provided
-that every label may win a tie.  Both are tested on the code.  That allows more than can happen, so
-a property that fails here is left to :mod:`.engine` (``docs/design/reductions.md``, section 9).
+The conformance check has shown that an outcome depends only on how often each label occurs, except
+for who wins a tie (:mod:`..conformance.outcome`).  So a sample does not depend on the earlier ones
+if every tied label may win.  That allows more than can happen, so a property that fails here is
+left to :mod:`.engine` (``docs/design/reductions.md``, section 9).
 """
 
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from functools import cache, partial
-from itertools import combinations_with_replacement, product, repeat
-from random import Random
+from itertools import combinations_with_replacement, product
 from typing import TypeAlias
 
 from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance, Pattern
 from poqi_checker.poqi_protocol.adversary.byzantine import accepted_forgeries
-from poqi_checker.poqi_protocol.assumptions.sampling import LABELS
 from poqi_checker.poqi_protocol.assumptions.symmetry import ignores_order_of_nodes
+from poqi_checker.poqi_protocol.conformance.outcome import allowed_results
 from poqi_checker.poqi_protocol.evidence.engine import holding_for_outcomes
-from poqi_checker.poqi_protocol.results.cache import cached_on_disk
 from poqi_checker.poqi_protocol.results.vacuity import holds
 from poqi_checker.poqi_protocol.results.verdicts import Finding, PropertyResult, Status
 from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_core.config import Config
 from poqi_core.messages.message_types import Evidence, SignedPrediction
-from poqi_core.messages.prediction import ABSTAINS, Label
-from poqi_core.messages.valid_evidence import is_valid_evidence
+from poqi_core.messages.prediction import Label
 from poqi_core.node.state import NodeState, initial
 from poqi_core.properties import EVERY_PROPERTY, Property
 from poqi_core.protocols.outcome_from_evidence import SampleOutcome, compute_outcome
-
-_TRIALS = 1_000
-"""The number of random votes in which rewards must only break ties."""
-
-_FAVOUR = 1_000
-"""What the voters of a label get on top of their rewards, so that it wins a tie."""
 
 _Known: TypeAlias = dict[tuple[int, int, tuple[Label, ...]], list[SampleOutcome]]
 """``(sample, view, the sorted labels of some evidence)`` -> its outcomes; none if it is invalid."""
@@ -56,6 +46,8 @@ def holding_by_counts(
         # A user's property may read the rewards, or count on a tie that no real run breaks so.
         properties = [entry for entry in properties if entry in built_in]
     if not properties or not _can_count(question):
+        return {}
+    if not (built_in.issuperset(properties) or ignores_order_of_nodes(config)):
         return {}
     findings: dict[Property, dict[Instance, Finding]] = {entry: {} for entry in properties}
     # A user's property may ask which node got which reward, so each pattern then has its own.
@@ -89,8 +81,7 @@ def _can_count(question: Question) -> bool:
     if question.predictions is None:
         if question.sorted_patterns_count**question.samples > MOST_INSTANCES:
             return False
-    config = question.config
-    return ignores_order_of_nodes(config) and (question.samples == 1 or _only_breaks_ties(config))
+    return question.config.orders_labels
 
 
 def _merged(question: Question) -> Iterator[Instance]:
@@ -115,7 +106,9 @@ def _outcomes(
         labels = tuple(sorted(votes.values()))
         if shared is None or (sample, view, labels) not in known:
             evidence = tuple(SignedPrediction(node, sample, votes[node]) for node in sorted(votes))
-            known[sample, view, labels] = list(_of_evidence(config, view, sample, evidence))
+            known[sample, view, labels] = list(
+                _of_evidence(config, view, sample, evidence, shared is not None)
+            )
         elif labels in seen:
             continue
         seen.add(labels)
@@ -146,45 +139,16 @@ def _votes_by_counts(
 
 
 def _of_evidence(
-    config: Config, view: int, sample: int, evidence: Evidence
+    config: Config, view: int, sample: int, evidence: Evidence, with_any_rewards: bool
 ) -> Iterator[SampleOutcome]:
-    """Yield the outcomes of ``evidence``, if it is valid."""
+    """Yield the outcomes of ``evidence``, if it is large enough; else with the first rewards."""
     check_budget()
-    if is_valid_evidence(config, sample, evidence):
-        for outcome in _with_any_rewards(config, view, sample, evidence):
-            # Real rewards would multiply the records.  These still differ between samples.
-            yield outcome if config.samples == 1 else outcome._replace(rewards=(Fraction(sample),))
-
-
-def _with_any_rewards(
-    config: Config, view: int, sample: int, evidence: Evidence
-) -> Iterator[SampleOutcome]:
-    """Yield the outcome with the first rewards; in later samples also with each tie broken."""
-    first = initial(config, 0).rewards
-    yield compute_outcome(config, view, first, sample, evidence)
-    votes = Counter(signed.label for signed in evidence if signed.label != ABSTAINS)
-    tied = [label for label, count in votes.items() if count == max(votes.values())]
-    for label in tied if sample and len(tied) > 1 else ():
-        voters = {signed.node for signed in evidence if signed.label == label}
-        rewards = tuple(one + _FAVOUR * (node in voters) for node, one in enumerate(first))
-        yield compute_outcome(config, view, rewards, sample, evidence)
-
-
-@cached_on_disk
-def _only_breaks_ties(config: Config) -> bool:
-    """Return whether random rewards give only outcomes that :func:`_with_any_rewards` lists."""
-    random, nodes = Random(0), range(config.nodes)
-    for _ in range(_TRIALS):
-        check_budget()
-        sample, view = random.randrange(1, config.samples or 2), random.randrange(2 * config.nodes)
-        present = sorted(random.sample(nodes, config.nodes - random.randint(0, config.faults)))
-        odds = [random.random() ** 2 for _ in range(random.randint(2, LABELS) + 1)]
-        said = random.choices(range(ABSTAINS, len(odds) - 1), odds, k=len(present))
-        evidence = tuple(map(SignedPrediction, present, repeat(sample), said))
-        most = random.choice((2, sample + 1, 100))
-        rewards = tuple(Fraction(random.randint(1, most)) for _ in nodes)
-        found = compute_outcome(config, view, rewards, sample, evidence)
-        listed = _with_any_rewards(config, view, sample, evidence)
-        if (found.facts, found.view) not in [(one.facts, one.view) for one in listed]:
-            return False
-    return True
+    if len(evidence) < config.nodes - config.faults:
+        return
+    if not with_any_rewards:
+        yield compute_outcome(config, view, initial(config, 0).rewards, sample, evidence)
+        return
+    labels = [one.label for one in evidence if isinstance(one.label, int)]
+    for facts, following in allowed_results(config, view, sample, labels):
+        # Real rewards would multiply the records.  These still differ between samples.
+        yield SampleOutcome(facts, (Fraction(sample),), following)

@@ -56,7 +56,7 @@ def is_split_unsound(question: Question) -> bool:
     return (
         _can_be_split(question)
         and not agreement_is_proved(question)
-        and not treats_samples_alone(question.config, question.ballots_a_sample)
+        and not treats_samples_alone(question.config)
     )
 
 

@@ -130,7 +130,7 @@ class Stages:
         with bounded_by(self._budget_for("checking the code against the proof")):
             # If all is violated, the check only explains why, and a small one will do.
             config = question.config if self._open() else smallest_config(question.config)
-            step = forbidden_step(config) or _contradiction(question, runs)
+            step = forbidden_step(config, self._limits.workers) or _contradiction(question, runs)
         self._found = replace(self._found, forbidden_step=step)
         if step is not None:
             runs.aim = Aim.of(step)

@@ -4,9 +4,10 @@ import time
 from dataclasses import dataclass
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
-from poqi_checker.poqi_protocol.conformance.explanation import bounds_in_words, step_in_words
-from poqi_checker.poqi_protocol.conformance.link import forbidden_step
+from poqi_checker.poqi_protocol.conformance.explanation import proved_of_the_code, step_in_words
+from poqi_checker.poqi_protocol.conformance.link import MOST_PROOFS, forbidden_step
 from poqi_checker.poqi_protocol.proofs.solver import LemmaResult, ProofVerdict, Theorem
+from poqi_common.resources import cores
 from poqi_core.config import Config
 from poqi_core.readings import HARDENED
 
@@ -28,21 +29,22 @@ class LinkLemma:
         verdict, shown, reason = ProofVerdict.PROVED, None, None
         try:
             with bounded_by(Budget(seconds=seconds)):
-                step = forbidden_step(self.config)
+                step = forbidden_step(self.config, cores())
         except ExhaustedError:
             verdict, reason = ProofVerdict.UNDETERMINED, "the time ran out"
         else:
             if step is None:
-                shown = bounds_in_words(self.config)
+                shown = proved_of_the_code(self.config)
             else:
-                verdict, reason = ProofVerdict.REFUTED, step_in_words(step)
+                verdict = ProofVerdict.REFUTED if step.is_confirmed else ProofVerdict.UNDETERMINED
+                reason = step_in_words(step)
         return LemmaResult(self.name, verdict, time.monotonic() - started, shown, reason)
 
 
 LINK_THEOREM = Theorem(
     "core-keeps-to-relation",
     "Every step of the running protocol, profile hardened, is a step of the proved model.",
-    "one node within the bounds below, every order of events",
-    (LinkLemma(Config(4, 1, HARDENED)), LinkLemma(Config(7, 2, HARDENED))),
+    "the N below, every state and event",
+    (LinkLemma(Config(4, 1, HARDENED, proofs=MOST_PROOFS)), LinkLemma(Config(7, 2, HARDENED))),
 )
 """The theorem that the running protocol takes only steps that the proof of agreement allows."""

@@ -11,12 +11,13 @@ refuted.
 
 import time
 from collections.abc import Callable, Iterable
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from enum import Enum
 from typing import Protocol
 
 import z3
+
+from poqi_checker.symbolic.solver import checked
 
 _RESOURCES_OF_A_QUERY = 100_000_000
 """The limit of z3's own count of its work (``rlimit``) for a query without a timeout.
@@ -120,23 +121,8 @@ class Query:
         solver.add(*self.premises, constraint)
         for integer in self.least:
             solver.minimize(integer)
-        found = _checked(solver)
+        found = checked(solver)
         return found, solver.model() if found == z3.sat else None
-
-
-def _checked(solver: z3.Solver | z3.Optimize) -> z3.CheckSatResult:
-    """Run ``solver`` in a second thread, so that Ctrl-C still works.
-
-    In the main thread, z3 would catch Ctrl-C itself, and answer "unknown".
-    """
-    solver.set("ctrl_c", False)
-    with ThreadPoolExecutor(1) as thread:
-        found = thread.submit(solver.check)
-        try:
-            return found.result()
-        except KeyboardInterrupt:
-            solver.ctx.interrupt()
-            raise
 
 
 @dataclass(frozen=True)

@@ -19,7 +19,7 @@ THEOREMS: tuple[Theorem, ...] = (
 SCOPE = (
     "Scope: every N and f within the bound of each theorem, at most f Byzantine nodes, any "
     "asynchronous network, any number of ballots and labels; proved for the steps and thresholds "
-    "in docs/design/proofs.md, with which the code of the protocol is compared for four and "
-    "seven nodes only, within three ballots; nobody forges a signature; termination is not proved."
+    "in docs/design/proofs.md; that the code of the protocol takes only such steps is proved for "
+    "four and seven nodes; nobody forges a signature; termination is not proved."
 )
 """The sentence in reports that states what the proofs cover."""

@@ -1,0 +1,250 @@
+"""What is true of a node's state between two steps, given the signatures that exist.
+
+The executor reads this module, so it keeps to the subset of Python.  It does not use the core's own
+tests of validity or its thresholds, since those are what an edit may get wrong.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+from itertools import pairwise
+from typing import NamedTuple, TypeAlias, TypeVar
+
+from poqi_core.config import Config
+from poqi_core.messages.events import Event, Received, Sample
+from poqi_core.messages.message_limits import MOST_INPUTS
+from poqi_core.messages.message_types import (
+    BallotChange,
+    DecisionProof,
+    Evidence,
+    EvidenceCommit,
+    EvidencePrepare,
+    PreparedCertificate,
+    SignedPrediction,
+)
+from poqi_core.messages.prediction import ABSTAINS, Batch, LabelOrBatch, Prediction, Softmax
+from poqi_core.messages.quoted_signatures import Statement, quoted
+from poqi_core.node.state import Answered, BallotLog, BroadcastLog, NodeState, ViewLog
+
+Item = TypeVar("Item")
+
+NO_LOCK = -1
+"""The ballot of the lock of a node that has none."""
+
+
+class LockReport(NamedTuple):
+    """What a ballot change says: ``node`` enters ``ballot`` with a lock of the ballot ``lock``."""
+
+    node: int
+    sample: int
+    ballot: int
+    lock: int
+
+
+Signed: TypeAlias = Callable[[Statement | LockReport], bool]
+"""Says whether a signature existed before the step."""
+
+Demands: TypeAlias = Iterator[tuple[str, bool]]
+"""Conditions, each after the words for a node that breaks it."""
+
+
+def each_of(items: Sequence[Item]) -> Sequence[Item]:
+    """Return ``items``, for a demand on each.  z3 gets any one of them: a smaller formula."""
+    return items
+
+
+def answer_of(prediction: Prediction | Batch) -> LabelOrBatch:
+    """Return the part of a prediction that a node signs."""
+    return prediction.label if isinstance(prediction, Softmax) else prediction
+
+
+def inputs_of(answer: LabelOrBatch) -> tuple[int, int]:
+    """Return the digest and the number of the inputs of a batch; ``(0, 0)`` for a single label."""
+    return (answer.digest, len(answer.labels)) if isinstance(answer, Batch) else (0, 0)
+
+
+def is_answer(config: Config, answer: LabelOrBatch) -> bool:
+    """Return whether a label, or each label of a batch, exists or is an abstention."""
+    if not isinstance(answer, Batch):
+        return ABSTAINS <= answer <= config.largest_label
+    labels = answer.labels
+    return 0 < len(labels) <= MOST_INPUTS and (
+        min(labels) >= ABSTAINS and max(labels) <= config.largest_label
+    )
+
+
+def ballot_of(lock: PreparedCertificate | None) -> int:
+    """Return the ballot of a lock."""
+    return NO_LOCK if lock is None else lock.ballot
+
+
+def report_of(change: BallotChange) -> LockReport:
+    """Return what a ballot change says."""
+    return LockReport(change.node, change.sample, change.ballot, ballot_of(change.lock))
+
+
+def last_prepared(log: BallotLog) -> int:
+    """Return the latest ballot in which a node may have prepared."""
+    return log.ballot - 1 if log.candidate is None else log.ballot
+
+
+def members(config: Config, mask: int) -> list[int]:
+    """Return the nodes in a bit mask."""
+    return [node for node in range(config.nodes) if mask >> node & 1]
+
+
+def _is_by_node(
+    config: Config, records: Sequence[SignedPrediction | BallotChange | Answered]
+) -> bool:
+    nodes = [record.node for record in records]
+    exist = all(0 <= node < config.nodes for node in nodes)
+    return exist and all(one < other for one, other in pairwise(nodes))
+
+
+def _are_signed(
+    config: Config, sample: int, signed: Signed, predictions: Evidence, like: LabelOrBatch
+) -> bool:
+    return _is_by_node(config, predictions) and all(
+        one.sample == sample
+        and is_answer(config, one.label)
+        and inputs_of(one.label) == inputs_of(like)
+        and signed(one)
+        for one in predictions
+    )
+
+
+def is_valid_in_full(config: Config, sample: int, signed: Signed, evidence: Evidence) -> bool:
+    """Return whether N-f or more nodes have signed the predictions, all about the same inputs."""
+    is_enough = config.nodes - config.faults <= len(evidence) <= config.nodes
+    return is_enough and _are_signed(config, sample, signed, evidence, evidence[0].label)
+
+
+def is_valid(config: Config, sample: int, signed: Signed, evidence: Evidence) -> bool:
+    """Return :func:`is_valid_in_full`.  For stored evidence, z3 gets only the name of this fact."""
+    return is_valid_in_full(config, sample, signed, evidence)
+
+
+class Signatures(NamedTuple):
+    """The signatures that exist: the earlier ones, and those that the node has ``made`` in a step.
+
+    Attributes:
+        agrees: False if quorums and locks are left to a search of all nodes.  What remains lets
+            such a search treat each sample by itself.
+    """
+
+    config: Config
+    signed: Signed
+    agrees: bool
+    made: tuple[EvidencePrepare | EvidenceCommit | LockReport, ...] = ()
+
+    @property
+    def quorum(self) -> int:
+        """The size of a quorum in the proof."""
+        return (self.config.nodes + self.config.faults) // 2 + 1 if self.agrees else 0
+
+    def has(self, statement: Statement | LockReport) -> bool:
+        """Return whether the signature exists."""
+        return self.signed(statement) or statement in self.made
+
+    def have_voted(
+        self,
+        mask: int,
+        vote: type[EvidencePrepare | EvidenceCommit],
+        sample: int,
+        ballot: int,
+        evidence: Evidence,
+    ) -> bool:
+        """Return whether each node in ``mask`` exists and has signed that vote."""
+        votes = (vote(node, sample, ballot, evidence) for node in members(self.config, mask))
+        return mask >> self.config.nodes == 0 and all(self.has(one) for one in votes)
+
+    def is_lock(self, lock: PreparedCertificate | None, sample: int, latest: int) -> bool:
+        """Return whether there is no lock, or a true one of a ballot up to ``latest``."""
+        return lock is None or (
+            0 <= lock.ballot <= latest
+            and is_valid(self.config, sample, self.signed, lock.evidence)
+            and len(members(self.config, lock.signers)) >= self.quorum
+            and self.have_voted(lock.signers, EvidencePrepare, sample, lock.ballot, lock.evidence)
+        )
+
+    def is_proof(self, proof: DecisionProof) -> bool:
+        """Return whether a proof has valid evidence, and quotes only commits that exist."""
+        sample, evidence = proof.sample, proof.evidence
+        return is_valid(self.config, sample, self.signed, evidence) and self.have_voted(
+            proof.signers, EvidenceCommit, sample, proof.ballot, evidence
+        )
+
+
+def invariant(exist: Signatures, state: NodeState) -> Demands:
+    """Yield what is assumed of the state before a step, and shown of the state after it."""
+    config, sample, log, rounds = exist.config, state.sample, state.ballots, state.broadcast
+    yield "has a number that does not exist", 0 <= state.node < config.nodes and sample >= 0
+    has_no_ballots = log == BallotLog() and not state.proofs and not state.answered
+    yield (
+        "uses the state of another protocol",
+        not (state.decided or state.conflicts or state.log != ViewLog())
+        and (rounds == BroadcastLog() if config.has_ballots else has_no_ballots),
+    )
+    if state.prediction is None:
+        is_idle = log == BallotLog() and rounds == BroadcastLog()
+        yield "has ballots or rounds before it has its prediction", is_idle
+    else:
+        own = SignedPrediction(state.node, sample, answer_of(state.prediction))
+        is_own = is_answer(config, own.label) and exist.signed(own)
+        yield "holds a prediction that its model has not given", is_own
+        held = log.collected if config.has_ballots else rounds.accepted
+        are_signed = _are_signed(config, sample, exist.signed, held, own.label)
+        yield "stores a prediction that is malformed, or not signed", are_signed
+    if config.has_ballots:
+        yield from _of_ballots(exist, state)
+    else:
+        yield (
+            "has a round or an equivocator that does not exist",
+            0 <= rounds.round <= config.faults + 1
+            and rounds.equivocators >> config.nodes == 0
+            and not any(
+                one.node in members(config, rounds.equivocators) for one in rounds.accepted
+            ),
+        )
+
+
+def _of_ballots(exist: Signatures, state: NodeState) -> Demands:
+    config, me, sample, log = exist.config, state.node, state.sample, state.ballots
+    yield "has a ballot that does not exist", log.ballot >= 0
+    leads = config.leader(sample, log.ballot) == me
+    yield "collects predictions without being the leader", leads or not log.collected
+    yield "stores an invalid lock", exist.is_lock(log.lock, sample, last_prepared(log))
+    yield "stores two ballot changes of a node, or none's", _is_by_node(config, log.changes)
+    for change in log.changes:
+        is_sent = change.sample == sample and exist.has(report_of(change))
+        yield "stores a ballot change that was not sent", is_sent
+        yield "stores an invalid lock", exist.is_lock(change.lock, sample, change.ballot - 1)
+    if (votes := log.candidate) is not None:
+        about = sample, log.ballot, votes.evidence
+        yield "stores invalid evidence", is_valid(config, sample, exist.signed, votes.evidence)
+        yield (
+            "counts a vote for which it has no signature",
+            exist.has(EvidencePrepare(me, *about))
+            and exist.have_voted(votes.prepares, EvidencePrepare, *about)
+            and exist.have_voted(votes.commits, EvidenceCommit, *about),
+        )
+    yield (
+        "keeps a proof that is invalid",
+        _is_by_node(config, state.answered)
+        and len(state.proofs) <= config.proofs
+        and all(proof.node == me and exist.is_proof(proof) for proof in state.proofs),
+    )
+
+
+def is_verified(signed: Signed, state: NodeState, event: Event) -> bool:
+    """Return what the caller of ``step`` ensures: the sender's signature, and the ``quoted`` ones.
+
+    A node may also sign whatever its own model answers.
+    """
+    if isinstance(event, Sample):
+        return signed(SignedPrediction(state.node, event.index, answer_of(event.prediction)))
+    if not isinstance(event, Received):
+        return True
+    message = event.message
+    own = report_of(message) if isinstance(message, BallotChange) else message
+    if isinstance(own, Statement | LockReport) and own.node == event.sender and not signed(own):
+        return False
+    return all(signed(one) for one in quoted(message))

@@ -1,0 +1,82 @@
+"""What ``compute_outcome`` may make of evidence about one input, with any view and any rewards.
+
+The results depend only on how often each label occurs, except that any tied label may win, or none.
+Validity, unanimity and ``poqi certify`` rest on that.  It is said of the plurality and the median;
+the paper's views (``outcome=vote``) depend on the order of the nodes, and are searched instead.
+The executor reads this module.
+"""
+
+from collections.abc import Iterator, Sequence
+from fractions import Fraction
+
+from poqi_checker.poqi_protocol.conformance.invariant import Demands
+from poqi_core.config import Config
+from poqi_core.messages.message_types import Evidence
+from poqi_core.messages.prediction import ABSTAINS, Label
+from poqi_core.node.step_outputs import Conflicted, Decided, DecisionRule, Undecided
+from poqi_core.protocols.outcome_from_evidence import Fact, compute_outcome
+
+
+def _may_win(config: Config, labels: Sequence[Label], label: Label) -> bool:
+    support = max(1, config.support(len(labels)))
+    if config.decides_numbers:
+        below = sum(ABSTAINS < one <= label for one in labels)
+        return below >= support and sum(one >= label for one in labels) >= support
+    votes = labels.count(label)
+    leads = all(votes >= labels.count(one) for one in labels if one != ABSTAINS)
+    return label != ABSTAINS and votes >= support and leads
+
+
+def _is_tied(config: Config, labels: Sequence[Label], label: Label) -> bool:
+    rivals = (one for one in labels if one not in (ABSTAINS, label))
+    return config.counts_votes and any(labels.count(one) >= labels.count(label) for one in rivals)
+
+
+def _may_stay_open(config: Config, labels: Sequence[Label]) -> bool:
+    return all(_is_tied(config, labels, one) for one in labels if _may_win(config, labels, one))
+
+
+def _results(
+    config: Config, view: int, sample: int, labels: Sequence[Label], label: Label | None
+) -> tuple[tuple[Fact, ...], int]:
+    """Return the facts and the next view if ``label`` is decided."""
+    if label is None:
+        last: Fact = Undecided(sample, agreed=True)
+    elif config.decides_numbers:
+        last = Decided(sample, label, view, DecisionRule.MEDIAN)
+    elif _is_tied(config, labels, label):
+        last = Decided(sample, label, view, DecisionRule.TIE_BREAK)
+    else:
+        return (Decided(sample, label, view, DecisionRule.CONSENSUS),), view + 1
+    if config.decides_numbers:
+        return (last,), view
+    return (Conflicted(sample, view), last), view + 1
+
+
+def allowed_results(
+    config: Config, view: int, sample: int, labels: Sequence[Label]
+) -> Iterator[tuple[tuple[Fact, ...], int]]:
+    """Yield the facts and the next view of each outcome that :func:`outcome_demands` allows."""
+    for label in range(max(labels, default=0) + 1):
+        if _may_win(config, labels, label):
+            yield _results(config, view, sample, labels, label)
+    if _may_stay_open(config, labels):
+        yield _results(config, view, sample, labels, None)
+
+
+def outcome_demands(
+    config: Config, view: int, rewards: tuple[Fraction, ...], sample: int, evidence: Evidence
+) -> Demands:
+    """Call ``compute_outcome`` for evidence of single labels, and yield what it must meet."""
+    outcome = compute_outcome(config, view, rewards, sample, evidence)
+    labels = [one.label for one in evidence if isinstance(one.label, int)]
+    label = next((one.label for one in outcome.facts if isinstance(one, Decided)), None)
+    if label is None:
+        yield "decides no label though one wins", _may_stay_open(config, labels)
+    else:
+        yield "decides a label that does not win, or lacks support", _may_win(config, labels, label)
+    facts, following = _results(config, view, sample, labels, label)
+    is_right = outcome.facts == facts and outcome.view == following
+    yield "reports other results than those of its vote", is_right
+    are_fractions = all(one.denominator == one.denominator for one in outcome.rewards)
+    yield "loses the reward of a node", len(outcome.rewards) == config.nodes and are_fractions
