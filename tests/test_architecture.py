@@ -51,7 +51,7 @@ ORDER = {
     "poqi_core": "messages node protocols runs",
     "poqi_common": "",
     "poqi_traces": "itf text drawings custom shrinking",
-    "poqi_checker": "engine actors composable question poqi_protocol answer examples",
+    "poqi_checker": "engine symbolic actors composable question poqi_protocol answer examples",
     "poqi_checker.poqi_protocol": "results assumptions adversary monolithic compositional "
     "conformance proofs evidence planner analyses",
     "poqi_checker.actors": "processes network steps properties runs search fuzzing proof effort "

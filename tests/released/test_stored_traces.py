@@ -32,11 +32,11 @@ TOLD = {
     ),
     "c1434ea/evidence_distinct-no": (
         "decided-validity is violated after 9 steps",
-        "computes the outcome from evidence [AAA]",
+        "[A from nodes 0, 0 and 0]",
     ),
     "c1434ea/prepare_once-no": (
         "agreement is violated after 17 steps",
-        "has 2 of 3 prepares for evidence A-BA (nodes 0 and 1)",
+        "has 2 of 3 prepares for this evidence (nodes 0 and 1)",
     ),
     "d83d1e6/crash": (
         "termination is violated after 4 steps",

@@ -94,8 +94,8 @@ class Overview:
             if Received(liar, message) in self._proofs:
                 proved.add(what)
         senders: dict[tuple[str, str], list[int]] = {}
-        for (what, liar), nodes in receivers.items():
-            senders.setdefault((what, numbers(nodes)), []).append(liar)
+        for (what, liar), told in receivers.items():
+            senders.setdefault((what, numbers(told)), []).append(liar)
         for (what, to), nodes in senders.items():
             by = "" if len(nodes) == len(liars) else f" (from {numbers(nodes)})"
             yield _Entry("lie proved" if what in proved else "lie", f"{what} to {to}{by}")

@@ -5,10 +5,10 @@ message is replaced by the one of that kind which the node has sent instead.  Wh
 must deliver is added.  So the result is always a real run, though it may violate nothing.
 """
 
-from collections.abc import Callable, Hashable, Iterable, Iterator
-from dataclasses import replace
+from collections.abc import Callable, Iterable, Iterator
 
 from poqi_core.messages.events import BallotTimeOut, Crash, Event, Received, Sample
+from poqi_core.messages.message_content import with_value
 from poqi_core.messages.message_types import ACCEPTING, Message, Relay
 from poqi_core.messages.prediction import Batch, label_of
 from poqi_core.node.state import finished
@@ -39,7 +39,7 @@ def is_cut_off(ongoing: PoqiRun) -> bool:
     return not all(finished(run.config, one) or run.is_within_limits(one) for one in states)
 
 
-def _kind(sender: int, message: Message) -> Hashable:
+def _kind(sender: int, message: Message) -> tuple[object, ...]:
     """Return what identifies an honest node's message, whatever it says."""
     about = message.prediction if isinstance(message, Relay) else message
     places = (getattr(about, name, None) for name in ("node", "sample", "view", "ballot"))
@@ -56,7 +56,7 @@ class _Replay:
         (self._entry,) = start.properties
         self._left = list(plan.deliveries[start.length :])
         self._round = 0 if start.rounds is None else start.rounds.number
-        self._sent: dict[Hashable, Message] = {}
+        self._sent: dict[tuple[object, ...], Message] = {}
         for executed in start.executed_steps:
             self._note_messages(executed)
         self._waiting: dict[int, object] = {}
@@ -125,7 +125,7 @@ class _Replay:
                     self._left.append(one)
                     continue
                 event = self._adapted(one)
-                delivery = event and Delivery(one.node, event, self._round)
+                delivery = None if event is None else Delivery(one.node, event, self._round)
                 if delivery is None or run.why_impossible(delivery) is not None:
                     self._left.append(one)
                     continue
@@ -162,5 +162,5 @@ class _Replay:
                 # A liar's vote counts only for the evidence that its receiver has prepared.
                 candidate = state.ballots.candidate
                 if candidate is not None and message.ballot == state.ballots.ballot:
-                    return Received(sender, replace(message, evidence=candidate.evidence))
+                    return Received(sender, with_value(message, "evidence", candidate.evidence))
         return event

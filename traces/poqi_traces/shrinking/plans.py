@@ -11,7 +11,7 @@ from functools import partial
 from statistics import mode
 from typing import NamedTuple, TypeAlias
 
-from poqi_core.messages.events import BallotCollectionClosed, Crash, Received, Sample
+from poqi_core.messages.events import BallotCollectionClosed, Crash, Event, Received, Sample
 from poqi_core.messages.message_types import (
     LABEL_MESSAGES,
     UNNAMED,
@@ -314,8 +314,9 @@ def _with_true_leaders(run: Run) -> Iterator[Delivery]:
         leader = run.config.leader(sample, ballot)
         if leader != proposal.leader and leader in run.honest:
             signed = [Received(one.node, one) for one in proposal.evidence if one.node != leader]
-            for event in Sample(sample, 0), *signed, BallotCollectionClosed(sample, ballot):
-                yield Delivery(leader, event, delivery.round)
+            closed = BallotCollectionClosed(sample, ballot)
+            events: list[Event] = [Sample(sample, 0), *signed, closed]
+            yield from (Delivery(leader, event, delivery.round) for event in events)
         yield delivery._replace(event=Received(leader, replace(proposal, leader=leader)))
 
 

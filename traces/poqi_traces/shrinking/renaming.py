@@ -4,8 +4,8 @@ Fields are found by their names, which mean the same in every message and event.
 message needs no change here.
 """
 
-from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass, field, is_dataclass
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field, is_dataclass, replace
 from operator import attrgetter
 from typing import TypeVar, cast
 
@@ -54,7 +54,7 @@ class Renaming:
         new = {name: self._field(part, name, sample) for name in names}
         if isinstance(part, SignedPrediction) and not isinstance(new["label"], Batch):
             new["label"] = self.predictions.get((sample, part.node), new["label"])
-        return cast("_Part", cast("Callable[..., object]", type(part))(**new))
+        return cast("_Part", replace(part, **new))
 
     def _field(self, part: object, name: str, sample: int) -> object:
         value = getattr(part, name)
