@@ -167,22 +167,24 @@ def certify_published(
     outputs = request.outputs
     _check_size(outputs.nodes, placements)
     protocol = PublishedProtocol(outputs.nodes, request.faults, readings)
-    alone, keeps_in_step = (
-        _searched(request, protocol, request.labels, placements),
-        cache(protocol.keeps_in_step),
+    alone = _searched(request, protocol, request.labels, placements)
+    keeps_in_step, canonical = cache(protocol.keeps_in_step), cache(protocol.canonical)
+    has_tie = np.array(
+        [(own == own.max(axis=1, keepdims=True)).sum(axis=1) > 1 for own in outputs.vectors]
     )
+    first_with: dict[Pattern, int] = {}
+    for sample, row in enumerate(request.labels.T.tolist()):
+        first_with.setdefault(by_frequency((*row,))[0], sample)
 
     @cache
     def in_step(liars: Placement) -> int:
         """Return for how many samples from the first the nodes are sure to stay in step."""
         # The answers to a sample that was left out are unknown, as is the label of equal scores.
-        known = min(outputs.after_gaps, default=outputs.samples)
-        for sample in range(known):
-            scores = np.delete(outputs.vectors[:, sample], liars, axis=0)
-            pattern = with_liars(request.labels[:, sample].tolist(), liars)
-            has_tie = (scores == scores.max(axis=1, keepdims=True)).sum() > len(scores)
-            if has_tie or not keeps_in_step(protocol.canonical(pattern)[0]):
-                return sample
+        tied = np.flatnonzero(np.delete(has_tie, liars, axis=0).any(axis=0))[:1].tolist()
+        known: int = min([outputs.samples, *outputs.after_gaps, *tied])
+        for row, sample in first_with.items():
+            if sample >= known or not keeps_in_step(canonical(with_liars(row, liars))[0]):
+                return min(sample, known)
         return known
 
     def harm(liars: Liars, *, is_named: bool) -> Harm:
@@ -202,7 +204,7 @@ def certify_published(
     return Published(as_read, partial(harm, is_named=True))
 
 
-def with_liars(labels: Sequence[int], liars: Placement) -> Pattern:
+def with_liars(labels: Sequence[int | None], liars: Placement) -> Pattern:
     """Return the pattern of the models' ``labels``, with None for the ``liars``."""
     return tuple(None if node in liars else label for node, label in enumerate(labels))
 

@@ -114,14 +114,12 @@ def broken_by_the_sample_before(
     """
     outputs = request.outputs
     labels, truth = _classes(request, request.labels).T.tolist(), _classes(request, outputs.truth)
-    pairs: dict[int, _Pair] = {}
-    for sample in {*np.flatnonzero(among).tolist()} - {0, *outputs.after_gaps}:
-        numbers = {int(truth[sample]): 0}
-        before, own = (
-            tuple(numbers.setdefault(label, len(numbers)) for label in row)
-            for row in labels[sample - 1 : sample + 1]
-        )
-        pairs[sample] = before, own
+    # If any nodes may lie, a rotation of the nodes is the same as another start view.
+    turns = range(outputs.nodes if isinstance(request.liars, int) else 1)
+    pairs = {
+        sample: min(_pair(labels[sample - 1 : sample + 1], int(truth[sample]), by) for by in turns)
+        for sample in sorted({*np.flatnonzero(among).tolist()} - {0, *outputs.after_gaps})
+    }
     most = Counter(pairs.values()).most_common(_COUNTING_WORK // outputs.nodes**2)
     config, broken = Config(outputs.nodes, request.faults, readings), {}
     attacked = partial(_is_broken, config, request.placements)
@@ -132,6 +130,16 @@ def broken_by_the_sample_before(
     found = np.zeros_like(among)
     found[[sample for sample, pair in pairs.items() if broken.get(pair)]] = True
     return found
+
+
+def _pair(rows: Sequence[Sequence[Label]], truth: Label, turn: int) -> _Pair:
+    """Rotate the nodes of two samples by ``turn``, and number the labels as they come."""
+    numbers = {truth: 0}
+    before, own = (
+        tuple(numbers.setdefault(label, len(numbers)) for label in (*row[turn:], *row[:turn]))
+        for row in rows
+    )
+    return before, own
 
 
 def _is_broken(config: Config, placements: Sequence[Placement], pair: _Pair) -> bool:
