@@ -212,3 +212,49 @@ def test_a_rule_that_is_not_deterministic_is_the_users_error(command: str, tmp_p
     ended = run_with(tmp_path, "poqi", command, *SAME_EVIDENCE.split())
     assert ended.status == 2
     assert "a rule is not deterministic" in ended.err
+
+
+LOCKS_RESPECTED = "def _on_proposal", "if message.ballot and not"
+WITHOUT_LOCK = "    log = log._replace(lock=None) if {} else log\n    own = "
+GIVES_UP = "    if event.ballot >= 30:\n        settle(node, ())\n    elif begun:\n"
+FAR_FROM_PLAIN_RUNS = {
+    "a retry limit": ("def on_time_out", "    if begun:\n", GIVES_UP),
+    "no locks in late ballots": (*LOCKS_RESPECTED, "if 0 < message.ballot < 14 and not"),
+    "no locks for one label": (
+        *LOCKS_RESPECTED,
+        "if message.ballot and message.evidence[0].label != 500 and not",
+    ),
+    "a jump drops the lock": (
+        "def _change_ballot",
+        "    own = ",
+        WITHOUT_LOCK.format("ballot > log.ballot + 3"),
+    ),
+    "ballots wrap around": ("def on_time_out", "event.ballot + 1)", "(event.ballot + 1) % 16)"),
+    "very old messages count": (
+        "def _misplaced(",
+        "ballot == current",
+        "ballot in (current, current - 8)",
+    ),
+}
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param(name, marks=pytest.mark.long if place > 1 else pytest.mark.slow)
+        for place, name in enumerate(FAR_FROM_PLAIN_RUNS)
+    ],
+)
+def test_the_refuted_step_leads_to_a_counterexample(name: str, tmp_path: Path) -> None:
+    copy_with(tmp_path, HARDENED, FAR_FROM_PLAIN_RUNS[name])
+    assert answered(tmp_path, f"{BALLOTS} agreement")["verdict"] == "violated"
+
+
+@pytest.mark.long
+def test_a_safe_step_outside_the_proof_stays_undetermined(tmp_path: Path) -> None:
+    """Peers refuse a lock with too few signers, and a decision still takes a quorum of commits."""
+    hasty = "def _count_prepare", "node.config.quorum", "node.config.quorum - 2 * (log.ballot > 7)"
+    copy_with(tmp_path, HARDENED, hasty)
+    found = answered(tmp_path, f"{BALLOTS} agreement")
+    assert found["verdict"] == "undetermined"
+    assert "the proof does not cover these rules" in found["notes"][0]
