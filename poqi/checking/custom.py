@@ -203,7 +203,8 @@ def check_protocol(arguments: argparse.Namespace) -> CheckReport:
     _spare_overhead()
 
     def check(engine: str, budget: Budget) -> Findings:
-        asked = own.only(names) if (names := _names(arguments, own.properties)) else own
+        known = own.observer.properties if isinstance(own, Model) else own.properties
+        asked = own.only(_names(arguments, known)) if arguments.property else own
         if arguments.save is None:
             return asked.check(engine, budget)
         if isinstance(asked, Model):
@@ -281,8 +282,9 @@ def simulate_protocol(arguments: argparse.Namespace, series: Series) -> CheckRep
     check_writable(arguments.trace)
     handled = Counter[str]()
     notes: list[str] = []
+    known = own.observer.properties if isinstance(own, Model) else own.properties
     try:
-        own = own.only(names) if (names := _names(arguments, own.properties)) else own
+        own = own.only(_names(arguments, known)) if arguments.property else own
         with StepProgress(series.runs, "runs") as progress, redirect_stdout(sys.stderr):
             violation, runs = own.simulate(
                 series.runs or sys.maxsize,

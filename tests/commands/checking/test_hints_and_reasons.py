@@ -99,3 +99,14 @@ def test_validity_has_a_verdict_if_a_node_can_crash(network: str, verdict: str) 
             f"{question} --reading timeout=vote --property validity --first --engine {engine}"
         )
         assert (found["verdict"], found["results"][0]["vacuous"]) == (verdict, False)
+
+
+def test_a_low_level_model_is_checked_with_and_without_named_properties(tmp_path) -> None:
+    file = tmp_path / "model.py"
+    file.write_text(
+        "from poqi_checker.examples import two_phase_commit as example\n"
+        "protocol = example.Model(example.TwoPhaseCommit(2, None), example.CONSISTENCY)\n"
+    )
+    names = [result["property"] for result in report(shlex.quote(str(file)))["results"]]
+    named = report(shlex.join([str(file), "--property", ",".join(names)]))["results"]
+    assert [result["property"] for result in named] == names != []

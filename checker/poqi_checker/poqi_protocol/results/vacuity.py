@@ -70,11 +70,11 @@ def _vacuity_of(entry: Property, findings: Mapping[Instance, Finding]) -> Vacuit
         if vacuity is None:
             return None
         found.append(vacuity)
-    reasons = list(dict.fromkeys(one.reason for one in found))
-    if len(reasons) == 1:
+    distinct = sorted({one.reason for one in found})
+    if len(distinct) == 1:
         return found[0]
     # No reason is true of all cases, so none may stand alone.
-    return Vacuity(f"in each case, {', or '.join(sorted(reasons))}")
+    return Vacuity(f"in each case, {', or '.join(distinct)}")
 
 
 def by_bounds(instance: Instance, entry: Property) -> Vacuity | None:
