@@ -131,7 +131,8 @@ def checked(bag: str, make: str, **parts: str) -> dict[str, str]:
 
 
 @pytest.mark.parametrize(
-    "seed", [*range(17), *(pytest.param(it, marks=slow) for it in range(17, 51))]
+    "seed",
+    [it if it in (2, 3, 6, 9, 11, 13, 15) else pytest.param(it, marks=slow) for it in range(51)],
 )
 def test_a_drawn_class_gets_the_verdicts_of_its_live_objects_or_none(seed: int) -> None:
     random, changes = Random(seed), KEPT_CHANGES + OTHER_CHANGES

@@ -184,6 +184,7 @@ def bully() -> dict:
     return runpy.run_path(str(MODELS / "bully.py"))
 
 
+@slow
 def test_the_bully_election_needs_its_timers_to_wait(bully) -> None:
     assert verdicts(bully["asynchronous"].check()) == {"two leaders": "violated"}
     found = bully["protocol"].check()

@@ -20,7 +20,7 @@ from poqi_checker.actors.processes.blind_spots import note_blind_spot
 from poqi_checker.actors.processes.discarded import OPEN_FILES, discard, expect_garbage
 from poqi_checker.actors.processes.freeze import UncopyableError, freeze, hides_state
 from poqi_checker.actors.processes.frozen import PLAIN
-from poqi_checker.actors.processes.snapshot import Contents, snapshot
+from poqi_checker.actors.processes.snapshot import LiveContents, snapshot
 from poqi_checker.actors.processes.text import value_as_text
 from poqi_checker.actors.processes.thaw import AnyCall, thaw
 from poqi_checker.system import ModelError
@@ -231,7 +231,7 @@ class _Instance:
         discard(self._lent)
         discard(self.objects)
 
-    def snapshot(self) -> Contents:
+    def snapshot(self) -> LiveContents:
         return snapshot(self.objects, self)
 
     def number_of(self, value: object) -> int | None:
@@ -242,7 +242,7 @@ class _Instance:
             return False
         return type(value) in (GeneratorType, CoroutineType) or snapshot([value], self).is_opaque
 
-    def lend(self, values: Iterable[object], whole: Contents | None = None) -> None:
+    def lend(self, values: Iterable[object], whole: LiveContents | None = None) -> None:
         """Note the parts that the process has now: those in ``values``, and the earlier ones."""
         shared = [it for it in values if type(it) not in PLAIN and self.number_of(it) is None]
         if (shared or self._lent) and not _IS_OBSERVING.get():

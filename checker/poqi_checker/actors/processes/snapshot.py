@@ -19,7 +19,7 @@ _WITH_VALUES = "builtins", "datetime", "decimal", "re", "types", "zoneinfo", "nu
 """The packages whose C classes with a hash and an equality are known to be immutable."""
 
 
-class Contents(NamedTuple):
+class LiveContents(NamedTuple):
     """What some objects hold at one moment.
 
     Attributes:
@@ -35,14 +35,14 @@ class Contents(NamedTuple):
     is_complete: bool
 
 
-def snapshot(objects: Iterable[object], owner: object) -> Contents:
+def snapshot(objects: Iterable[object], owner: object) -> LiveContents:
     """Return a snapshot of ``objects`` and of all that they refer to, apart from ``owner``."""
     roots, places = [*objects], dict[int, int]()
     while True:
         try:
             frozen, met, refused, foreign = outline(roots, owner)
         except (ModelError, RecursionError):
-            return Contents(None, {}, is_opaque=True, is_complete=False)
+            return LiveContents(None, {}, is_opaque=True, is_complete=False)
         visible = {id(it): it for it in refused if type(it) in _SUSPENDED or type(it) in _VIEWS}
         new = [one for key, one in visible.items() if key not in places]
         if not new:
@@ -59,4 +59,4 @@ def snapshot(objects: Iterable[object], owner: object) -> Contents:
     )
     parts = {**met, **visible, **{id(one): one for one in opaque}}
     content = Strict((*frozen, *places.items()))
-    return Contents(content, parts, bool(opaque), are_values and not opaque)
+    return LiveContents(content, parts, bool(opaque), are_values and not opaque)
