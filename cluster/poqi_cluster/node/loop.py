@@ -77,7 +77,7 @@ from poqi_cluster.network.wire import (
 from poqi_cluster.node.batching import CurrentBatch, Leadership, RequestPause
 from poqi_cluster.node.catchup import JournalCheck, Lag, MissedDecisions
 from poqi_cluster.node.forwarding import InputSender
-from poqi_cluster.node.peers import SpeedOfNodes, Turns
+from poqi_cluster.node.peers import SpeedOfNodes, LeaderTurns
 from poqi_cluster.node.reconfiguration import SENDING_LAST_MESSAGES, VotesOnChanges
 from poqi_cluster.node.replica import CoreAndJournal
 from poqi_cluster.node.replies import AfterDecision, ClientAnswers, OldClients
@@ -126,7 +126,7 @@ class ClusterNode:
             self._peers, others, self.connections, self._requests, self._answers, self._wake
         )
         self._speed = SpeedOfNodes(self.number, self.config)
-        self._turns = Turns(self.config, self._requests.model_queue)
+        self._turns = LeaderTurns(self.config, self._requests.model_queue)
         self._pause = RequestPause()
         self._timers = DelayedActions(self._run_steps, self._wake)
         self._core = CoreAndJournal(folder, self._send, self._on_decision, kept)

@@ -133,7 +133,7 @@ _TURNS_TO_JUDGE = 2
 """Number of slow turns in a row after which a member is named."""
 
 
-class Turns:
+class LeaderTurns:
     """How long requests have waited at this node in the latest turns of each member as leader."""
 
     def __init__(self, config: Config, model: ModelQueue) -> None:

@@ -180,9 +180,15 @@ async def times_beside(faulty, lab, batches):
     return times
 
 
+async def with_few_classes(classify, shown):
+    """Refuse the labels that damaged inputs lead to, as a real model's process does."""
+    labels = await classify(shown)
+    return labels if all(label in range(256) for label in labels) else "there is no such class"
+
+
 async def with_models(lab, *seconds):
     for model, one in zip(lab.models, seconds, strict=False):
-        model.seconds = one
+        model.seconds, model.classify = one, partial(with_few_classes, model.classify)
     await seconds_to_answer(lab, 0, at=0)
 
 
