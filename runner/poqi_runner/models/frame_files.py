@@ -3,7 +3,7 @@
 PoQI's own reader decides which rows and columns there are, and finds separator and encoding.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache
@@ -64,21 +64,18 @@ def frame_of_file(table: Table, dialect: TableOptions, cells: Cells) -> InputFra
 def frame_of_json(path: Path, records: Sequence[Mapping[str, object]]) -> InputFrame:
     """Read a JSON file with pandas, unless that finds other ``records`` than PoQI."""
     own = replace(frame_of_records(records), is_ordered=True)
-
-    def read(**options: object) -> DataFrame:
-        with path.open("rb") as file, decoded(file, path, TableOptions()) as text:
-            return pandas.read_json(text, lines=ending_of(path) != ".json", **options)
-
-    with suppress(ValueError):
-        found = read()
-        if len(found) == len(own) and [*map(str, found)] == [*map(str, own.read)]:
+    with suppress(ValueError), path.open("rb") as file:
+        with decoded(file, path, TableOptions()) as text:
+            read = pandas.read_json(text, lines=ending_of(path) != ".json")
+        if len(read) == len(own) and [*map(str, read)] == [*map(str, own.read)]:
+            written = cast("DataFrame", own.written()).set_axis(read.columns, axis=1)
             # pandas takes the numbers under a name like "created_at" for dates.  These are only
             # for an estimator that refuses the numbers.
-            dates = found.select_dtypes(["datetime", "datetimetz"])
-            plain = dates if dates.empty else read(convert_dates=False)[dates.columns]
-            numbers = {**plain.select_dtypes("number")}
-            written = cast("DataFrame", own.written()).set_axis(found.columns, axis=1)
-            return InputFrame(with_columns(found, numbers), lambda: written, dates[[*numbers]])
+            numbers: dict[Hashable, Series] = {}
+            for label in read.select_dtypes(["datetime", "datetimetz"]):
+                with suppress(ValueError):
+                    numbers[label] = pandas.to_numeric(written[label])
+            return InputFrame(with_columns(read, numbers), lambda: written, read[[*numbers]])
     return own
 
 

@@ -14,7 +14,12 @@ Columns = dict[str, list[object]]
 LABELS = (["cat", "dog", "fox"], [0, 1], [0, 1, 2, 3], [*"ABCD"])
 
 SEEDS = pytest.mark.parametrize(
-    "seed", [*range(2), *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 16))]
+    "seed",
+    [
+        0,
+        pytest.param(1, marks=pytest.mark.slow),
+        *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 16)),
+    ],
 )
 
 

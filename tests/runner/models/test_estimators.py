@@ -94,7 +94,7 @@ SOURCES = ["a.csv", "frame", *[*FILES][1:]]
 @pytest.mark.parametrize(
     ("kind", "source"),
     [
-        pytest.param(kind, source, marks=() if max(row, column + 1) < 3 else pytest.mark.slow)
+        pytest.param(kind, source, marks=() if row < 2 and source == "a.csv" else pytest.mark.slow)
         for row, kind in enumerate(KINDS)
         for column, source in enumerate(SOURCES)
         if column < 2 or (row + column) % 2

@@ -26,7 +26,12 @@ from sklearn.tree import DecisionTreeClassifier
 import poqi
 from poqi_runner.models import batches
 
-pytestmark = pytest.mark.usefixtures("own_folder")
+pytestmark = [
+    pytest.mark.usefixtures("own_folder"),
+    pytest.mark.filterwarnings("ignore:b. it has the same outputs"),
+]
+
+SLOW = pytest.mark.slow
 
 CONTAINERS: dict[str, Callable[[pd.DataFrame], object]] = {
     "frame": lambda table: table,
@@ -73,7 +78,7 @@ def assert_same(answers: np.ndarray, own: np.ndarray) -> None:
 
 @pytest.mark.parametrize(
     "seed",
-    [*range(9), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(9, 9 * 7))],
+    [*range(9), *(pytest.param(seed, marks=SLOW) for seed in range(9, 9 * 7))],
 )
 def test_the_answers_are_those_of_predict(seed: int) -> None:
     random, container = np.random.default_rng(seed), [*CONTAINERS][seed % 9]
@@ -210,7 +215,10 @@ def test_the_hash_of_a_row_is_that_of_earlier_releases() -> None:
         assert hashes == [hashlib.sha256(row).digest()[:16] for row in rows]
 
 
-@pytest.mark.parametrize("column", [[1, 2], [0.5, 0.25], [True, False], ["a", "a "]])
+@pytest.mark.parametrize(
+    "column",
+    [[1, 2], *(pytest.param(one, marks=SLOW) for one in ([0.5, 0.25], [True, False], ["a", "a "]))],
+)
 def test_cached_answers_count_only_for_the_same_cells_and_types(column: list[object]) -> None:
     joblib.dump(DummyClassifier().fit([[0]], [0]), "m.joblib")
     table = pd.DataFrame({"size": 1.5, "other": column})
@@ -232,7 +240,12 @@ def test_a_probability_without_classes_scores_the_second_of_the_given_ones() -> 
 
 @pytest.mark.parametrize(
     ("fixed", "each", "calls", "largest"),
-    [(0.12, 0, 12, 8192), (30, 0.001, 12, 8192), (0, 1, 1251, 16), (1, 0.1, 315, 64)],
+    [
+        (0.12, 0, 12, 8192),
+        pytest.param(30, 0.001, 12, 8192, marks=SLOW),
+        pytest.param(0, 1, 1251, 16, marks=SLOW),
+        (1, 0.1, 315, 64),
+    ],
 )
 def test_batches_grow_while_the_time_for_each_input_falls(
     fixed: float, each: float, calls: int, largest: int, monkeypatch: pytest.MonkeyPatch

@@ -26,7 +26,9 @@ def received(inputs: object, **options: object) -> tuple[list[object], str]:
     return given, " ".join(str(one.message) for one in said)
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize(
+    "seed", [*range(4), *(pytest.param(n, marks=pytest.mark.slow) for n in range(4, 12))]
+)
 def test_any_renaming_of_the_labels_is_withheld_and_no_other_column(seed: int) -> None:
     random = np.random.default_rng(seed)
     count = random.integers(2, 6)
@@ -110,7 +112,7 @@ def test_the_first_prompt_is_printed_as_it_is_sent(capsys: pytest.CaptureFixture
 CAPITALS = {"France": "Paris", "Italy": "Rome", "Peru": "Lima", "Japan": "Tokyo"}
 
 
-@pytest.mark.parametrize("styles", [2, 9])
+@pytest.mark.parametrize("styles", [2, pytest.param(9, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("truth", ["expected", "answer"])
 @pytest.mark.parametrize(
     ("name", "question", "has_seeds"),
