@@ -19,7 +19,7 @@ from poqi.evaluating.certification import (
 from poqi.evaluating.report import honest_vote
 from poqi.evaluating.robustness import Robustness
 from poqi.evaluating.robustness import robustness as robustness_of
-from poqi.evaluating.witness import Witness, Witnesses, broken_by_the_sample_before
+from poqi.evaluating.witness import SampleWitness, Witnesses, broken_by_the_sample_before
 from poqi_checker.poqi_protocol.analyses.attacks import DAMAGES
 from poqi_common.resources import cores
 from poqi_common.words import percent
@@ -163,7 +163,7 @@ def witness(
     kind: str | None = None,
     classes: GivenClasses = (),
     schema: GivenSchema | None = None,
-) -> Witness:
+) -> SampleWitness:
     """Run the protocol on the models' answers, with liars that attack one sample.
 
     The command ``poqi certify --witness`` does the same.

@@ -143,7 +143,8 @@ def certify_protocol(
     nodes, faults = request.outputs.nodes, request.faults
     if readings.agree_on != "evidence":
         return certify_published(request, readings, placements).as_read
-    protocol, config = RepairedProtocol(nodes, faults, readings), Config(nodes, faults, readings)
+    protocol = RepairedProtocol(nodes, faults, readings, request.workers)
+    config = Config(nodes, faults, readings)
     if not protocol.takes_most_votes:
         _check_size(nodes, placements)
         return _searched(request, protocol, request.answers, placements)

@@ -182,7 +182,7 @@ def robustness(outputs: LabelledScores, readings: Readings = HARDENED) -> Robust
     worst = min(pairs, key=lambda pair: (guaranteed.get(pair, 0), voted[pair]))
     if not guaranteed.get(worst):  # The sentence then promises this figure for any two liars.
         voted[worst] = min(voted[pair] for pair in pairs)
-    is_counted = RepairedProtocol(nodes, faults, readings).takes_most_votes
+    is_counted = RepairedProtocol(nodes, faults, readings, request.workers).takes_most_votes
     answers, classes = labels_or_abstentions(outputs.vectors), outputs.vectors.shape[2]
 
     def right_with_random_lies(liars: Placement) -> float:

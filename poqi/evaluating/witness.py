@@ -23,8 +23,8 @@ from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.adversary.player import up_to_violation
 from poqi_checker.poqi_protocol.analyses.attacks import (
     DAMAGES,
-    Attack,
-    Target,
+    AttackedSample,
+    AttackPlan,
     from_the_sample_before,
     play,
     within_the_sample,
@@ -56,7 +56,7 @@ _LETTERS = 26
 
 
 @dataclass(frozen=True, repr=False)
-class Witness:
+class SampleWitness:
     """Result of :func:`poqi.witness`: a run of the protocol in which liars attack one sample.
 
     Attributes:
@@ -145,7 +145,8 @@ def _pair(rows: Sequence[Sequence[Label]], truth: Label, turn: int) -> _Pair:
 def _is_broken(config: Config, placements: Sequence[Placement], pair: _Pair) -> bool:
     before, own = pair
     targets = (
-        Target(with_liars(own, liars), 0, 1, (with_liars(before, liars),)) for liars in placements
+        AttackedSample(with_liars(own, liars), 0, 1, (with_liars(before, liars),))
+        for liars in placements
     )
     attacks = (one for each in targets for one in from_the_sample_before(config, each, "breakable"))
     return any("breakable" in play(config, one).damages for one in islice(attacks, _COUNTED_RUNS))
@@ -206,7 +207,7 @@ class Witnesses:
         """Return whether :meth:`of` has a run with that damage."""
         return self._first_success(sample, damage) is not None
 
-    def of(self, sample: int, damage: str, command: str = "") -> Witness:
+    def of(self, sample: int, damage: str, command: str = "") -> SampleWitness:
         """Attack a sample, and record the run; ``command`` is stored in the trace."""
         name, attack = self.name_of(sample), self._first_success(sample, damage)
         about = name, self._class_name(int(self._truth[sample])), self._profile, damage
@@ -214,14 +215,14 @@ class Witnesses:
         if attack is None:
             verdict, remark = self._without_run(sample, damage, harm)
             if verdict != "holds" or not self._config.has_ballots:
-                return Witness(*about, verdict, remark)
+                return SampleWitness(*about, verdict, remark)
             attack = next(self._attacks(sample, "breakable"))
         run = self._on_real_scores(sample, attack)
         violated = DAMAGES[damage] if verdict == "violated" else None
         run = up_to_violation(run, property_named(violated)) if violated else run
         trace = poqi_traces.record(run, violated, profile=self._profile, command=command)
         sentence = f"{_in_words(trace, attack.target, damage)} {remark}".rstrip()
-        return Witness(*about, verdict, sentence, trace)
+        return SampleWitness(*about, verdict, sentence, trace)
 
     def _class_name(self, label: Label) -> str:
         known = self._class_names
@@ -245,11 +246,11 @@ class Witnesses:
             return "undetermined", f"No known attack can {harm}; it counts only in the upper bound."
         return "holds", f"No lies can {harm}."
 
-    def _first_success(self, sample: int, damage: str) -> Attack | None:
+    def _first_success(self, sample: int, damage: str) -> AttackPlan | None:
         attacks = self._attacks(sample, damage)
         return next((one for one in attacks if damage in play(self._config, one).damages), None)
 
-    def _attacks(self, sample: int, damage: str) -> Iterator[Attack]:
+    def _attacks(self, sample: int, damage: str) -> Iterator[AttackPlan]:
         is_right = self._labels[:, sample] == self._truth[sample]
         strongest = np.argsort(~is_right, kind="stable")[: number_of(self._request.liars)]
         placements = self._request.placements or [tuple(sorted(strongest.tolist()))]
@@ -260,7 +261,7 @@ class Witnesses:
             attacks = chain.from_iterable(kind(self._config, one, damage) for one in targets)
             yield from islice(attacks, _WITNESS_RUNS)
 
-    def _target(self, sample: int, liars: Placement) -> Target:
+    def _target(self, sample: int, liars: Placement) -> AttackedSample:
         outputs, truth = self._request.outputs, int(self._truth[sample])
         reach, gaps = outputs.nodes - 1, {0, *outputs.after_gaps, outputs.samples}
         before = takewhile(lambda one: one + 1 not in gaps, range(sample - 1, sample - reach, -1))
@@ -270,9 +271,11 @@ class Witnesses:
             for samples in ([*before][::-1], [sample], after)
         )
         wrong = next((one for one in own if one not in (None, ABSTAINS, truth)), None)
-        return Target(own, truth, int(truth == 0) if wrong is None else wrong, earlier, later)
+        return AttackedSample(
+            own, truth, int(truth == 0) if wrong is None else wrong, earlier, later
+        )
 
-    def _on_real_scores(self, sample: int, attack: Attack) -> Run:
+    def _on_real_scores(self, sample: int, attack: AttackPlan) -> Run:
         """Play ``attack`` again with the models' scores, and give the run its names."""
         outputs, first = self._request.outputs, sample - attack.target
         used = attack.labels

@@ -112,6 +112,11 @@ class Thresholds:
         return 2 * objections >= self.nodes
 
     @cached_property
+    def objections_needed(self) -> int:
+        """The fewest votes against a primary that :meth:`rejects` it; N if no votes do."""
+        return next(filter(self.rejects, range(self.nodes)), self.nodes)
+
+    @cached_property
     def conflict_after(self) -> int:
         """The number of rejected views in a row that make a conflict sample (III.3)."""
         after = self.readings.conflict_after

@@ -50,7 +50,7 @@ _TIE_BREAKING = 4
 """Over how many earlier samples the liars collect rewards, to win a tie of ``hardened``."""
 
 
-class Target(NamedTuple):
+class AttackedSample(NamedTuple):
     """A sample under attack, and its neighbours.  The liars are None in each pattern.
 
     Attributes:
@@ -81,7 +81,7 @@ class ViewPlan(NamedTuple):
     proposed_late: Mapping[int, Label] = {}
 
 
-class Attack(NamedTuple):
+class AttackPlan(NamedTuple):
     """A plan for a run over a few samples.
 
     Attributes:
@@ -105,7 +105,7 @@ class Attack(NamedTuple):
         found = {self.truth, *chain(*self.predicted, *(each.values() for each in by_node))}
         return sorted(label for label in found if label is not None and label != ABSTAINS)
 
-    def renamed(self, labels: Mapping[Label, Label]) -> "Attack":
+    def renamed(self, labels: Mapping[Label, Label]) -> "AttackPlan":
         """Return the same plan with other ``labels``."""
 
         def each(by_node: Mapping[int, Label]) -> dict[int, Label]:
@@ -133,7 +133,7 @@ class PlayedAttack(NamedTuple):
     damages: frozenset[str]
 
 
-def play(config: Config, attack: Attack, scores: Scores | None = None) -> PlayedAttack:
+def play(config: Config, attack: AttackPlan, scores: Scores | None = None) -> PlayedAttack:
     """Run the protocol's code under ``attack``; without ``scores``, nodes have bare labels."""
     config = replace(config, samples=len(attack.predicted))
     ballots = 1 + 2 * config.faults  # Leaders who lie or are late are passed over.
@@ -159,19 +159,19 @@ def play(config: Config, attack: Attack, scores: Scores | None = None) -> Played
     return PlayedAttack(run, frozenset(name for name in shown if shown[name]))
 
 
-def within_the_sample(config: Config, target: Target, damage: str) -> Iterator[Attack]:
+def within_the_sample(config: Config, target: AttackedSample, damage: str) -> Iterator[AttackPlan]:
     """Yield the attacks in which no message counts towards another sample than its own."""
     if config.has_ballots:
         yield from _late_answers(config, target) if damage == "breakable" else ()
     elif damage == "blocked":
         for view in faulty_in(target.pattern)[:1] or range(config.nodes):
-            yield Attack((target.pattern,), 0, target.truth, view)
+            yield AttackPlan((target.pattern,), 0, target.truth, view)
     else:
         yield from _small_quorums(config, target, damage)
         yield from _conflict(config, target, damage)
 
 
-def from_the_sample_before(config: Config, target: Target, damage: str) -> list[Attack]:
+def from_the_sample_before(config: Config, target: AttackedSample, damage: str) -> list[AttackPlan]:
     """Return attacks that let one node go ahead, and then count commits for the sample before.
 
     Those with the fewest views come first.
@@ -191,7 +191,7 @@ def from_the_sample_before(config: Config, target: Target, damage: str) -> list[
                 objectors = len(before) - len(voters) - 1
             elif before.count(label) >= config.quorum:
                 continue  # All would decide without the liars.
-            if not config.rejects(objectors):
+            if objectors < config.objections_needed:
                 continue
             others = {node: _other_label(before[node], target) for node in honest}
             early = {victim: others[victim], **dict.fromkeys(voters, label)}
@@ -202,7 +202,7 @@ def from_the_sample_before(config: Config, target: Target, damage: str) -> list[
                 assert own is not None
                 start = view + len(views)
                 views += _until_decided(config, start, target.pattern, own, behind, behind)
-            found.append(Attack((before, target.pattern), 1, target.truth, view, tuple(views)))
+            found.append(AttackPlan((before, target.pattern), 1, target.truth, view, tuple(views)))
     return sorted(found, key=lambda attack: len(attack.views))
 
 
@@ -216,7 +216,7 @@ def _labels(pattern: Pattern) -> list[Label]:
     return [label for label, _ in counts.most_common()]
 
 
-def _other_label(own: Label | None, target: Target) -> Label:
+def _other_label(own: Label | None, target: AttackedSample) -> Label:
     """Return a label against which a node votes that predicts ``own``; a wrong one if possible."""
     return target.truth if own == target.wrong else target.wrong
 
@@ -247,7 +247,7 @@ def _until_decided(
         yield ViewPlan()
 
 
-def _small_quorums(config: Config, target: Target, damage: str) -> Iterator[Attack]:
+def _small_quorums(config: Config, target: AttackedSample, damage: str) -> Iterator[AttackPlan]:
     """Yield attacks in which the liars complete the quorum of a wrong label, or of two labels."""
     pattern, honest = target.pattern, _honest(target.pattern)
     quorums = {
@@ -262,10 +262,10 @@ def _small_quorums(config: Config, target: Target, damage: str) -> Iterator[Atta
         proposed = {node: label for label in labels for node in quorums[label]}
         deciding = dict(zip(honest, labels, strict=False))
         view = (*faulty_in(pattern), *proposed)[0]
-        yield Attack((pattern,), 0, target.truth, view, (ViewPlan(deciding, proposed),))
+        yield AttackPlan((pattern,), 0, target.truth, view, (ViewPlan(deciding, proposed),))
 
 
-def _conflict(config: Config, target: Target, damage: str) -> Iterator[Attack]:
+def _conflict(config: Config, target: AttackedSample, damage: str) -> Iterator[AttackPlan]:
     """Yield the attack that rejects every primary, until a liar leads the next decision.
 
     That liar then has the highest reward, so each node adopts what the liar had proposed to it.
@@ -276,9 +276,9 @@ def _conflict(config: Config, target: Target, damage: str) -> Iterator[Attack]:
         usual = _labels(pattern)[0]
         if number and _voters(config, pattern, usual, honest) is not None:
             views += _until_decided(config, liars[0] + len(views), pattern, usual, honest, honest)
-            yield Attack(predicted[: number + 1], 0, target.truth, liars[0], tuple(views))
+            yield AttackPlan(predicted[: number + 1], 0, target.truth, liars[0], tuple(views))
             return
-        if not config.rejects(len(pattern) - pattern.count(usual)):
+        if len(pattern) - pattern.count(usual) < config.objections_needed:
             return
         proposed = {node: _other_label(pattern[node], target) for node in honest}
         if damage == "differ" and not number and len({*proposed.values()}) == 1:
@@ -286,7 +286,7 @@ def _conflict(config: Config, target: Target, damage: str) -> Iterator[Attack]:
         views += [ViewPlan(proposed=proposed)] * config.conflict_after
 
 
-def _late_answers(config: Config, target: Target) -> Iterator[Attack]:
+def _late_answers(config: Config, target: AttackedSample) -> Iterator[AttackPlan]:
     """Yield attacks in which the liars sign the strongest wrong label, and right answers are late.
 
     If that gives a tie, right nodes must first earn less than the others, on earlier samples.
@@ -307,7 +307,7 @@ def _late_answers(config: Config, target: Target) -> Iterator[Attack]:
     for earlier in range(1 + min(len(target.before), _TIE_BREAKING) * is_tie):
         before = target.before[len(target.before) - earlier :]
         evidence = *(signed(one, right[late:][:late], None) for one in before), last
-        yield Attack((*before, pattern), earlier, truth, evidence=evidence)
+        yield AttackPlan((*before, pattern), earlier, truth, evidence=evidence)
 
 
 class _Answers(Inputs):
@@ -326,7 +326,7 @@ class _Answers(Inputs):
 class _PlannedViews(Adversary):
     """Liars that follow a :class:`ViewPlan` in each view."""
 
-    def __init__(self, instance: Instance, inputs: Inputs, attack: Attack) -> None:
+    def __init__(self, instance: Instance, inputs: Inputs, attack: AttackPlan) -> None:
         super().__init__(instance, inputs, Random(0))
         self._plans = dict(enumerate(attack.views, attack.start_view))
         self._views = dict.fromkeys(instance.honest, attack.start_view)
@@ -366,7 +366,7 @@ class _PlannedViews(Adversary):
 class _LateAnswers(Adversary):
     """Liars and a network that let an honest leader collect just the planned evidence."""
 
-    def __init__(self, instance: Instance, inputs: Inputs, attack: Attack) -> None:
+    def __init__(self, instance: Instance, inputs: Inputs, attack: AttackPlan) -> None:
         super().__init__(instance, inputs, Random(0))
         self._evidence = attack.evidence
 
