@@ -214,7 +214,8 @@ LOCKED = "lock on this evidence of ballot 0 by nodes 0, 1 and 3"
         (BallotChange(2, 0, 1, None), "change to ballot 1 of sample 0, without a lock"),
         (
             BallotChange(2, 0, 2, LOCK),
-            f"change to ballot 2 of sample 0, {LOCKED.replace('lock', 'locked', 1)}",
+            f"change to ballot 2 of sample 0, locked on evidence {SPELLED} of ballot 0 by "
+            "nodes 0, 1 and 3",
         ),
         (
             DecisionProof(2, 0, 0, evidence("AAA"), 0b111),

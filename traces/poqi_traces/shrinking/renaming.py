@@ -5,9 +5,9 @@ message needs no change here.
 """
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field, is_dataclass, replace
+from dataclasses import dataclass, field, is_dataclass
 from operator import attrgetter
-from typing import TypeVar, cast
+from typing import TypeVar
 
 from poqi_core.bit_masks import nodes_of
 from poqi_core.messages.message_types import SignedPrediction, ViewChange
@@ -47,14 +47,12 @@ class Renaming:
 
     def _part(self, part: _Part, sample: int) -> _Part:
         """Rename an event, a message, or a certificate in a message about ``sample``."""
-        assert is_dataclass(part)
-        assert not isinstance(part, type)
         sample = getattr(part, "sample", sample)
-        names = part.__dataclass_fields__
+        names = getattr(part, "__dataclass_fields__", ())
         new = {name: self._field(part, name, sample) for name in names}
         if isinstance(part, SignedPrediction) and not isinstance(new["label"], Batch):
             new["label"] = self.predictions.get((sample, part.node), new["label"])
-        return cast("_Part", replace(part, **new))
+        return type(part)(**new)
 
     def _field(self, part: object, name: str, sample: int) -> object:
         value = getattr(part, name)
