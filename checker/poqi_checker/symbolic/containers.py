@@ -198,8 +198,8 @@ class Containers(Integers):
         """Return each value of a dictionary, with the condition that it belongs to ``key``."""
         self.seen.add(x)
         self.check_hashable(key)
-        pairs = [(slot.there, *self.fixed(slot.item)) for slot in x.slots]
-        return [(self.is_among(key, [(there, known)]), value) for there, known, value in pairs]
+        pairs = [(slot.there, self.fixed(slot.item)) for slot in x.slots]
+        return [(self.is_among(key, [(there, known)]), value) for there, (known, value) in pairs]
 
     def store(self, x: Value, key: Value, value: Value) -> None:
         """Do ``x[key] = value``."""

@@ -90,7 +90,8 @@ class Executor(Functions):
         return self._lifted[id(x)][1]
 
     def _lift_parts(self, x: object) -> Value:
-        if is_record(cls := type(x)):
+        cls: type = type(x)
+        if is_record(cls):
             fields = {name: self.lift(getattr(x, name)) for name in self.fields_of(cls)}
             for name in getattr(x, "__dict__", ()):
                 if name not in fields and not isinstance(getattr(cls, name, 0), cached_property):
@@ -141,9 +142,10 @@ class Executor(Functions):
         if member is MISSING and default is not MISSING and not has_dictionary:
             return default
         if member is not MISSING and isinstance(x, Struct | Mutable | Enum):
-            if type(member) is property or type(member) is cached_property:
-                is_cached = isinstance(member, cached_property)
-                return self.call(member.func if is_cached else member.fget, [x], {})
+            if type(member) is property:
+                return self.call(member.fget, [x], {})
+            if type(member) is cached_property:
+                return self.call(member.func, [x], {})
             if name == "_replace" and is_of_python(member):
                 return Native(lambda **changes: self._replace(x, changes))
             if isinstance(member, FunctionType):

@@ -332,7 +332,7 @@ class Functions(Containers):
             result.append(merge(*moved, pair))
             total = count([*(has for has, _, _ in ranked[: len(done)]), there])
             done = [(lt(at, total), one) for at, one in enumerate(result)]
-        slots = [ItemSlot(has, _as_one_term(self.fixed(one)[1])) for has, one in done]
+        slots = [ItemSlot(has, _among(self.fixed(one)[1], ranked)) for has, one in done]
         return Mutable(list, self.path, slots)
 
     def _by_buckets(
@@ -356,6 +356,11 @@ class Functions(Containers):
         return [ItemSlot(or_(*(c for c, _ in one)), first_of(one)) for one in buckets if one]
 
 
-def _as_one_term(x: Value) -> Value:
-    """Hide the many cases of a sorted number, by which each comparison would be split."""
-    return term("+", x, 0) if isinstance(x, Expr) and x.op == "ite" and not x.is_bool else x
+def _among(x: Value, ranked: Sequence[tuple[Bool, Value, Value]]) -> Value:
+    """Return a sorted number in a form that plainly is one of the items, which spares a proof."""
+    if not all(type(one) in (int, Expr) and not is_truth(one) for _, _, one in ranked):
+        return x
+    cases = [(there, as_integer(item)) for there, _, item in ranked]
+    whole = term("+", as_integer(x), 0)  # A sum, so that comparisons are not split by its cases.
+    chosen = first_of([*((and_(there, eq(whole, item)), item) for there, item in cases), *cases])
+    return term("+", as_integer(chosen), 0)

@@ -76,7 +76,8 @@ class Integers(Paths):
         alone = (b.high, a.high) if is_or else (0, 0)
         high = ite(eq(a.high, 0), alone[0], ite(eq(b.high, 0), alone[1], fresh()))
         bits = [join(*pair) for pair in zip(a.bits, b.bits, strict=True)]
-        return Mask(bits, 0 if not is_or and 0 in (a.high, b.high) else high)
+        most = None if a.most is None or b.most is None else a.most + b.most
+        return Mask(bits, 0 if not is_or and 0 in (a.high, b.high) else high, most)
 
     def _left(self, a: Value, by: Int) -> Value:
         if isinstance(by, int) and by < _LONGEST_SHIFT:
@@ -84,7 +85,7 @@ class Integers(Paths):
         if as_integer(a) != 1:
             raise UnsupportedError("shifts something else than 1 to the left by a variable")
         high = ite(lt(by, self.width), 0, add(natural(fresh()), 1))
-        return Mask([eq(by, place) for place in range(self.width)], high)
+        return Mask([eq(by, place) for place in range(self.width)], high, 1)
 
     def _right(self, a: Value, by: Int) -> Value:
         if isinstance(by, int) and by < _LONGEST_SHIFT and not isinstance(a, Mask):
@@ -93,8 +94,9 @@ class Integers(Paths):
         if by == self.width:
             return a.high
         is_wide, bits = not_(eq(a.high, 0)), list[Bool]()
+        is_by = {step: one for step in places if (one := eq(by, step)) is not False}
         for place in places:
-            inside = (and_(eq(by, source - place), a.bits[source]) for source in places[place:])
+            inside = (and_(is_by[step], a.bits[place + step]) for step in is_by if place + step in places)
             outside = and_(is_wide, le(self.width - place, by), fresh(is_bool=True))
             bits.append(or_(*inside, outside))
         return Mask(bits, ite(is_wide, fresh(), 0))
@@ -104,7 +106,8 @@ class Integers(Paths):
         if isinstance(x, int):
             return x.bit_count()
         x = as_mask(x, self.width)
-        return ite(eq(x.high, 0), count(x.bits), natural(fresh()))
+        found = ite(eq(x.high, 0), count(x.bits), natural(fresh()))
+        return found if x.most is None else count(le(k + 1, found) for k in range(x.most))
 
     def bit_length(self, x: Value) -> Int:
         """Return ``x.bit_length()``."""

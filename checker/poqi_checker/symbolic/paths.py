@@ -58,10 +58,11 @@ class Paths:
             return condition is not False
         if condition.op == "not":
             return not_(self.known(not_(condition)))
-        each = parts(condition) if condition.op == "and" else []
+        each = parts(condition) if condition.op == "and" else ()
         if each and self.path.issuperset(each):
             return True
-        return False if any(not_(one) in self.path for one in (condition, *each)) else condition
+        is_denied = not self.path.isdisjoint([one.negation for one in (condition, *each)])
+        return False if is_denied else condition
 
     def assume(self, condition: Bool) -> None:
         """Go on only where ``condition`` is true."""
@@ -123,9 +124,9 @@ class Paths:
         self.seen.add(cell)
         cases: list[Case] = []
         for path, x in reversed(cell.writes):
-            cases.append((self.known(and_(*(path - self.path))), x))
+            cases.append((path <= self.path or self.known(and_(*(path - self.path))), x))
             if cases[-1][0] is True:
-                return self.choose(cases)
+                return x if len(cases) == 1 else self.choose(cases)
         self.problem(not_(or_(*(condition for condition, _ in cases))), "reads an unbound name")
         return self.choose(cases)
 

@@ -43,7 +43,7 @@ def _definitions(text: str) -> list[tuple[types.CodeType, Definition]]:
     starts: dict[tuple[str, int], list[Definition]] = {}
     for node in ast.walk(tree):
         if isinstance(node, ast.FunctionDef):
-            line = min(part.lineno for part in (node, *node.decorator_list))
+            line = min([node.lineno, *(part.lineno for part in node.decorator_list)])
             starts.setdefault((node.name, line), []).append(node)
         elif isinstance(node, ast.Lambda):
             starts.setdefault(("<lambda>", node.lineno), []).append(node)

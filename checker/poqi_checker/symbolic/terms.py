@@ -7,7 +7,8 @@ import itertools
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import cache
-from typing import TypeAlias
+from operator import attrgetter
+from typing import TypeAlias, cast
 
 
 @dataclass(eq=False, slots=True, repr=False)
@@ -18,6 +19,7 @@ class Expr:
     is_bool: bool
     args: tuple["Expr | int", ...]
     serial: int
+    negation: "Expr | None" = None
 
     def __bool__(self) -> bool:
         raise TypeError("a symbolic value was taken for a constant")
@@ -27,6 +29,7 @@ Bool: TypeAlias = Expr | bool
 Int: TypeAlias = Expr | int
 
 _terms: dict[tuple[object, ...], Expr] = {}
+_SERIAL, _NEGATION = attrgetter("serial"), attrgetter("negation")
 _FLATTENED = 8
 """A conjunction with fewer parts is dissolved into the one that contains it."""
 
@@ -51,16 +54,19 @@ def fresh(*, is_bool: bool = False) -> Expr:
     return term(f"?{len(_terms)}", is_bool=is_bool)
 
 
-def parts(condition: Expr) -> list[Expr]:
-    """Return the arguments of a conjunction or negation, which are never constants."""
-    return [part for part in condition.args if isinstance(part, Expr)]
+def parts(condition: Expr) -> tuple[Expr, ...]:
+    """Return the arguments of a conjunction, which are never constants."""
+    return cast("tuple[Expr, ...]", condition.args)
 
 
 def not_(a: Bool) -> Bool:
     """Return the negation."""
     if not isinstance(a, Expr):
         return not a
-    return parts(a)[0] if a.op == "not" else term("not", a, is_bool=True)
+    if a.negation is None:
+        a.negation = term("not", a, is_bool=True)
+        a.negation.negation = a
+    return a.negation
 
 
 def and_(*conditions: Bool) -> Bool:
@@ -73,9 +79,9 @@ def and_(*conditions: Bool) -> Bool:
             found.update(parts(one) if one.op == "and" and len(one.args) < _FLATTENED else (one,))
     if len(found) < 2:
         return found.pop() if found else True
-    if any(one.op == "not" and one.args[0] in found for one in found):
+    if not found.isdisjoint(map(_NEGATION, found)):
         return False
-    return term("and", *sorted(found, key=lambda one: one.serial), is_bool=True)
+    return term("and", *sorted(found, key=_SERIAL), is_bool=True)
 
 
 def or_(*conditions: Bool) -> Bool:

@@ -83,6 +83,8 @@ class Mask:
 
     bits: list[Bool]
     high: Int
+    most: int | None = None
+    """A bound on its bit count, if one is plain; it rules out paths without the solver."""
 
 
 @dataclass(eq=False)
@@ -194,7 +196,9 @@ def as_mask(x: Value, width: int) -> Mask:
     """Return a number as its ``width`` lowest bits and the rest."""
     if isinstance(x, Mask):
         return x
-    whole = as_integer(x)
+    if isinstance(whole := as_integer(x), int):
+        low: list[Bool] = [whole >> place & 1 == 1 for place in range(width)]
+        return Mask(low, whole >> width, whole.bit_count() if whole >= 0 else None)
     bits = [eq(divided(divided(whole, 1 << place)[0], 2)[1], 1) for place in range(width)]
     return Mask(bits, divided(whole, 1 << width)[0])
 
