@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 import z3
 
 from poqi_checker.budget import check_budget
-from poqi_checker.symbolic.terms import Bool, Expr, Int
+from poqi_checker.symbolic.terms import Bool, Expr, Int, and_
 
 _MEANINGS: dict[str, Callable[[Sequence[int]], int]] = {
     "not": lambda args: not args[0],
@@ -69,13 +69,17 @@ class Solver:
         Raises:
             OutOfWorkError: z3 does not know.
         """
-        first, *rest = self._switches([needed, *(one for one in wishes if isinstance(one, Expr))])
+        # Each assumption slows down every question, so wishes go in groups until one is blamed.
+        groups = _in_groups([one for one in wishes if isinstance(one, Expr)], 100)
+        first, *rest = self._switches([needed, *(and_(*group) for group in groups)])
         while (answer := checked(self._solver, first, *rest)) == z3.unsat:
             core = {one.get_id() for one in self._solver.unsat_core()}
             blamed = [place for place, one in enumerate(rest) if one.get_id() in core]
             if not blamed:
                 return None
-            del rest[blamed[-1]]
+            last, size = blamed[-1], len(groups[blamed[-1]])
+            groups[last : last + 1] = parts = _in_groups(groups[last], size // 10 or 1) * (size > 1)
+            rest[last : last + 1] = self._switches([and_(*part) for part in parts])
         if answer != z3.sat:
             raise OutOfWorkError
         return Assignment(self._solver.model())
@@ -127,6 +131,10 @@ class Assignment:
         function = z3.Function(one.op, *[integer] * len(args), truth if one.is_bool else integer)
         found = self._model.eval(function(*args), model_completion=True)
         return bool(z3.is_true(found)) if one.is_bool else int(found.as_long())
+
+
+def _in_groups(wishes: Sequence[Bool], size: int) -> list[Sequence[Bool]]:
+    return [wishes[start : start + size] for start in range(0, len(wishes), size)]
 
 
 def _subterms(roots: Iterable[Int], known: Container[Expr]) -> list[Expr]:

@@ -1,7 +1,7 @@
 """Symbolic values that stand for all states and events of their declared types, and real ones."""
 
 import typing
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from enum import Enum
 from fractions import Fraction
 from functools import cache
@@ -161,8 +161,14 @@ class Arbitrary:
 
     # From a model to real values.  No proof rests on what follows.
 
-    def real_model(self, solver: Solver, goal: Bool, wishes: Sequence[Bool]) -> Assignment | None:
-        """Return a model of ``goal`` in which tuples are equal if and only if their numbers are."""
+    def real_model(
+        self,
+        solver: Solver,
+        goal: Bool,
+        wishes: Sequence[Bool],
+        works: Callable[[Assignment], bool],
+    ) -> Assignment | None:
+        """Return a model of ``goal`` that ``works``, or in which equal tuples have one number."""
         executor, shape = self._executor, self._shapes[SignedPrediction]
         vectors, alike = list(self.evidence), list[Bool]()
         for built, number in list(executor.numbers.items()):
@@ -178,7 +184,7 @@ class Arbitrary:
             ranked += ((2 if is_early else 4, le(x, most)) for most in (1, 0))
         small = (wish for _, wish in sorted(ranked, key=lambda one: one[0]))
         wishes = [*alike, *wishes, *small]
-        while (model := solver.model(goal, wishes)) is not None:
+        while (model := solver.model(goal, wishes)) is not None and not works(model):
             seen = [(one, model[one.number], self.real(one, model)) for one in vectors]
             pairs = [
                 (a[0], b[0]) for a, b in combinations(seen, 2) if a[1] != b[1] and a[2] == b[2]

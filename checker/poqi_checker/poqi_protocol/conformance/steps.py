@@ -264,13 +264,16 @@ class _Steps(Formulas):
             goal = next(one for one in goals if model[one])
             wishes = self.demands(usual, self._config, self._state)[0].values()
             with suppress(OutOfWorkError):
-                model = self._any.real_model(solver, goal, [*wishes]) or model
+                model = self._any.real_model(solver, goal, [*wishes], self._is_confirmed) or model
             found = self._tried(model)
             if found.is_confirmed:
                 return found
             doubt = doubt or found
             goals.remove(goal)
         return doubt
+
+    def _is_confirmed(self, model: Assignment) -> bool:
+        return self._tried(model).is_confirmed
 
     def _tried(self, model: Assignment) -> ForbiddenStep:
         """Call the real ``step`` with the values of ``model``."""

@@ -126,11 +126,15 @@ class Stages:
         # The runs go beyond any bound, and also watch what the proof is about.
         watched = dict.fromkeys((*question.properties, _SAME_EVIDENCE))
         runs = DirectedSearch(replace(question, drawn=True), tuple(watched))
-        self._play(runs, runs_for(question))
+        # Most runs come after the check, since a step that it refutes can steer them.
+        self._play(runs, 1 + runs_for(question) // 3)
         with bounded_by(self._budget_for("checking the code against the proof")):
             # If all is violated, the check only explains why, and a small one will do.
             config = question.config if self._open() else smallest_config(question.config)
-            step = forbidden_step(config, self._limits.workers) or _contradiction(question, runs)
+            step = forbidden_step(config, self._limits.workers)
+        if step is None:
+            self._play(runs, runs_for(question))
+            step = _contradiction(question, runs)
         self._found = replace(self._found, forbidden_step=step)
         if step is not None:
             runs.aim = Aim.of(step)
