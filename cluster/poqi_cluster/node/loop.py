@@ -77,7 +77,7 @@ from poqi_cluster.network.wire import (
 from poqi_cluster.node.batching import CurrentBatch, Leadership, RequestPause
 from poqi_cluster.node.catchup import JournalCheck, Lag, MissedDecisions
 from poqi_cluster.node.forwarding import InputSender
-from poqi_cluster.node.peers import SpeedOfNodes, LeaderTurns
+from poqi_cluster.node.peers import LeaderTurns, SpeedOfNodes
 from poqi_cluster.node.reconfiguration import SENDING_LAST_MESSAGES, VotesOnChanges
 from poqi_cluster.node.replica import CoreAndJournal
 from poqi_cluster.node.replies import AfterDecision, ClientAnswers, OldClients

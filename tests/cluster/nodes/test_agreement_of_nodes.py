@@ -281,6 +281,7 @@ def test_new_models_answer_anew_and_so_do_those_that_had_failed(
     check_journals(run_lab(tmp_path, scenario))
 
 
+@pytest.mark.slow
 def test_a_model_that_fails_costs_its_vote_and_not_the_node(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         lab.models[1].answer = "ValueError: no"

@@ -371,6 +371,7 @@ def test_timeouts_adapt_to_honest_peers_that_are_slow(tmp_path, models, latency,
     run_simulated(tmp_path, scenario, range(nodes))
 
 
+@pytest.mark.slow
 def test_an_outage_does_not_lengthen_the_next_timeouts(tmp_path):
     async def scenario(lab):
         await with_models(lab, *[0.01] * 4)
