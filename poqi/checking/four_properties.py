@@ -127,7 +127,7 @@ def _with_named_samples(published: _Column, limits: Limits) -> list[_Column]:
 
 def _named_in_words(named: Sequence[_Column]) -> str:
     """Say which violations end if messages name their sample, and which remain."""
-    sentences = []
+    sentences: list[str] = []
     for _, question, found in named:
         by_verdict: dict[str, list[str]] = {}
         for result in found.results:

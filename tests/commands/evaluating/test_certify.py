@@ -132,6 +132,7 @@ def test_counting_gives_what_the_core_does_with_all_evidence(
     assert certified_as_json(tmp_path / "again", scores, truth, capsys, *options) == counted
 
 
+@pytest.mark.slow  # A refuter tries the same lies by default.
 @sizes((7, 0), (7, 1), (7, 2))
 def test_the_baselines_lose_what_some_certain_outputs_of_liars_can_take(
     nodes: int, faults: int, tmp_path: Path, capsys
