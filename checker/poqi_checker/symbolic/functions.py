@@ -1,6 +1,5 @@
 """The built-in functions and methods of the subset."""
 
-import dataclasses
 import itertools
 import typing
 from collections import Counter
@@ -352,7 +351,7 @@ class Functions(Containers):
                     is_taken = or_(*(other for other, _ in bucket))
                     self.problem(and_(is_here, is_taken), "sorts two records with the same number")
                     fields = {name: at if x is lead else x for name, x in item.fields.items()}
-                    bucket.append((is_here, dataclasses.replace(item, fields=fields)))
+                    bucket.append((is_here, Struct(item.cls, fields, item.identity)))
         return [ItemSlot(or_(*(c for c, _ in one)), first_of(one)) for one in buckets if one]
 
 

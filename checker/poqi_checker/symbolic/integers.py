@@ -96,7 +96,9 @@ class Integers(Paths):
         is_wide, bits = not_(eq(a.high, 0)), list[Bool]()
         is_by = {step: one for step in places if (one := eq(by, step)) is not False}
         for place in places:
-            inside = (and_(is_by[step], a.bits[place + step]) for step in is_by if place + step in places)
+            inside = (
+                and_(is_by[step], a.bits[place + step]) for step in is_by if place + step in places
+            )
             outside = and_(is_wide, le(self.width - place, by), fresh(is_bool=True))
             bits.append(or_(*inside, outside))
         return Mask(bits, ite(is_wide, fresh(), 0))

@@ -10,7 +10,20 @@ from itertools import count, zip_longest
 from typing import NamedTuple, TypeAlias, TypeGuard
 
 from poqi_checker.symbolic.source import UnsupportedError
-from poqi_checker.symbolic.terms import Bool, Expr, Int, add, and_, eq, if_, ite, not_, term, times
+from poqi_checker.symbolic.terms import (
+    Bool,
+    Expr,
+    Int,
+    add,
+    and_,
+    eq,
+    if_,
+    ite,
+    not_,
+    or_,
+    term,
+    times,
+)
 
 Value: TypeAlias = object
 Case: TypeAlias = tuple[Bool, Value]
@@ -36,6 +49,7 @@ class Struct:
     cls: type
     fields: dict[str, Value]
     identity: Int
+    merged: "tuple[Bool, Struct, Struct] | None" = None
 
 
 class ItemSlot(NamedTuple):
@@ -159,6 +173,21 @@ def leaves_of(x: Value) -> Iterator[Value]:
         yield x
 
 
+def sources_of(x: Value) -> list[Case]:
+    """Return the values from which a record was merged; exactly one condition is true."""
+    found: dict[int, Case] = {}
+    if isinstance(x, Struct) and x.merged is not None:
+        cases: list[Case] = [(x.merged[0], x.merged[1]), (not_(x.merged[0]), x.merged[2])]
+    elif isinstance(x, Either):
+        cases = x.cases
+    else:
+        return [(True, x)]
+    for outer, part in cases:
+        for inner, one in sources_of(part):
+            found[id(one)] = or_(found.get(id(one), (False,))[0], and_(outer, inner)), one
+    return list(found.values())
+
+
 def tuple_of(items: Iterable[Value]) -> Items:
     """Return a tuple whose length is known."""
     return Items([ItemSlot(True, item) for item in items])
@@ -213,7 +242,7 @@ def merge(condition: Bool, a: Value, b: Value) -> Value:
         return Either([(slot.there, slot.item) for slot in slots])
     if isinstance(a, Struct) and isinstance(b, Struct):
         fields = {name: merge(condition, x, b.fields[name]) for name, x in a.fields.items()}
-        return Struct(a.cls, fields, ite(condition, a.identity, b.identity))
+        return Struct(a.cls, fields, ite(condition, a.identity, b.identity), (condition, a, b))
     if isinstance(a, Items) and isinstance(b, Items):
         pairs = zip_longest(a.slots, b.slots)
         return Items([_merge_slot(condition, *pair) for pair in pairs], a.cls, (condition, a, b))

@@ -25,6 +25,7 @@ from poqi_checker.poqi_protocol.conformance.invariant import (
     LockReport,
     Signatures,
     ballot_of,
+    by_source,
     each_of,
     is_valid,
     last_prepared,
@@ -144,13 +145,20 @@ def signatures_made(
 
 
 def actions(
-    exist: Signatures, before: NodeState, event: Event, settled: Sequence[Evidence]
+    exist: Signatures,
+    before: NodeState,
+    event: Event,
+    sent: Sequence[Message],
+    settled: Sequence[Evidence],
 ) -> Iterator[tuple[str, object, dict[str, object]]]:
-    """Yield each action of a step: its name, its signature, and the values of its variables."""
+    """Yield each action of a step: its name, its signature, and the values of its variables.
+
+    The lock that justifies a prepare is that of the proposal, or else the node's own.
+    """
     me, log = before.node, before.ballots
     got = event.message if isinstance(event, Received) else None
-    held = log.lock, getattr(got, "lock", None), *(change.lock for change in log.changes)
-    locks = [lock for lock in held if lock is not None]
+    shown = [one.lock for one in (*sent, got) if isinstance(one, Proposal)]
+    locks = [lock for lock in (*shown, log.lock) if lock is not None]
     for one in each_of(exist.made):
         if isinstance(one, LockReport):
             if one.lock == NO_LOCK:
@@ -164,12 +172,17 @@ def actions(
         elif one.ballot == 0 or not exist.agrees:
             yield "prepare-first", one, values
         else:
-            same = (lock.ballot for lock in locks if lock.evidence == one.evidence)
-            latest = max((ballot for ballot in same if ballot < one.ballot), default=NO_LOCK)
-            if latest < 0:
+            same = (lock for lock in locks if lock.evidence == one.evidence)
+            lock = next((lock for lock in same if lock.ballot < one.ballot), None)
+            if lock is None:
                 yield "prepare-free", one, values
             else:
-                yield "prepare-locked", one, {**values, "e": latest}
+                for source in by_source(lock):
+                    yield (
+                        "prepare-locked",
+                        one,
+                        {**values, "e": source.ballot, "v": source.evidence},
+                    )
     for evidence in each_of(settled):
         ballot = got.ballot if isinstance(got, DecisionProof) else log.ballot
         yield "decide", None, {"n": me, "b": ballot, "v": evidence}
@@ -194,7 +207,7 @@ def in_ballots(
     heard = [report_of(one) for one in (*old.changes, *got) if isinstance(one, BallotChange)]
     reports = [one for one in heard if one.sample == before.sample and exist.signed(one)]
     reports += [one for one in exist.made if isinstance(one, LockReport)]
-    for action, signature, values in actions(exist, before, event, settled):
+    for action, signature, values in actions(exist, before, event, sent, settled):
         knowledge = _Knowledge(exist, before, reports, signature)
         # Without agreement, it remains that a node prepares once in a ballot, and valid evidence.
         parts = _PARTS[action] if exist.agrees else _PARTS[action][: 2 * (action == ACTIONS[0])]

@@ -51,6 +51,11 @@ def each_of(items: Sequence[Item]) -> Sequence[Item]:
     return items
 
 
+def by_source(item: Item) -> Sequence[Item]:
+    """Return just ``item``.  z3 gets each record that it may be, with facts that it knows."""
+    return (item,)
+
+
 def answer_of(prediction: Prediction | Batch) -> LabelOrBatch:
     """Return the part of a prediction that a node signs."""
     return prediction.label if isinstance(prediction, Softmax) else prediction
@@ -160,7 +165,12 @@ class Signatures(NamedTuple):
         """Return whether there is no lock, or a true one of a ballot up to ``latest``."""
         return lock is None or (
             0 <= lock.ballot <= latest
-            and is_valid(self.config, sample, self.signed, lock.evidence)
+            and all(self._is_signed(one, sample) for one in by_source(lock))
+        )
+
+    def _is_signed(self, lock: PreparedCertificate, sample: int) -> bool:
+        return (
+            is_valid(self.config, sample, self.signed, lock.evidence)
             and len(members(self.config, lock.signers)) >= self.quorum
             and self.have_voted(lock.signers, EvidencePrepare, sample, lock.ballot, lock.evidence)
         )

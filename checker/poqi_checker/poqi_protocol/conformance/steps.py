@@ -13,6 +13,7 @@ from poqi_checker.poqi_protocol.conformance.ballots import ACTIONS, ballots_to_t
 from poqi_checker.poqi_protocol.conformance.formulas import Formulas, problem_in_words
 from poqi_checker.poqi_protocol.conformance.invariant import (
     Signatures,
+    by_source,
     each_of,
     invariant,
     is_valid,
@@ -50,6 +51,7 @@ from poqi_checker.symbolic.values import (
     Vector,
     first_of,
     is_number,
+    sources_of,
     tuple_of,
 )
 from poqi_core.config import Config
@@ -156,6 +158,7 @@ class _Steps(Formulas):
             compute_outcome: self._outcome,
             is_valid: self._is_valid,
             each_of: self._any_of,
+            by_source: lambda x: Items([ItemSlot(*case) for case in sources_of(x)]),
             ballots_to_try: lambda known: tuple_of([natural(fresh())]),
         }
 
