@@ -4,6 +4,7 @@ The lengths of the expected runs are counted by hand, in comments and docstrings
 """
 
 import json
+import re
 from pathlib import Path
 from typing import TypedDict
 
@@ -127,14 +128,14 @@ def test_a_budget_that_runs_out_is_neither_success_nor_failure(
 def test_the_output_says_if_a_run_may_not_be_a_shortest_one(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The checker gets almost no work to shorten the first counterexample that it finds."""
+    """With almost no work for shorter runs, the checker cannot tell whether there is one."""
+    command = "check -n 6 -f 1 --views 1 --predictions ?AAABB --property termination --workers 1"
+    assert main(command.split()) == 1
+    assert "not necessarily" not in capsys.readouterr().out
     monkeypatch.setattr(check, "work_for_shortest", lambda nodes: 1)
-    question = "-n 6 -f 1 --views 1 --predictions ?AAABB --property agreement"
-    question += " --property termination"
-    assert main(["check", *question.split()]) == 1
-    agreement, termination = capsys.readouterr().out.splitlines()[:2]
-    assert "(not necessarily a shortest run)" in agreement
-    assert "shortest" not in termination
+    assert main([*command.split(), "--property", "agreement"]) == 1
+    out = " ".join(capsys.readouterr().out.split())
+    assert re.search(r"agreement violated in \d+ steps \(not necessarily a shortest run\)", out)
 
 
 def test_violated_comes_before_undetermined(capsys: Capture) -> None:
