@@ -12,11 +12,11 @@ from typing import Generic
 
 from poqi_checker.actors.effort.method import (
     Advanced,
-    CheckMethod,
     GaveUp,
     Holds,
     Outcome,
     Paused,
+    RacingMethod,
     Violated,
 )
 from poqi_checker.actors.properties.safety import Kind
@@ -32,7 +32,7 @@ STOPS_AT_GOAL = (
 """Note on a verdict for which the search of all states did not end."""
 
 
-class GoalSearch(CheckMethod, Generic[Kind]):
+class GoalSearch(RacingMethod, Generic[Kind]):
     """The searches that stop at the goal of one property, one for each choice; they take turns."""
 
     def __init__(self, name: str, choices: Sequence[ProtocolRuns[Kind]], budget: Budget) -> None:

@@ -40,7 +40,7 @@ class GaveUp:
 Outcome: TypeAlias = Paused | Advanced | Violated | Holds | Finished | GaveUp
 
 
-class CheckMethod(ABC):
+class RacingMethod(ABC):
     """A way to get verdicts, which can go on where its last turn has ended.
 
     Only the loop (:mod:`.turns`) changes the attributes.

@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING, Generic
 
 from poqi_checker.actors.effort.method import (
     Advanced,
-    CheckMethod,
     Finished,
     GaveUp,
     Outcome,
     Paused,
+    RacingMethod,
     Violated,
 )
 from poqi_checker.actors.properties.safety import Kind
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from poqi_checker.actors.proof.prover import Prover
 
 
-class Proof(CheckMethod, Generic[Kind]):
+class Proof(RacingMethod, Generic[Kind]):
     """One proof for all choices of faulty processes."""
 
     def __init__(self, choices: Sequence[ProtocolRuns[Kind]], budget: Budget) -> None:

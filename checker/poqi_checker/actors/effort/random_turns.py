@@ -3,7 +3,7 @@
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from poqi_checker.actors.effort.method import CheckMethod, GaveUp, Outcome, Paused, Violated
+from poqi_checker.actors.effort.method import GaveUp, Outcome, Paused, RacingMethod, Violated
 from poqi_checker.actors.fuzzing.series import CheckRuns
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by, check_budget
 
@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from poqi_checker.actors.effort.random_worker import RandomWorker
 
 
-class RandomTurns(CheckMethod):
+class RandomTurns(RacingMethod):
     """The random runs of a check; their counterexamples need not be shortest ones."""
 
     def __init__(self, series: CheckRuns, budget: Budget) -> None:

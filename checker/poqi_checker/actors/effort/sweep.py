@@ -14,11 +14,11 @@ from typing import Generic, Protocol, cast
 
 from poqi_checker.actors.effort.method import (
     Advanced,
-    CheckMethod,
     Finished,
     GaveUp,
     Outcome,
     Paused,
+    RacingMethod,
 )
 from poqi_checker.actors.processes.process import Packet
 from poqi_checker.actors.processes.text import value_as_text
@@ -54,7 +54,7 @@ class _Round(Generic[Kind]):
     work: float
 
 
-class Sweep(CheckMethod, Generic[Kind]):
+class Sweep(RacingMethod, Generic[Kind]):
     """The searches of all choices of faulty processes, which share their lies.
 
     Attributes:

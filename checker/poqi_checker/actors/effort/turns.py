@@ -12,12 +12,12 @@ from typing import Generic
 from poqi_checker.actors.effort.goal_turns import GoalSearch, with_goals
 from poqi_checker.actors.effort.method import (
     Advanced,
-    CheckMethod,
     Finished,
     GaveUp,
     Holds,
     Outcome,
     Paused,
+    RacingMethod,
     Violated,
 )
 from poqi_checker.actors.effort.proof_turns import Proof
@@ -53,7 +53,7 @@ class CheckTurns(Generic[Kind]):
         self._sweep, self._with_whole, self._budget = sweep, with_whole, budget
         self._shares = shares = budget.shares
         self._random, self._proof = RandomTurns(random_runs, budget), Proof(sweep.choices, budget)
-        possible: dict[str, list[CheckMethod]] = {
+        possible: dict[str, list[RacingMethod]] = {
             "searches": [sweep],
             "random_runs": [self._random],
             "proof": [self._proof] if sweep.may_be_proved else [],
@@ -101,7 +101,7 @@ class CheckTurns(Generic[Kind]):
         leading = [one for one in self._methods if isinstance(one, Sweep) or not has_searches]
         return bool(leading) and not self._budget.exhausted and self._sweep.work <= self._last_work
 
-    def _share(self, method: CheckMethod) -> float:
+    def _share(self, method: RacingMethod) -> float:
         """Return the weight by which a method gets work now; 0 if it has to wait."""
         shares, sweep = self._shares, self._sweep
         is_short = sweep in self._methods and sweep.work < shares.short_search
@@ -118,12 +118,12 @@ class CheckTurns(Generic[Kind]):
         # Without liars there is often only one choice, so a search cannot advance before its end.
         return share if method is sweep and not sweep.has_liars else share * shares.stalled
 
-    def _has_stalled(self, method: CheckMethod) -> bool:
+    def _has_stalled(self, method: RacingMethod) -> bool:
         shares, is_search = self._shares, isinstance(method, Sweep | GoalSearch)
         patience = shares.search_patience if is_search else shares.patience
         return method.work >= patience + shares.advancing * method.advanced_at
 
-    def _take_turn(self, method: CheckMethod) -> Outcome:
+    def _take_turn(self, method: RacingMethod) -> Outcome:
         """Let a method work, and credit all methods with their shares of that work."""
         work, first = self._budget.work, self._shares.first_turn
         began = work.done
@@ -155,7 +155,7 @@ class CheckTurns(Generic[Kind]):
             self._methods.append(self._with_whole())
             self._with_whole = None
 
-    def _fall_back_on(self, findings: Findings, whole: CheckMethod) -> None:
+    def _fall_back_on(self, findings: Findings, whole: RacingMethod) -> None:
         """Keep the verdicts for whole messages, and limit the searches with all lies."""
         self._of_whole = findings
         self._methods.remove(whole)
