@@ -16,7 +16,12 @@ from poqi_checker.poqi_protocol.compositional.conditions import composes
 from poqi_checker.poqi_protocol.compositional.counterexamples import shorten
 from poqi_checker.poqi_protocol.compositional.replay import in_rounds
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
-from poqi_checker.poqi_protocol.results.counterexamples import confirm, in_readable_order, shrunk
+from poqi_checker.poqi_protocol.results.counterexamples import (
+    confirm,
+    first_steps,
+    in_readable_order,
+    shrunk,
+)
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.progress import Progress
 from poqi_checker.question import MOST_INSTANCES, Question
@@ -214,6 +219,10 @@ class _Shortening:
                 most = least or most if len(instances) > 1 else most
                 among = tuple(bounds.with_shortest_runs(instances, entry, most))
             elif by_bound:
+                network = self._question.network
+                if entry.when_stuck and all(first_steps(one, network) >= most for one in among):
+                    self.found = _shown_shortest(self.found, entry.name)
+                    del lengths[entry]
                 continue
             if among:  # Edited rules can have a random run that the bounds rule out.
                 searches.setdefault(among, {})[entry.name] = most

@@ -6,7 +6,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from poqi_checker.budget import Budget, ExhaustedError, Resource, bounded_by, check_budget
-from poqi_checker.instance import QuestionError, pattern_text
+from poqi_checker.instance import Instance, QuestionError, pattern_text
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.question import Question
 from poqi_core.messages.events import Received
@@ -130,6 +130,12 @@ def shrunk(question: Question, found: QuestionResult, budget: Budget) -> Questio
 def in_readable_order(question: Question, found: QuestionResult) -> QuestionResult:
     """Reorder the steps of each counterexample to switch between nodes as rarely as possible."""
     return shrunk(question, found, Budget(exhausted=Resource.TURN))
+
+
+def first_steps(instance: Instance, network: str) -> int:
+    """Return how many honest nodes can take a step at once; no run ends before each has."""
+    start = Execution(instance.run(network, ()))
+    return len({one.node for one in start.honest_steps()} & {*instance.honest})
 
 
 class Rank(NamedTuple):
