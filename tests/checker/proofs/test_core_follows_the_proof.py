@@ -378,7 +378,7 @@ def test_a_size_that_takes_too_much_work_gives_way_to_a_smaller_one(tmp_path, mo
     assert forbidden_step(config := Config(9, 3, SYNCHRONOUS)) is None
     assert "every step at N=7," in proved_of_the_code(config)
     monkeypatch.setattr(steps, lambda kind, _: check(kind, 1))
-    assert not forbidden_step(Config(9, 2, SYNCHRONOUS)).is_confirmed
+    assert not forbidden_step(Config(3, 0, SYNCHRONOUS, proofs=1)).is_confirmed
 
 
 def test_no_proof_is_used_if_the_time_ends_during_the_check(tmp_path, monkeypatch) -> None:
