@@ -25,6 +25,7 @@ from poqi_checker.poqi_protocol.evidence.engine import (
     agreement_is_proved,
     evidence_first_applies,
 )
+from poqi_checker.poqi_protocol.results.counterexamples import first_steps
 from poqi_checker.poqi_protocol.results.verdicts import (
     CheckMethod,
     Finding,
@@ -35,7 +36,6 @@ from poqi_checker.poqi_protocol.results.verdicts import (
 from poqi_checker.question import Question
 from poqi_core.history import FACETS_OF_VIEWS
 from poqi_core.properties import Property
-from poqi_core.runs.possible_events import Execution
 
 _LEAST_WORK, _WORK_OF_AN_ALLOWED_STATE, _WORK_OF_A_FOUND_STATE = 1_000_000, 1_000, 50_000
 """Liars can have millions of messages for one state, so a limit on states also limits the work."""
@@ -102,7 +102,11 @@ def answer_instance(asked: InstanceQuestion, evidence_engine: EvidenceEngine) ->
         take(evidence_engine.answer(question, instance, left(), budget))
     for entry in left():
         most = asked.limits.get(entry.name)
-        if entry.when_stuck and most is not None and most <= _first_steps(asked):
+        if (
+            entry.when_stuck
+            and most is not None
+            and most <= first_steps(instance, question.network)
+        ):
             findings[entry.name] = Status.HOLDS
     take(_by_views(asked, left()))
     remaining = left()
@@ -129,12 +133,6 @@ def _has_had_its_work(asked: InstanceQuestion) -> bool:
         if budget.work.done > max(allowed, _WORK_OF_A_FOUND_STATE * budget.used):
             budget.stop(Resource.STATES)
     return budget.work.done >= asked.most_work
-
-
-def _first_steps(asked: InstanceQuestion) -> int:
-    """Return how many honest nodes can take a step at once; no run ends before each has."""
-    start = Execution(asked.instance.run(asked.question.network, ()))
-    return len({step.node for step in start.honest_steps()} & {*asked.instance.honest})
 
 
 def _all_nodes_together(
