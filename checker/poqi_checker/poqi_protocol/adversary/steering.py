@@ -244,11 +244,11 @@ class SteeredAdversary(BallotAdversary):
     def _locks_like(
         self, lock: PreparedCertificate | None, known: SamplePlans, evidence: Evidence, ballot: int
     ) -> list[PreparedCertificate | None]:
-        """Return what can stand for the ``lock`` in the aim's message: true ones, and its own."""
+        """Return what can stand for the ``lock`` in the aim's message: true ones, its own, none."""
         if lock is None:
             return [None]
         own = PreparedCertificate(lock.ballot + self._shift, evidence, self._mask)
-        return [*self._true_locks(known, ballot + 1)[-2:], own]
+        return [*self._true_locks(known, ballot + 1)[-2:], own, None]
 
 
 def _winner(evidence: Evidence) -> set[LabelOrBatch]:
