@@ -4,7 +4,7 @@ Examples:
   poqi check --profile paper -n 5 -f 1 --property agreement --trace out.itf.json
   poqi check -n 4 -f 1 --samples 2 --network rounds --profile synchronous
 
-Exit status: 0 holds, 1 violated, 2 wrong options, 3 a limit was reached.
+Exit status: 0 holds, 1 violated, 2 wrong options, 3 undetermined.
 """
 
 import argparse

@@ -1,8 +1,8 @@
 """Shorten a recorded run (a trace file) to the steps that its violation needs.
 
 Examples:
-  poqi trace shrink walk.itf.json -o short.itf.json
-  poqi trace shrink walk.itf.json | poqi show -
+  poqi trace shrink long.itf.json -o short.itf.json
+  poqi trace shrink long.itf.json | poqi show -
 
 Whole samples, views, ballots and lies are dropped first, and then single steps, as long as the run
 still breaks the same property.  Predictions and faulty nodes change only if the command that found

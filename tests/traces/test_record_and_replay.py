@@ -87,7 +87,7 @@ def test_where_a_trace_comes_from_is_kept_in_one_line(tmp_path: Path) -> None:
 def test_a_run_that_begins_in_the_middle_is_told_but_fits_into_no_file() -> None:
     run = replace(two_words(), deliveries=(), start_sample=3)
     trace = poqi_traces.record(run, None)
-    assert poqi_traces.show(trace).startswith("a walk of 0 steps\n")
+    assert poqi_traces.show(trace).startswith("a run of 0 steps\n")
     with pytest.raises(poqi_traces.TraceError, match="begins in the middle"):
         poqi_traces.write(trace)
 
@@ -120,7 +120,7 @@ def test_a_trace_without_a_property_shows_no_violation() -> None:
     """The run violates agreement, but the trace does not name this property."""
     walk = poqi_traces.record(two_words(), None, profile="literal")
     shown = poqi_traces.show(walk)
-    assert shown.startswith("a walk of 2 steps\n  nodes       N = 4")
+    assert shown.startswith("a run of 2 steps\n  nodes       N = 4")
     assert "violated" not in shown
     for ask in (poqi_traces.reason, poqi_traces.shrink):
         with pytest.raises(poqi_traces.TraceError, match="the trace shows no violation"):

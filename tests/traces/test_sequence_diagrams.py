@@ -129,8 +129,8 @@ def test_a_walk_is_drawn_without_a_verdict() -> None:
     for steps in (0, 6):
         walk = poqi_traces.record(replace(run, deliveries=run.deliveries[:steps]), None)
         root = ElementTree.fromstring(poqi_traces.svg(walk, everything=True))
-        assert f"a walk of {steps} steps" in poqi_traces.svg(walk)
-        assert words(root).startswith(f"a walk of {steps} steps node 0 Byzantine node 1 A")
+        assert f"a run of {steps} steps" in poqi_traces.svg(walk)
+        assert words(root).startswith(f"a run of {steps} steps node 0 Byzantine node 1 A")
         assert of_class(root, "verdict") == of_class(root, "cross") == []
 
 

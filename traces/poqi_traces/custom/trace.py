@@ -184,7 +184,7 @@ class OwnTrace:
         if self.reached is not None:
             return f"{self.reached}: reached after {steps}{self.run.liars_as_text}"
         if self.violated is None:
-            return f"a walk of {steps}"
+            return f"a run of {steps}"
         return f"{self.violated}: violated after {steps}{self.run.liars_as_text}"
 
     def __str__(self) -> str:

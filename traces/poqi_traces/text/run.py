@@ -50,7 +50,7 @@ def headline(trace: Trace) -> str:
     """Return a one-line summary of ``trace``."""
     steps = counted(trace.steps, "step")
     if trace.breach is None:
-        return f"a walk of {steps}"
+        return f"a run of {steps}"
     if "loop" in trace.unknown_settings:
         loop = f"the steps {trace.unknown_settings['loop']} to {trace.steps} repeat forever"
         return f"{trace.breach.property} is violated: {loop}"
