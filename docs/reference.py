@@ -24,8 +24,37 @@ _NOTE = "<!-- Written by docs/reference.py; change the source, not this page. --
 _ONLY_CREATED = "Budget", "Question"
 """Classes that users create and pass on.  Their methods serve the checker."""
 
+_ONLY_NAMED = {
+    "AgreedBoxes": "report",
+    "AgreedMasks": "arrays report",
+    "AgreedNumbers": "results",
+    "Certification": "report",
+    "EverShown": "only start observe broken",
+    "OwnTrace": "property_name",
+    "ToldRun": "liars_as_text in_vain",
+    "Model": "explore check_further search run_setups told",
+    "Protocol": "without_sometimes for_run run_setups",
+    "System": "tell_recorded values state_key event_key tell_departure liars_in remarks handler "
+    "handlers shown_at_first further_events listener",
+}
+"""Class -> the methods that connect it to the rest of PoQI, which users need not call or write."""
+
+_SHOWN_IN_GUIDES = (
+    "Protocol",
+    "RobustVotingClassifier",
+    "agree",
+    "ask",
+    "certify",
+    "check",
+    "linearizable",
+)
+"""Names whose examples are left out, since a guide has one like it."""
+
+_FirstWith = dict[ast.FunctionDef | str, str]
+"""A method, or the line about an argument -> the name under which it is described."""
+
 _SECTION = re.compile(
-    r"^(Args|Attributes|Returns|Yields|Raises|Examples?):\n((?:(?:    .*)?\n)*)", re.M
+    r"^(Args|Arguments|Attributes|Returns|Yields|Raises|Examples?):\n((?:(?:    .*)?\n)*)", re.M
 )
 """Pattern for a section of a docstring: its title, and its indented lines."""
 
@@ -33,12 +62,17 @@ _OPTIONS_IN_USAGE = re.compile(r"(?:\s+\[-(?:[^][]|\[[^]]*\])*\]){3,}\s*?(?= \S|
 """Pattern for three or more optional arguments in a row; the list below the usage has them."""
 
 
+_FURTHER_EXAMPLES = re.compile(r"^([Ee]xamples:\n(?:  .*\n){2})(?:  .*\n)+", re.M)
+"""Pattern for the examples of a command if there are more than two; the guides have such ones."""
+
+
 def commands() -> str:
     """Return the page that has the help of every command."""
     parts = [
         _NOTE,
         "# Commands",
-        "[Compatibility](compatibility.md#commands) has the exit statuses.",
+        "[Compatibility](compatibility.md#commands) has the exit statuses. `--help` can have more "
+        "examples.",
     ]
     first_with: dict[str, str] = {}
     for name in COMMANDS:
@@ -46,6 +80,8 @@ def commands() -> str:
         parser = Parser(f"poqi {name}", module.__doc__ or "", 100)
         module.configure(parser)
         shown = _without_repeats(parser.format_whole_help(), name, first_with)
+        if name != "cluster approve":  # Its text explains each example.
+            shown = _FURTHER_EXAMPLES.sub(r"\1", shown)
         parts += [f"## poqi {name}", f"```text\n{shown}\n```"]
     return "\n\n".join(parts) + "\n"
 
@@ -56,7 +92,8 @@ def _without_repeats(help_text: str, command: str, first_with: dict[str, str]) -
     if not title:
         return head
     usage, gap, purpose = head.partition("\n\n")
-    head = _OPTIONS_IN_USAGE.sub(" [options]", usage) + gap + purpose
+    paragraphs = (_once(paragraph, command, first_with) for paragraph in purpose.split(gap))
+    head = gap.join([_OPTIONS_IN_USAGE.sub(" [options]", usage), *paragraphs])
     groups = []
     for group in f"options:\n{rest}".split("\n\n"):
         heading, *options = re.split(r"\n(?=  -)", group)
@@ -80,12 +117,26 @@ def _without_repeats(help_text: str, command: str, first_with: dict[str, str]) -
     return head + "\n" + "\n\n".join(groups)
 
 
+def _once(paragraph: str, command: str, first_with: dict[str, str]) -> str:
+    """Cut a long paragraph to its first sentence if an earlier command has it."""
+    first = first_with.setdefault(paragraph, command)
+    sentence, _, rest = paragraph.partition(".  ")
+    if first == command or "\n" not in rest:
+        return paragraph
+    return f"{sentence}: see poqi {first}."
+
+
 def python() -> str:
     """Return the page that describes every name which the compatibility page lists."""
     listed = (FOLDER / "compatibility.md").read_text(encoding="utf-8")
     table = listed.split("\n## Python\n")[1].split("\n## ")[0]
-    parts = [_NOTE, "# Python", "Every later release [keeps these names](compatibility.md#python)."]
-    first_with: dict[ast.FunctionDef, str] = {}
+    parts = [
+        _NOTE,
+        "# Python",
+        "Every later release [keeps these names](compatibility.md#python). "
+        "[The guides](../guide/voting.md) have examples.",
+    ]
+    first_with: _FirstWith = {}
     for module, names in re.findall(r"^\| `(.+?)` \| (.*) \|$", table, re.M):
         parts.append(f"## {module}")
         for name in re.findall(r"`(\w+)`", names):
@@ -105,14 +156,14 @@ def _definitions(module: str) -> dict[str, ast.ClassDef | ast.FunctionDef]:
     }
 
 
-def _described(module: str, name: str, first_with: dict[ast.FunctionDef, str]) -> Iterator[str]:
+def _described(module: str, name: str, first_with: _FirstWith) -> Iterator[str]:
     """Yield the paragraphs about a function, or about a class and its public members.
 
     A method that several classes inherit is described once; ``first_with`` says where.
     """
     node = _definitions(module)[name]
     if isinstance(node, ast.FunctionDef):
-        yield from (f"`{_signature(name, node)}`", _markdown(node))
+        yield from (f"`{_signature(name, node)}`", _arguments_once(node, first_with))
         return
     yield _markdown(node)
     if name in _ONLY_CREATED:
@@ -128,6 +179,9 @@ def _described(module: str, name: str, first_with: dict[ast.FunctionDef, str]) -
             member in node.body or member.name not in members
         ):
             members[member.name] = member
+    only_named = _ONLY_NAMED.get(name, "").split()
+    for called in only_named:
+        del members[called]
     for called, member in members.items():
         if (called == "__init__" or called[0] != "_") and ast.get_docstring(member):
             is_property = any("property" in ast.unparse(mark) for mark in member.decorator_list)
@@ -137,6 +191,22 @@ def _described(module: str, name: str, first_with: dict[ast.FunctionDef, str]) -
                 yield f"**`{shown}`**: {_markdown(member)}"
             else:
                 yield f"**`{title}`**: As `{first}`."
+    if only_named:
+        yield f"For PoQI's own use: {', '.join(f'`{called}`' for called in only_named)}."
+
+
+def _arguments_once(function: ast.FunctionDef, first_with: _FirstWith) -> str:
+    """Describe a function; only name the arguments that an earlier one explains alike."""
+    lines, repeated = _markdown(function).split("\n"), defaultdict[str, list[str]](list)
+    arguments = [line for line in lines if line.startswith("- `")]
+    for line in arguments:
+        if (first := first_with.setdefault(line, function.name)) != function.name:
+            repeated[first].append(line)
+    for first, same in repeated.items():
+        names = ", ".join(line[2:].partition(":")[0] for line in same)
+        lines[lines.index(same[0])] = f"- {names}: as for `{first}`."
+        lines = [line for line in lines if line not in same]
+    return "\n".join(lines)
 
 
 def _fields(node: ast.ClassDef | ast.FunctionDef) -> str:
@@ -166,19 +236,25 @@ def _signature(name: str, function: ast.FunctionDef) -> str:
 def _markdown(node: ast.ClassDef | ast.FunctionDef) -> str:
     """Convert a docstring, which has Google's sections and reStructuredText's roles."""
     text = _without_roles(ast.get_docstring(node) or "")
-    text = _SECTION.sub(lambda found: _section(found[1], found[2]), text + "\n")
+    left_out = ("Example", "Examples") if node.name in _SHOWN_IN_GUIDES else ()
+    text = _SECTION.sub(
+        lambda found: "" if found[1] in left_out else _section(found[1], found[2]), text + "\n"
+    )
     text = re.sub(
         r"(?:^>>> .*\n(?:.+\n)*)", lambda found: f"```pycon\n{found[0]}```\n", text, flags=re.M
     )
-    return text.replace("::\n", ":\n").strip()
+    return re.sub(r"\n{3,}", "\n\n", text).replace("::\n", ":\n").strip()
 
 
 def _section(title: str, lines: str) -> str:
     body = re.sub(r"^    ", "", lines, flags=re.M)
-    if title in ("Args", "Attributes", "Raises"):
+    if title in ("Args", "Arguments", "Attributes", "Raises"):
         body = re.sub(r"\n(?! +- ) +", " ", body.replace("\n\n ", "\n "))
         body = re.sub(r"^(\S+): ", r"- `\1`: ", body, flags=re.M)
-    return f"{'Arguments' if title == 'Args' else title}:\n\n{body}"
+    if title == "Raises":
+        return re.sub(r"^- ", "Raises ", body, flags=re.M)
+    # The signature above a list, and the prompt in an example, say what they are.
+    return f"\n{body}" if title.startswith(("Arg", "Example")) else f"{title}:\n\n{body}"
 
 
 PAGES = {"commands.md": commands, "python.md": python}

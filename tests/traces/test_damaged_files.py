@@ -117,7 +117,7 @@ def test_mutated_files(seeds: range, tmp_path: Path, capsys: pytest.CaptureFixtu
     ("place", "value", "complaint"),
     [
         ("#meta/poqi/schema", 1, "it has format 1, which no release wrote; record"),
-        ("#meta/poqi/schema", 9, "it has format 9, and PoQI 0.8.0 knows formats up to 5; a newer"),
+        ("#meta/poqi/schema", 9, "it has format 9, and PoQI 0.9.0 knows formats up to 5; a newer"),
         ("#meta/poqi/violated", "agreement", "violated: expected a list of at most one item, fou"),
         ("#meta/poqi/nodes", 10**9, "#meta.poqi.nodes: expected at most 1000, found 1000000000"),
         ("#meta/poqi/nodes", 5, "#meta.poqi.predictions: there must be a pattern for each sample"),
