@@ -90,7 +90,7 @@ def test_liars_speak_for_others_if_edited_rules_let_them(tmp_path: Path) -> None
 
 @pytest.mark.slow
 def test_validity_of_the_broadcast_is_evaluated(tmp_path: Path) -> None:
-    """The link does not read the properties, so only a run notices that this one is false."""
+    """No proof reads the properties, so only a run notices that this one is false."""
     wrong = "def _validity_of_broadcast", "!= label", "!= label or len(evidence) == 2"
     copy_with(tmp_path, "properties.py", wrong)
     found = answered(
@@ -106,7 +106,7 @@ def test_an_edit_does_not_get_the_cached_result_of_other_code(tmp_path: Path) ->
     assert answered(tmp_path / "before", question)["verdict"] == "holds"
     found = answered(tmp_path / "after", question)
     assert found["verdict"] == "violated"
-    # The random runs would find that, too; the note shows that the link was checked again.
+    # The random runs would find that, too; the note shows that the code was checked again.
     assert any("the proof does not cover these rules" in note for note in found["notes"])
 
 
@@ -151,12 +151,12 @@ LOCK_EXPIRES = "def _change_ballot", "    own = ", f"{EXPIRES}    own = "
 
 
 @pytest.mark.slow
-def test_what_a_run_finds_beyond_the_link_voids_the_proof(tmp_path: Path) -> None:
-    """No run violates integrity, but its ``holds`` would rest on the proof."""
+def test_a_refuted_step_voids_the_proof_for_every_property(tmp_path: Path) -> None:
+    """No run violates unanimity, but its ``holds`` would rest on the proof."""
     copy_with(tmp_path, HARDENED, LOCK_EXPIRES)
     found = answered(tmp_path, f"{SAME_EVIDENCE} --property unanimity")
     assert [result["verdict"] for result in found["results"]] == ["violated", "undetermined"]
-    assert "violates evidence-agreement in a random run" in found["notes"][1]
+    assert "the proof does not cover these rules" in found["notes"][0]
     assert "--ballots" not in " ".join(found["notes"])
 
 
@@ -182,16 +182,16 @@ def test_a_further_field_output_and_repeat_still_hold(tmp_path: Path) -> None:
     )
     found = answered(tmp_path, SMALL)
     assert (found["verdict"], found["results"][0]["vacuous"]) == ("holds", False)
-    assert "`time_outs`" in found["scope"]
 
 
 @pytest.mark.slow
-def test_a_further_field_is_explored_also_as_the_last_sample_left_it(tmp_path: Path) -> None:
+def test_a_further_field_can_have_any_value(tmp_path: Path) -> None:
     """Only a node that has timed out in an earlier sample has counted one in ballot 0."""
     hasty = "node.config.quorum - (node.state.time_outs > 0 == log.ballot)"
     with_counter(tmp_path, ("def _count_prepare", "node.config.quorum", hasty))
-    found = answered(tmp_path, f"{BALLOTS} agreement --max-seconds 20")
-    assert "misses the condition of commit" in found["notes"][1]
+    found = answered(tmp_path, SMALL)
+    assert found["verdict"] == "undetermined"
+    assert "from a state that no run may reach" in found["notes"][1]
 
 
 def test_nothing_holds_because_nothing_happens(tmp_path: Path) -> None:
