@@ -61,27 +61,33 @@ class Solver:
         """Add a fact."""
         self._solver.from_string(f"{self._definitions([fact])}(assert {_name(fact)})")
 
-    def model(self, needed: Bool, wishes: Collection[Bool] = ()) -> "Assignment | None":
-        """Return values with which ``needed`` is true, and many ``wishes``; None if there are none.
+    def model(self, needed: Bool, *ranks: Collection[Bool]) -> "Assignment | None":
+        """Return values with which ``needed`` is true, and many wishes; None if there are none.
 
-        Of wishes that contradict each other, the last is given up.
+        Of wishes that contradict each other, the last is given up.  z3 also blames wishes that only
+        shorten its proof, so each of the ``ranks`` is settled before the next is added.
 
         Raises:
             OutOfWorkError: z3 does not know.
         """
-        # Each assumption slows down every question, so wishes go in groups until one is blamed.
-        groups = _in_groups([one for one in wishes if isinstance(one, Expr)], 100)
-        first, *rest = self._switches([needed, *(and_(*group) for group in groups)])
-        while (answer := checked(self._solver, first, *rest)) == z3.unsat:
-            core = {one.get_id() for one in self._solver.unsat_core()}
-            blamed = [place for place, one in enumerate(rest) if one.get_id() in core]
-            if not blamed:
-                return None
-            last, size = blamed[-1], len(groups[blamed[-1]])
-            groups[last : last + 1] = parts = _in_groups(groups[last], size // 10 or 1) * (size > 1)
-            rest[last : last + 1] = self._switches([and_(*part) for part in parts])
-        if answer != z3.sat:
-            raise OutOfWorkError
+        (first,) = self._switches([needed])
+        rest, groups = list[z3.BoolRef](), list[Sequence[Bool]]()
+        for wishes in ranks or [()]:
+            # Each assumption slows down every question, so wishes go in groups until one is blamed.
+            added = _in_groups([one for one in wishes if isinstance(one, Expr)], 100)
+            groups += added
+            rest += self._switches([and_(*group) for group in added])
+            while (answer := checked(self._solver, first, *rest)) == z3.unsat:
+                core = {one.get_id() for one in self._solver.unsat_core()}
+                blamed = [place for place, one in enumerate(rest) if one.get_id() in core]
+                if not blamed:
+                    return None
+                last, size = blamed[-1], len(groups[blamed[-1]])
+                parts = _in_groups(groups[last], size // 10 or 1) if size > 1 else []
+                groups[last : last + 1] = parts
+                rest[last : last + 1] = self._switches([and_(*part) for part in parts])
+            if answer != z3.sat:
+                raise OutOfWorkError
         return Assignment(self._solver.model())
 
     def _switches(self, conditions: Sequence[Bool]) -> list[z3.BoolRef]:

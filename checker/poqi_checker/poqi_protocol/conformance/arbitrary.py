@@ -182,9 +182,10 @@ class Arbitrary:
             ranked += (0, le(0, x)), (0, le(x, 9_999)), (0, le(x, 99)), (2, le(x, 3 * nodes))
             ranked += ((3, le(x, most)) for most in (2 * nodes, nodes, 3, 2))
             ranked += ((2 if is_early else 4, le(x, most)) for most in (1, 0))
-        small = (wish for _, wish in sorted(ranked, key=lambda one: one[0]))
-        wishes = [*alike, *wishes, *small]
-        while (model := solver.model(goal, wishes)) is not None and not works(model):
+        ranked.sort(key=lambda one: one[0])
+        usual = [wish for rank, wish in ranked if rank < 2]
+        ranks = [*alike, *wishes], usual, [wish for _, wish in ranked[len(usual) :]]
+        while (model := solver.model(goal, *ranks)) is not None and not works(model):
             seen = [(one, model[one.number], self.real(one, model)) for one in vectors]
             pairs = [
                 (a[0], b[0]) for a, b in combinations(seen, 2) if a[1] != b[1] and a[2] == b[2]
@@ -217,5 +218,6 @@ class Arbitrary:
                 return (lowest, *[highest] * length)[:length]
             return tuple(self.real(x.shape.item(x.number, at), model) for at in range(length))
         if isinstance(x, Opaque):
-            return (Fraction(1),) * self._executor.width if "tuple" in x.name else Fraction(1)
+            unit = 1.0 if "float" in x.name else Fraction(1)
+            return (unit,) * self._executor.width if "tuple" in x.name else unit
         return bool(model[x]) if is_truth(x) else model[as_integer(x)] if is_number(x) else x
