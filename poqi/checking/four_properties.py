@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import poqi_traces
 from poqi.checking.options import question_of
-from poqi.checking.scope import link_in_words, proved_part, scope_of, searched
+from poqi.checking.scope import tested_part, proved_part, scope_of, searched
 from poqi.checking.scope_table import scope_table
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -243,13 +243,13 @@ def _command(column: _Column, result: PropertyResult) -> str | None:
 def _scope(columns: Mapping[str, _Column]) -> str:
     """Say briefly which runs were searched, and on what a ``holds`` rests."""
     question = columns["published"].question
-    labels = f"{question.labels} labels for honest nodes and a third for liars"
-    bounds = f"{_SAMPLES} samples, {labels}, any predictions and lies"
+    labels = f"any predictions of {question.labels} labels"
+    bounds = f"{_SAMPLES} samples, {labels}, any lies, also with a third label"
     rows = [("bounds", bounds)]
     for heading, (_, asked, found) in columns.items():
         extent = searched(asked, found, "every run, up to each violation")
         rows += [(heading, extent), ("proved", proved := proved_part(asked, found))]
-        rows.append(("tested", link_in_words(asked, found) if proved else ""))
+        rows.append(("tested", tested_part(asked, found) if proved else ""))
     runs = counted(sum(column.answer.random_runs for column in columns.values()), "random run")
     rows.append(("trusted", f"symmetry and other reductions, tested on random events and {runs}"))
     return scope_table(rows)

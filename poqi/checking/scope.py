@@ -110,7 +110,7 @@ def proved_part(question: Question, answer: QuestionResult) -> str:
     return f"{of_the_code}; so it is the broadcast of Dolev and Strong (1983)"
 
 
-def link_in_words(question: Question, answer: QuestionResult) -> str:
+def tested_part(question: Question, answer: QuestionResult) -> str:
     """Say what the conformance check has only tested; empty if nothing."""
     return only_tested_of_the_code(question.config) if answer.rests_on_proof else ""
 
@@ -125,7 +125,7 @@ def tested(question: Question, answer: QuestionResult) -> str:
     runs += " found no violation"
     if any(result.verdict is Verdict.VIOLATED for result in answer.results):
         runs += " of what holds"
-    return "; ".join(filter(None, [link_in_words(question, answer), runs]))
+    return "; ".join(filter(None, [tested_part(question, answer), runs]))
 
 
 def _proved_in_a_sentence(question: Question, answer: QuestionResult) -> str:
@@ -134,7 +134,7 @@ def _proved_in_a_sentence(question: Question, answer: QuestionResult) -> str:
         how = "which is proved of a model for every N and f (poqi prove)"
     elif CheckMethod.BROADCAST in answer.methods:
         how = "which was searched with all nodes together, by sample and author"
-    rest = link_in_words(question, answer)
+    rest = tested_part(question, answer)
     return (
         f"; honest nodes agree on a set of predictions, {how}, and the search covers what follows "
         f"from each set; proved of the code: {proved_of_the_code(question.config)}"

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
 from functools import cache, cached_property, partial
+from operator import attrgetter
 from types import FunctionType, MemberDescriptorType, ModuleType, NoneType, UnionType
 
 from poqi_checker.budget import check_budget
@@ -72,6 +73,7 @@ class Executor(Functions):
         self._depth, self._is_in_block, self._identities = 0, False, itertools.count()
         self._lifted: dict[int, tuple[object, Value]] = {}
         self.fields_of = cache(source.fields_of)
+        self._methods = cache(self._method_for)
         self._signature = cache(_signature)
         self._definition = cache(source.definition_of)
         self.natives |= {
@@ -251,10 +253,13 @@ class Executor(Functions):
         return None if node is None else self._visit(node, frame)
 
     def _visit(self, node: ast.expr | ast.stmt, frame: _Frame) -> Value:
-        method = getattr(self, f"_{type(node).__name__}", None)
+        return self._methods(type(node).__name__)(node, frame)
+
+    def _method_for(self, syntax: str) -> Callable[[ast.AST, _Frame], Value]:
+        method: Callable[[ast.AST, _Frame], Value] | None = getattr(self, f"_{syntax}", None)
         if method is None:
-            raise UnsupportedError(f"uses the syntax {type(node).__name__}")
-        return method(node, frame)
+            raise UnsupportedError(f"uses the syntax {syntax}")
+        return method
 
     def _test(self, node: ast.expr, frame: _Frame) -> Bool:
         return self.known(self.truth(self._value(node, frame)))
@@ -274,8 +279,10 @@ class Executor(Functions):
             scope = scope.outer
         if name in (free := function.__code__.co_freevars):
             return self.lift((function.__closure__ or ())[free.index(name)].cell_contents)
-        names = function.__globals__ if name in function.__globals__ else function.__builtins__
-        return self.lift(names[name])
+        names = function.__globals__
+        return self.lift(
+            names[name] if name in names else attrgetter("__builtins__")(function)[name]
+        )
 
     def _Attribute(self, node: ast.Attribute, frame: _Frame) -> Value:
         return self.attribute(self._value(node.value, frame), _unmangled(node.attr))

@@ -27,18 +27,19 @@ class UnsupportedError(Exception):
 
 def definition_of(code: types.CodeType) -> Definition:
     """Return the syntax tree of ``code``."""
-    for _ in range(2):
+    for is_fresh, is_cell in (False, False), (False, True), (True, False):
+        if is_fresh:
+            linecache.checkcache(code.co_filename)
         text = "".join(linecache.getlines(code.co_filename))
-        found = [node for known, node in _definitions(text) if known == code]
+        found = [node for known, node in _definitions(text, is_cell) if known == code]
         if len(found) == 1:  # Two lambdas on one line cannot be told apart.
             return found[0]
-        linecache.checkcache(code.co_filename)
     place = f"{code.co_filename}, line {code.co_firstlineno}"
     raise UnsupportedError(f"calls {code.co_name}, whose code is not that of its source ({place})")
 
 
 @lru_cache(maxsize=64)
-def _definitions(text: str) -> list[tuple[types.CodeType, Definition]]:
+def _definitions(text: str, is_cell: bool) -> list[tuple[types.CodeType, Definition]]:
     tree = ast.parse(text)
     starts: dict[tuple[str, int], list[Definition]] = {}
     for node in ast.walk(tree):
@@ -48,7 +49,7 @@ def _definitions(text: str) -> list[tuple[types.CodeType, Definition]]:
         elif isinstance(node, ast.Lambda):
             starts.setdefault(("<lambda>", node.lineno), []).append(node)
     # A notebook compiles each statement by itself, which can give other code.
-    modules = [tree, *(ast.Module([statement], []) for statement in tree.body)]
+    modules = [ast.Module([statement], []) for statement in tree.body] if is_cell else [tree]
     codes = (compile(module, "", "exec", dont_inherit=True) for module in modules)
     inner = dict.fromkeys(one for code in codes for one in _nested(code))
     return [

@@ -376,7 +376,7 @@ def test_a_size_that_takes_too_much_work_gives_way_to_a_smaller_one(tmp_path, mo
     steps = f"{StepKind.__module__}.check"
     monkeypatch.setattr(steps, lambda kind, _: check(kind, WORK if kind.config.nodes < 8 else 1))
     assert forbidden_step(config := Config(9, 3, SYNCHRONOUS)) is None
-    assert "every step at N=7," in proved_of_the_code(config)
+    assert " at N=7, for all rounds" in proved_of_the_code(config)
     monkeypatch.setattr(steps, lambda kind, _: check(kind, 1))
     assert not forbidden_step(Config(3, 0, SYNCHRONOUS, proofs=1)).is_confirmed
 

@@ -8,13 +8,12 @@ comes from behind, they get old messages.  The liars also send it themselves, ad
 The aim has only one node, so it does not say what the others must do.  That is left to chance.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import fields, replace
 from enum import Enum
 from itertools import product
 from random import Random
 from statistics import multimode
-from typing import Any
 
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.aim import Aim
@@ -196,7 +195,7 @@ class SteeredAdversary(BallotAdversary):
         sample, known = state.sample + samples, self._about(state.sample + samples)
         if known is None or not isinstance(event, Received):
             return
-        message: Any = event.message
+        message = event.message
         ballot = getattr(message, "ballot", 0) if samples else state.ballots.ballot + ballots
         if isinstance(message, Proposal) and (samples or ballots):
             ballot = self._led_by_liar(sample, ballot, -1 if ballots < 0 else 1)
@@ -205,7 +204,7 @@ class SteeredAdversary(BallotAdversary):
         for evidence in self._like(getattr(message, "evidence", ()), state, sample, plan):
             kind = EvidenceCommit if isinstance(message, DecisionProof) else EvidencePrepare
             names = [field.name for field in fields(message)]
-            choices: dict[str, Any] = {
+            choices: dict[str, Sequence[object]] = {
                 names[0]: self.instance.honest if is_forged else self.liars,
                 "sample": [sample],
                 "ballot": [ballot],
@@ -215,7 +214,7 @@ class SteeredAdversary(BallotAdversary):
             }
             names = [name for name in names if name in choices]
             for values in product(*(choices[name] for name in names)):
-                lie = replace(message, **dict(zip(names, values, strict=True)))
+                lie = replace(message, **dict(zip(names, values, strict=True)))  # type: ignore[arg-type]
                 yield Received(self.liars[0] if is_forged else author(lie), lie)
 
     def _like(

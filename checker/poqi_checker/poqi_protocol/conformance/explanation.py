@@ -32,8 +32,12 @@ def proved_of_the_code(config: Config) -> str:
     """Say what the conformance check has proved on behalf of ``config``, for which N."""
     steps, outcome = proved_config(config), outcome_config(config)
     rounds = "ballots" if config.has_ballots else "rounds"
-    proved = f"every step at N={steps.nodes}, for all {rounds}, samples and labels"
-    return proved if outcome is None else f"{proved}, and the outcome at N={outcome.nodes}"
+    is_same = outcome is not None and outcome.nodes == steps.nodes
+    what = "every step and outcome" if is_same else "every step"
+    proved = f"{what} at N={steps.nodes}, for all {rounds}, samples and labels"
+    if outcome is None or is_same:
+        return proved
+    return f"{proved}, and every outcome at N={outcome.nodes}"
 
 
 def only_tested_of_the_code(config: Config) -> str:
