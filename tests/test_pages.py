@@ -56,7 +56,7 @@ def test_the_readme_shows_the_four_properties(tmp_path: Path, monkeypatch, capsy
     statuses, screen = run_as_shown("poqi compare", tmp_path, monkeypatch, capsys)
     assert statuses == [0]
     assert f"&& {SESSIONS[0][0]}```" in README.split("\n## ")[0], "it is the first command"
-    assert screen.count("\n") <= 26
+    assert screen.count("\n") <= 25
 
 
 @pytest.mark.slow

@@ -30,10 +30,10 @@ _SEARCHED = {
     CheckMethod.BROADCAST: (
         "exhaustively: all nodes' broadcast, by sample and author; then every outcome"
     ),
-    CheckMethod.ONE_NODE: "one node alone, which may receive any message",
+    CheckMethod.ONE_NODE: "one node alone",
     CheckMethod.SINGLE_VIEWS: "single views, for any order of the primaries",
     **dict.fromkeys(
-        (CheckMethod.RANDOM_RUN, CheckMethod.RUN_AFTER_SEARCH), "at random, up to each violation"
+        (CheckMethod.RANDOM_RUN, CheckMethod.RUN_AFTER_SEARCH), "at random"
     ),
 }
 """Method -> what it has searched; the other methods go through the runs of each case."""

@@ -81,5 +81,5 @@ def test_the_worst_outcome_of_a_theorem_counts() -> None:
 def test_a_protocol_that_does_not_keep_to_the_relation_is_refuted() -> None:
     answer = LinkLemma(Config(4, 1, replace(HARDENED, lock="none"))).answer(None)
     assert answer.verdict is ProofVerdict.REFUTED
-    assert "sends prepare of evidence" in answer.reason
+    assert "proposal of evidence" in answer.reason
     assert "misses the condition of prepare-free that a quorum has changed" in answer.reason

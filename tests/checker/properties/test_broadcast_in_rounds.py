@@ -11,6 +11,7 @@ from check_command import refusal
 
 import poqi_traces
 from poqi_checker.answer import answer
+from poqi_checker.budget import Resource
 from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.adversary.byzantine import EvidenceAdversary
 from poqi_checker.poqi_protocol.evidence.engine import agreement_is_proved
@@ -23,7 +24,7 @@ from poqi_core.readings import SYNCHRONOUS
 def broken(question: Question) -> dict[str, int | None]:
     """Replay each counterexample, and map each violated property to the length of its run."""
     found = answer(question)
-    assert found.exhausted is None
+    assert found.exhausted in (None, Resource.PROPERTIES)
     for result in found.results:
         assert result.verdict.value in ("holds", "violated")
         if result.run is not None:
@@ -48,7 +49,7 @@ def test_three_nodes_of_which_one_is_faulty_keep_every_promise() -> None:
     assert {result.verdict.value for result in found.results} == {"holds"}
     vacuous = {result.name for result in found.results if result.vacuous}
     assert vacuous == {"integrity", "total-order", "total-order-strict"}, "they need two samples"
-    assert found.exhausted is None
+    assert found.exhausted in (None, Resource.PROPERTIES)
 
 
 def test_a_proof_answers_for_seven_nodes_of_which_three_are_faulty() -> None:

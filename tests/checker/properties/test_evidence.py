@@ -8,7 +8,6 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.evidence import counts
 from poqi_checker.poqi_protocol.evidence import engine as evidence_engine
 from poqi_checker.poqi_protocol.evidence.engine import agreement_is_proved, evidence_first_applies
 from poqi_checker.poqi_protocol.planner import engines
@@ -152,9 +151,8 @@ def test_a_proof_hides_no_wrong_outcome(monkeypatch: pytest.MonkeyPatch) -> None
     assert agreement_is_proved(question)
     for user in (evidence_engine, outcome_from_evidence):
         monkeypatch.setattr(user, "compute_outcome", wrong)
-    monkeypatch.setattr(counts, "compute_outcome", wrong)
-    assert not counts.holding_by_counts(question, question.properties)
     assert answer(question).verdict.value == "violated"
+    assert not agreement_is_proved(question)
 
 
 @pytest.mark.parametrize(

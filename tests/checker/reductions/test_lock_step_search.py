@@ -56,7 +56,7 @@ def compare_with_a_plain_search(
         )
         for one, other in zip(dominated, everything, strict=True):
             assert one.steps == plain.shortest.get(one.name), (one.name, question)
-            assert replace(one, run=None, engine="") == replace(other, run=None, engine="")
+            assert replace(one, run=None, method=other.method) == replace(other, run=None)
             if one.run is not None:
                 violated.add(one.name)
                 execution = Execution(one.run)

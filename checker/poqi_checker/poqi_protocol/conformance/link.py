@@ -58,9 +58,14 @@ def forbidden_step(config: Config, workers: int = 1) -> ForbiddenStep | None:
     reason = next(_wrong_thresholds(config), None)
     # A step shows more than a threshold, but fewer nodes may not show it at all.
     if reason is None or config.nodes <= MOST_NODES:
-        if found := _of_outcome(_general(config)) or _of_steps(config, True, workers)[1]:
+        if found := wrong_outcome(config) or _of_steps(config, True, workers)[1]:
             return found
     return None if reason is None else ForbiddenStep(config, initial(config, 0), (), reason)
+
+
+def wrong_outcome(config: Config) -> ForbiddenStep | None:
+    """Return only the part of :func:`forbidden_step` that is about :mod:`.outcome`."""
+    return _of_outcome(_general(config))
 
 
 def proved_config(config: Config) -> Config:

@@ -16,6 +16,7 @@ from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance, Pattern
 from poqi_checker.poqi_protocol.adversary.byzantine import accepted_forgeries
 from poqi_checker.poqi_protocol.assumptions.symmetry import ignores_order_of_nodes
+from poqi_checker.poqi_protocol.conformance.link import wrong_outcome
 from poqi_checker.poqi_protocol.conformance.outcome import allowed_results
 from poqi_checker.poqi_protocol.evidence.engine import holding_for_outcomes
 from poqi_checker.poqi_protocol.results.vacuity import holds
@@ -81,7 +82,7 @@ def _can_count(question: Question) -> bool:
     if question.predictions is None:
         if question.sorted_patterns_count**question.samples > MOST_INSTANCES:
             return False
-    return question.config.orders_labels
+    return question.config.orders_labels and wrong_outcome(question.config) is None
 
 
 def _merged(question: Question) -> Iterator[Instance]:

@@ -128,8 +128,9 @@ class _Shortening:
             ExhaustedError: the allowance is used up.
         """
         question = self._question
-        # Only the engine ``composed`` is sure to end soon.
-        is_limited = (self._limits.shortest, self._limits.shortest_work) != (None, None)
+        # Without a limit, or a bound on the lies, only the engine ``composed`` is sure to end soon.
+        bounds = self._limits.shortest, self._limits.shortest_work, question.adversary_evidence
+        is_limited = bounds != (None,) * 3
         with bounded_by(Budget(seconds=self._left().seconds)):
             return {
                 entry: result.steps
