@@ -17,7 +17,14 @@ from typing import Generic, TypeAlias
 
 Definition: TypeAlias = ast.FunctionDef | ast.Lambda
 
-_HARMLESS = "__post_init__", "__annotate__", "__annotate_func__", "__getstate__", "__setstate__"
+_HARMLESS = (
+    "__annotate__",
+    "__annotate_func__",
+    "__doc__",
+    "__getstate__",
+    "__post_init__",
+    "__setstate__",
+)
 """Special methods that no operation of the subset calls."""
 
 
