@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import poqi_traces
 from poqi.checking.options import question_of
-from poqi.checking.scope import tested_part, proved_part, scope_of, searched
+from poqi.checking.scope import proved_part, scope_of, searched, tested_part
 from poqi.checking.scope_table import scope_table
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -209,7 +209,7 @@ def _as_text(columns: Mapping[str, _Column], named: Sequence[_Column]) -> Iterat
     yield from filter(None, [_named_in_words(named)])
     for heading, column in columns.items():
         yield from (f"note ({heading}): {note}" for note in _notes(column))
-    yield from ("", _scope(columns))
+    yield _scope(columns)
 
 
 def _notes(column: _Column) -> list[str]:
