@@ -1,5 +1,6 @@
 """Prove the obligations of all steps on one kind of event, or find a step that misses one."""
 
+from bisect import bisect_left
 from collections.abc import Iterator
 from contextlib import nullcontext, suppress
 from enum import Enum
@@ -35,6 +36,7 @@ from poqi_checker.symbolic.terms import (
     Int,
     and_,
     fresh,
+    le,
     natural,
     not_,
     or_,
@@ -70,6 +72,9 @@ from poqi_core.node.state import NodeState, initial
 from poqi_core.protocols.outcome_from_evidence import SampleOutcome, compute_outcome
 from poqi_core.protocols.protocol_choice import protocol_of
 from poqi_core.step import step
+
+_LATE_BALLOT = 2_048
+"""The first ballot of a refutation is sought up to here, beyond which no run is steered."""
 
 
 class Way(Enum):
@@ -267,13 +272,26 @@ class _Steps(Formulas):
             goal = next(one for one in goals if model[one])
             wishes = self.demands(usual, self._config, self._state)[0].values()
             with suppress(OutOfWorkError):
-                model = self._any.real_model(solver, goal, [*wishes], self._is_confirmed) or model
+                early = and_(goal, self._in_first_ballot(solver, goal))
+                model = self._any.real_model(solver, early, [*wishes], self._is_confirmed) or model
             found = self._tried(model)
             if found.is_confirmed:
                 return found
             doubt = doubt or found
             goals.remove(goal)
         return doubt
+
+    def _in_first_ballot(self, solver: Solver, goal: Bool) -> Bool:
+        """Return the least bound on the ballot, as a run may not get past the first that fails."""
+        ballot = self.executor.integer(self.record(self._state.fields["ballots"]).fields["ballot"])
+
+        def is_possible(most: int) -> bool:
+            return solver.model(and_(goal, le(ballot, most))) is not None
+
+        few = self._kind.config.nodes  # Up to here, the wishes choose.
+        if is_possible(few) or not is_possible(_LATE_BALLOT):
+            return True
+        return le(ballot, bisect_left(range(_LATE_BALLOT), True, few, key=is_possible))
 
     def _is_confirmed(self, model: Assignment) -> bool:
         return self._tried(model).is_confirmed
