@@ -32,9 +32,7 @@ _SEARCHED = {
     ),
     CheckMethod.ONE_NODE: "one node alone",
     CheckMethod.SINGLE_VIEWS: "single views, for any order of the primaries",
-    **dict.fromkeys(
-        (CheckMethod.RANDOM_RUN, CheckMethod.RUN_AFTER_SEARCH), "at random"
-    ),
+    **dict.fromkeys((CheckMethod.RANDOM_RUN, CheckMethod.RUN_AFTER_SEARCH), "at random"),
 }
 """Method -> what it has searched; the other methods go through the runs of each case."""
 

@@ -96,7 +96,7 @@ class CertificationRequest:
 
     @cached_property
     def labels(self) -> Integers:
-        """The same as :attr:`answers` for the published protocol, which has no abstentions."""
+        """The :attr:`answers` for the published protocol, which has no abstentions."""
         return least_favourable_labels(self.outputs.vectors, self.outputs.truth, may_abstain=False)
 
     @cached_property

@@ -50,7 +50,7 @@ class Solver:
     """Whether conditions can be true, given some facts."""
 
     def __init__(self, facts: Bool, work: int) -> None:
-        """Each question may take ``work`` units of z3's own count (``rlimit``)."""
+        """Allow each question ``work`` units of z3's own count (``rlimit``)."""
         self._solver = z3.SimpleSolver(ctx=z3.Context())
         self._solver.set("rlimit", work, "arith.solver", 2, "relevancy", 0)
         self._defined: set[Expr] = set()

@@ -162,7 +162,7 @@ def cases_of(x: Value) -> list[Case]:
 
 
 def leaves_of(x: Value) -> Iterator[Value]:
-    """Yield the parts of ``x`` that are no alternatives, records or tuples of known items."""
+    """Yield the parts of ``x`` other than alternatives, records and tuples of known items."""
     if isinstance(x, Either | Struct):
         for part in x.fields.values() if isinstance(x, Struct) else (one for _, one in x.cases):
             yield from leaves_of(part)

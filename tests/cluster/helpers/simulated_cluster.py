@@ -30,7 +30,7 @@ class Clock(selectors.DefaultSelector):
     now, passes = 1000.0, 0
 
     def select(self, timeout=None):
-        assert timeout is not None, "all tasks wait for ever"
+        assert timeout is not None, "all tasks wait forever"
         self.now += max(timeout, _PASS)
         self.passes += 1
         return super().select(0)

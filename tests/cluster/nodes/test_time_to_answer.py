@@ -1,4 +1,4 @@
-"""Whatever one peer does to its frames, honest nodes answer rightly, and in a bounded time.
+"""Honest nodes answer rightly and in a bounded time, whatever one peer does to its frames.
 
 Node 3 is the faulty one.  ``docs/guide/cluster.md`` states the bound.
 """

@@ -31,7 +31,7 @@ def run_on(system: str, *arguments: str, folder: Path) -> subprocess.CompletedPr
         capture_output=True,
         text=True,
         # This is the encoding of Windows consoles in Western Europe.
-        env={"PYTHONIOENCODING": "cp1252"},
+        env={"PYTHONIOENCODING": "cp1252", "POQI_SINCE": "inf"},
     )
 
 

@@ -193,7 +193,7 @@ def test_twenty_thousand_classes_take_little_memory() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("name", SHIPPED)
 def test_real_networks_give_no_warning_however_few_samples(name: str) -> None:
-    names, vectors, labels = read(shipped_outputs(name)).labelled_scores()
+    names, vectors, labels, *_ = read(shipped_outputs(name)).labelled_scores()
     answers = vectors.argmax(axis=2)
     for samples in (1, 2, 5, 10, 30, 100, 1000, 10_000):
         said, true = answers[:, :samples], labels[:samples]

@@ -31,7 +31,7 @@ class _Duty(NamedTuple):
 
 
 def needed_events(found: PoqiRun, entry: Property, spend: Callable[[], object]) -> list[Delivery]:
-    """Return the events that ``found`` needs to violate ``entry``, which is no liveness property.
+    """Return the events that ``found`` needs to violate ``entry``, a safety property.
 
     In lock-step rounds, honest events before the last round stay: the network delivers them anyway.
     """

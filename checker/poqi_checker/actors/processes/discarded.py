@@ -13,7 +13,7 @@ import sys
 from contextlib import ExitStack, redirect_stderr, redirect_stdout
 from io import StringIO
 
-_MOST_FILES = min(max(os.sysconf("SC_OPEN_MAX"), 256) // 2, 500) if os.name == "posix" else 250
+_MOST_FILES = min(max(os.sysconf("SC_OPEN_MAX"), 256) // 2, 500) if hasattr(os, "sysconf") else 250
 """How many files the discarded objects may keep open; ``select`` takes only the first 1,024."""
 
 

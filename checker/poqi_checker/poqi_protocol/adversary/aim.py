@@ -1,7 +1,7 @@
 """The aim of steered runs: a step of one node that the proof does not allow.
 
-Such a step is no violation yet, as its node may have been told anything.  But it shows where the
-rules are weak: in which ballot, with which lock, and on which event.
+Such a step is not a violation yet, as its node may have been told anything.  But it shows where
+the rules are weak: in which ballot, with which lock, and on which event.
 """
 
 from contextlib import suppress

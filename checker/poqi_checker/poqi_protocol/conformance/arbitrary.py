@@ -72,7 +72,7 @@ class Arbitrary:
     """
 
     def __init__(self, executor: Executor, proofs: int) -> None:
-        """A state has up to that many ``proofs``."""
+        """Let a state have up to that many ``proofs``."""
         self._executor, self._proofs = executor, proofs
         self._hints = cache(typing.get_type_hints)
         self.evidence: list[Vector] = []

@@ -55,7 +55,7 @@ class Formulas:
 
 
 def problem_in_words(problems: Iterable[Problem], model: Assignment) -> str:
-    """Say why a counterexample of z3 that the real code does not confirm is no proof either."""
+    """Say why the proof fails, if the real code does not confirm the counterexample of z3."""
     for condition, what, file, line in problems:
         if model[condition]:
             return f"cannot be followed in {file}, line {line}, where it {what}"
