@@ -258,7 +258,7 @@ class RepairedProtocol:
             raise QuestionError(
                 f"agreement on evidence needs N >= 3f+1, but {nodes} < {3 * faults + 1}"
             )
-        step = forbidden_step(self._config, workers)
+        step = forbidden_step(self._config, workers, with_buffer=False)
         if step is not None or not compares_labels(self._config):
             why = "" if step is None else f": {step_in_words(step)}"
             raise QuestionError(

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from contextlib import closing, nullcontext
 from dataclasses import replace
 from functools import cache
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from poqi_checker.budget import bounded_by, check_budget
 from poqi_checker.poqi_protocol.results.cache import has_passed, note_passes, until_edited
@@ -30,6 +30,13 @@ _WORK = 1_000_000_000
 """The limit of z3's counted work for one question, about ten times what the shipped rules need."""
 
 
+class _Depth(NamedTuple):
+    """Whether quorums and locks are proved, and whether the buffer of early messages is."""
+
+    agrees: bool
+    with_buffer: bool
+
+
 def _at_most(config: Config, nodes: int) -> Config:
     """Return ``config``, or else one with that many ``nodes`` and as many faults as they allow."""
     if config.nodes <= nodes:
@@ -47,10 +54,13 @@ def outcome_config(config: Config) -> Config | None:
     return _at_most(config, _STAND_IN) if config.orders_labels else None
 
 
-def forbidden_step(config: Config, workers: int = 1) -> ForbiddenStep | None:
+def forbidden_step(
+    config: Config, workers: int = 1, *, with_buffer: bool = True
+) -> ForbiddenStep | None:
     """Return a step of the code that the proofs may not allow; None if there is none.
 
-    A check that has passed is remembered on disk until the code changes.
+    A check that has passed is remembered on disk until the code changes.  ``with_buffer`` may be
+    False for a statement about nodes that keep no early messages.
 
     Raises:
         ExhaustedError: the budget of the running search is used up.
@@ -58,7 +68,10 @@ def forbidden_step(config: Config, workers: int = 1) -> ForbiddenStep | None:
     reason = next(_wrong_thresholds(config), None)
     # A step shows more than a threshold, but fewer nodes may not show it at all.
     if reason is None or config.nodes <= MOST_NODES:
-        if found := wrong_outcome(config) or _of_steps(config, True, workers)[1]:
+        if (
+            found := wrong_outcome(config)
+            or _of_steps(config, _Depth(True, with_buffer), workers)[1]
+        ):
             return found
     return None if reason is None else ForbiddenStep(config, initial(config, 0), (), reason)
 
@@ -70,7 +83,7 @@ def wrong_outcome(config: Config) -> ForbiddenStep | None:
 
 def proved_config(config: Config) -> Config:
     """Return the size at which the steps are proved on behalf of ``config``, which has passed."""
-    return _of_steps(config, True, 1)[0]
+    return _of_steps(config, _Depth(True, True), 1)[0]
 
 
 def treats_samples_alone(config: Config) -> bool:
@@ -82,7 +95,7 @@ def treats_samples_alone(config: Config) -> bool:
     Raises:
         ExhaustedError: the budget of the running search is used up.
     """
-    return _of_steps(_at_most(config, _STAND_IN), False, 1)[1] is None
+    return _of_steps(_at_most(config, _STAND_IN), _Depth(False, False), 1)[1] is None
 
 
 def _general(config: Config) -> Config:
@@ -93,26 +106,27 @@ def _general(config: Config) -> Config:
 
 @until_edited
 @cache
-def _results() -> dict[tuple[Config, bool], tuple[Config, ForbiddenStep | None]]:
+def _results() -> dict[tuple[Config, _Depth], tuple[Config, ForbiddenStep | None]]:
     return {}
 
 
-def _of_steps(config: Config, agrees: bool, workers: int) -> tuple[Config, ForbiddenStep | None]:
+def _of_steps(config: Config, depth: _Depth, workers: int) -> tuple[Config, ForbiddenStep | None]:
     """Return the largest size for which z3's work is enough, and what it has found there."""
     first = _general(config if config.nodes <= MOST_NODES else _at_most(config, _STAND_IN))
-    if (first, agrees) not in _results():
+    if (first, depth) not in _results():
         for size in dict.fromkeys(
             _at_most(first, n) for n in (MOST_NODES, _STAND_IN, _FEWEST_NODES)
         ):
-            is_decided, found = _at_size(size, agrees, workers)
+            is_decided, found = _at_size(size, depth, workers)
             if is_decided:
                 break
-        _results()[first, agrees] = size, found
-    return _results()[first, agrees]
+        _results()[first, depth] = size, found
+    return _results()[first, depth]
 
 
-def _at_size(config: Config, agrees: bool, workers: int) -> tuple[bool, ForbiddenStep | None]:
-    if has_passed(check := ("steps", config, agrees)):
+def _at_size(config: Config, depth: _Depth, workers: int) -> tuple[bool, ForbiddenStep | None]:
+    agrees, with_buffer = depth
+    if has_passed(("steps", config, depth)):
         return True, None
     # Lazy import: the result is usually in the cache, and z3 takes a while to load.
     from poqi_checker.poqi_protocol.conformance import steps
@@ -120,12 +134,14 @@ def _at_size(config: Config, agrees: bool, workers: int) -> tuple[bool, Forbidde
     if (found := steps.wrong_start(config, agrees)) is not None:
         return True, found
     buffered = replace(smallest_config(config), keep_early=True)
-    kinds = [*steps.kinds_of(config, agrees)]
-    if agrees:  # The search that needs less has no buffers.
+    direct = "steps", config, _Depth(agrees, False)
+    kinds = [] if has_passed(direct) else [*steps.kinds_of(config, agrees)]
+    missing = set(steps.actions_of(config) if agrees and kinds else ())
+    if with_buffer:
         kinds += (one for one in steps.kinds_of(buffered, agrees) if not has_passed(one))
     # A refutation is found soonest among the small formulas.
     kinds.sort(key=lambda kind: (kind.is_slow, kind.is_slow and kind.config.nodes))
-    missing, parent = set(steps.actions_of(config) if agrees else ()), os.getpid()
+    parent = os.getpid()
 
     def prove(kind: "StepKind") -> "ForbiddenStep | set[str] | None":
         with nullcontext() if os.getpid() == parent else bounded_by(None):
@@ -143,7 +159,7 @@ def _at_size(config: Config, agrees: bool, workers: int) -> tuple[bool, Forbidde
     if missing:
         reason = f"never takes the action {min(missing)}, and neither does another node"
         return True, ForbiddenStep(config, initial(config, 0), (), reason)
-    note_passes(check)
+    note_passes(direct, ("steps", config, depth))
     return True, None
 
 
