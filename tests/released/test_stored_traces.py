@@ -101,3 +101,7 @@ def test_a_run_that_the_core_still_takes_is_an_ordinary_one() -> None:
     trace = poqi_traces.read(Path(stored("c1434ea/forged")))
     assert len(poqi_traces.replay(trace)) == 10
     assert "This is what the file says" not in poqi_traces.show(trace)
+
+
+def test_a_change_of_members_replays_although_evidence_is_now_spelt_out() -> None:
+    assert main(["trace", "replay", str(HERE / "e5293eb6" / "stolen.itf.json")]) == 0

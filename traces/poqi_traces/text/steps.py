@@ -4,7 +4,7 @@ For example, ``node 0 -> node 1: pre-prepare A`` and ``DECIDES A for sample 0``.
 """
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple, assert_never
 
@@ -29,6 +29,7 @@ from poqi_core.messages.message_types import (
     BallotChange,
     Commit,
     DecisionProof,
+    Evidence,
     LabelMessage,
     Message,
     Prepare,
@@ -75,7 +76,14 @@ from poqi_core.node.step_outputs import (
 )
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery, Run
-from poqi_traces.text.words import answer_in_words, evidence_in_words, letter, letters, node_names
+from poqi_traces.text.words import (
+    answer_in_words,
+    evidence_in_words,
+    evidence_letters,
+    letter,
+    letters,
+    node_names,
+)
 
 
 def prediction_in_words(prediction: Prediction | Batch) -> str:
@@ -100,10 +108,12 @@ def labels_in_words(label: Label, final: Prediction) -> str:
     )
 
 
-def lock_in_words(lock: PreparedCertificate) -> str:
+def lock_in_words(
+    lock: PreparedCertificate, spell: Callable[[Evidence], str] = evidence_in_words
+) -> str:
     """Describe a lock: its evidence, its ballot and its signers."""
     signers = node_names(nodes_of(lock.signers))
-    return f"evidence {evidence_in_words(lock.evidence)} of ballot {lock.ballot} by {signers}"
+    return f"evidence {spell(lock.evidence)} of ballot {lock.ballot} by {signers}"
 
 
 def message_in_short(message: Message) -> tuple[str, ...]:
@@ -132,8 +142,13 @@ def name_in_words(form: type[Message]) -> str:
     return "-".join(word.lower() for word in words if word not in ("Node", "Evidence"))
 
 
-def message_in_words(message: Message, sender: int) -> str:
-    """Describe ``message``, which ``sender`` has sent."""
+def message_in_words(message: Message, sender: int, *, in_letters: bool = False) -> str:
+    """Describe ``message``, which ``sender`` has sent.
+
+    ``in_letters`` gives evidence as in ``_AAB``.  Traces of a membership change store that text,
+    and a replay compares it, so it must not change.
+    """
+    spell = evidence_letters if in_letters else evidence_in_words
     if isinstance(message, LabelMessage) and message.sample != UNNAMED:
         unnamed = message_in_words(replace(message, sample=UNNAMED), sender)
         return f"{unnamed}, sample {message.sample}"
@@ -148,29 +163,31 @@ def message_in_words(message: Message, sender: int) -> str:
             labels = labels_in_words(message.label, message.final)
             return f"{name} {labels}, view {message.view}{relay}"
         case SignedPrediction():
-            return f"signed prediction {_answer(message)}, sample {message.sample}"
+            return f"signed prediction {_answer(message, in_letters)}, sample {message.sample}"
         case Relay(_, prediction, signers):
-            text = f"prediction {_answer(prediction)} of node {prediction.node}"
+            text = f"prediction {_answer(prediction, in_letters)} of node {prediction.node}"
             return f"{text}, sample {prediction.sample}, signed by {node_names(nodes_of(signers))}"
         case BallotChange(_, sample, ballot, lock):
-            locked = "without a lock" if lock is None else f"locked on {lock_in_words(lock)}"
+            locked = "without a lock" if lock is None else f"locked on {lock_in_words(lock, spell)}"
             return f"change to ballot {ballot} of sample {sample}, {locked}"
     if isinstance(message, LabelMessage):
         values = [prediction_in_words(getattr(message, name)) for name in LABELS_IN[type(message)]]
         return f"{' '.join([name, *values])}, view {message.view}"
     about = f"sample {message.sample}, ballot {message.ballot}"
     if hasattr(message, "evidence"):
-        about = f"evidence {evidence_in_words(message.evidence)}, {about}"
+        about = f"evidence {spell(message.evidence)}, {about}"
     match message:
         case Proposal(lock=lock):
-            locked = "" if lock is None else f", for the lock on {lock_in_words(lock)}"
+            locked = "" if lock is None else f", for the lock on {lock_in_words(lock, spell)}"
             return f"proposal of {about}{locked}"
         case DecisionProof():
             return f"proof of {about}: commits by {node_names(nodes_of(message.signers))}"
     return f"{name} of {about}"
 
 
-def _answer(signed: SignedPrediction) -> str:
+def _answer(signed: SignedPrediction, in_letters: bool) -> str:
+    if in_letters:
+        return letters(signed.label)
     words = answer_in_words(signed.label)
     return f"({words})" if " " in words else words
 

@@ -375,7 +375,7 @@ class ChangingMembers(System[MemberState, Event, Message, SettledSample]):
         epoch = _EPOCHS[event.epoch]
         match occurs:
             case Received(sender, message):
-                said = message_in_words(message, sender)
+                said = message_in_words(message, sender, in_letters=True)
                 return f"receives in the {epoch} epoch from node {sender}: {said}"
             case Sample():
                 if event.epoch == OLD:
@@ -391,7 +391,7 @@ class ChangingMembers(System[MemberState, Event, Message, SettledSample]):
             case StolenKey():
                 return "its old key to the liars"
         packet = self._packets.values[message.packet]
-        said = message_in_words(packet.message, packet.sender)
+        said = message_in_words(packet.message, packet.sender, in_letters=True)
         return f"{said} -> {node_names(packet.recipients)}" if packet.recipients else ""
 
     def tell_state(self, process: int, state: MemberState) -> str:
