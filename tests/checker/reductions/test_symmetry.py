@@ -9,6 +9,7 @@ from itertools import product
 import pytest
 
 from poqi_checker.answer import answer
+from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.assumptions.symmetry import ignores_order_of_nodes
 from poqi_checker.question import Question
 from poqi_core.config import Config
@@ -51,7 +52,8 @@ QUESTIONS = {
 
 def shortest(question: Question) -> dict[str, int | None]:
     """Return the length of the counterexample to each property; None if the property holds."""
-    return {result.name: result.steps for result in answer(question).results}
+    limits = Limits(shortest_work=10**10)  # A random run may come first, and be longer.
+    return {result.name: result.steps for result in answer(question, limits).results}
 
 
 @pytest.mark.long
