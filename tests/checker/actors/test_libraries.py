@@ -244,6 +244,7 @@ print(found.verdict.value)
 
 @slow
 def test_runs_are_replayed_in_forks_also_after_openmp_was_used() -> None:
+    pytest.importorskip("sklearn")
     top = dedent("""
         import numpy as np
         from sklearn.ensemble import HistGradientBoostingClassifier as Trees
