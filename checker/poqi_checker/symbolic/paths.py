@@ -72,7 +72,7 @@ class Paths:
             self.path |= {*parts(condition)} if condition.op == "and" else {condition}
 
     def problem(self, condition: Bool, what: str) -> None:
-        """Struct that the code cannot be followed here if ``condition`` is true."""
+        """Record that the code cannot be followed here if ``condition`` is true."""
         if self.known(condition) is not False:
             self.problems.append(Problem(and_(*self.path, condition), what, *self.place))
 

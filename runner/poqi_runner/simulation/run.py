@@ -12,7 +12,6 @@ Some samples are also simulated without any of these shortcuts
 (:mod:`poqi_runner.simulation.spot_checks`).  If a result differs, the run starts over without them.
 """
 
-import gc
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from copy import deepcopy
@@ -23,6 +22,7 @@ from typing import NamedTuple, TypeAlias
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.garbage import collector_paused
 from poqi_core import Config, Label
 from poqi_core.history import Entry
 from poqi_core.messages.message_types import SignedPrediction
@@ -226,16 +226,11 @@ class Simulation:
                 the run begins again without its caches, so do these calls.
             progress: called with the number of finished samples.
         """
-        # The garbage collector would rescan the caches repeatedly, taking a quarter of the time.
-        collects = gc.isenabled()
-        gc.disable()
-        try:
-            return self._run_with_caches(watch, progress)
-        except CacheDiffersError:
-            return self.run_plainly(watch, progress)
-        finally:
-            if collects:
-                gc.enable()
+        with collector_paused():
+            try:
+                return self._run_with_caches(watch, progress)
+            except CacheDiffersError:
+                return self.run_plainly(watch, progress)
 
     def run_plainly(
         self,

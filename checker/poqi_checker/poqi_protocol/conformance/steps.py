@@ -56,6 +56,7 @@ from poqi_checker.symbolic.values import (
     sources_of,
     tuple_of,
 )
+from poqi_common.garbage import collector_paused
 from poqi_core.config import Config
 from poqi_core.messages.events import Crash, Event, NextSample, Received, RoundEnded, Sample
 from poqi_core.messages.message_types import (
@@ -310,6 +311,7 @@ class _Steps(Formulas):
         return ForbiddenStep(config, state, events, failure + way.value)
 
 
+@collector_paused()
 def check(kind: StepKind, work: int) -> ForbiddenStep | set[str] | None:
     """Return a step that may miss an obligation, or else some actions that such steps can take.
 

@@ -8,9 +8,7 @@ leaves the rest to the next.
 3. :mod:`..monolithic`, which explores all nodes together and can check every property.
 """
 
-import gc
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
@@ -34,6 +32,7 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     Status,
 )
 from poqi_checker.question import Question
+from poqi_common.garbage import collector_paused
 from poqi_core.history import FACETS_OF_VIEWS
 from poqi_core.properties import Property
 
@@ -63,21 +62,7 @@ class InstanceQuestion(NamedTuple):
     shortest: bool
 
 
-@contextmanager
-def _no_garbage() -> Iterator[None]:
-    """Disable the garbage collector during a search.
-
-    A search keeps nearly all objects that it creates, so collection would waste a third of its
-    time.
-    """
-    gc.disable()
-    try:
-        yield
-    finally:
-        gc.enable()
-
-
-@_no_garbage()
+@collector_paused()
 def answer_instance(asked: InstanceQuestion, evidence_engine: EvidenceEngine) -> InstanceResult:
     """Check the properties of a task.
 
