@@ -16,10 +16,12 @@ from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_checker.question import Question
 from poqi_common.interrupt import ctrl_c_ends_searches
 from poqi_core.messages.events import Received
+from poqi_core.messages.message_types import LABEL_MESSAGES, ViewChange, view_of
 from poqi_core.properties import property_named
 from poqi_core.readings import PROFILES
 from poqi_core.runs.faults_and_networks import CRASH
 from poqi_core.runs.possible_events import DepartureError
+from poqi_traces.shrinking.renaming import Renaming
 
 SLOW = ("dead zone", "termination")
 """The names of the traces whose test is marked ``long``, because they are slow to shrink.
@@ -53,6 +55,22 @@ def test_what_is_left_is_told_node_by_node_where_it_can() -> None:
     deliveries = poqi_traces.shrink(trace).run.deliveries
     assert {*trace.run.deliveries} - {*deliveries} == {trace.run.deliveries[9]}
     assert [node for node, _ in groupby(delivery.node for delivery in deliveries)] == [2, 1, 2]
+
+
+def test_a_renamed_message_is_about_the_new_number_of_its_view() -> None:
+    """A view change names the view after the one that it is about."""
+    runs = (one.trace().run for one in at_random().values())
+    about_views = [
+        delivery
+        for run in runs
+        for delivery in run.deliveries
+        if isinstance(getattr(delivery.event, "message", None), LABEL_MESSAGES)
+    ]
+    assert any(isinstance(one.event.message, ViewChange) for one in about_views)
+    for delivery in about_views:
+        view = view_of(delivery.event.message)
+        renamed = Renaming(views={view: view + 5, view + 1: 0}).delivery(delivery)
+        assert view_of(renamed.event.message) == view + 5
 
 
 def asked(name: str, nodes: int, faults: int, profile: str = "paper", **more: object) -> Question:

@@ -126,6 +126,16 @@ UNSAFE_BALLOTS = {
         BallotTimeOut,
         "decides invalid evidence",
     ),
+    "a lock of the next ballot is overlooked": (
+        (
+            hardened,
+            "_respects_locks",
+            "_ballot_of(change.lock) <= ballot",
+            "_ballot_of(change.lock) <= ballot + (ballot >= 0)",
+        ),
+        Proposal,
+        "of prepare-locked that a quorum has changed to this ballot, and reports no later lock",
+    ),
     "a node is in evidence twice": (
         (valid_evidence, "is_valid_evidence", "one < other", "one <= other"),
         DecisionProof,
@@ -261,7 +271,7 @@ def first_by_default(names, count):
     return [*list(names)[:count], *map(slow, list(names)[count:])]
 
 
-@pytest.mark.parametrize("name", first_by_default(UNSAFE_BALLOTS, 1))
+@pytest.mark.parametrize("name", first_by_default(UNSAFE_BALLOTS, 2))
 def test_an_unsafe_edit_of_the_ballots_is_refuted(name: str, monkeypatch) -> None:
     change, form, reason = UNSAFE_BALLOTS[name]
     edit(monkeypatch, *change)
