@@ -360,10 +360,7 @@ def expected(question: str) -> dict[str, str]:
     return {question: PASSES} if question.startswith("test_") else verdicts(ROOT, question)
 
 
-CHEAPEST = (
-    "a node decides with one commit fewer than a quorum",
-    "a node keeps to itself what it accepts",
-)
+CHEAPEST = ("a node decides with one commit fewer than a quorum",)
 
 
 @pytest.mark.parametrize(

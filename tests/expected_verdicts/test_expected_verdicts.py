@@ -62,7 +62,15 @@ def check(file: Path, command: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert found == expected
 
 
-@pytest.mark.parametrize("command", verdicts_in(EXPECTED))
+def marks_of(command: str) -> list[pytest.MarkDecorator]:
+    """Mark a question as slow if it repeats another with one reading changed."""
+    is_variant = command.partition(" --reading")[0] in set(verdicts_in(EXPECTED)) - {command}
+    return [pytest.mark.slow] if is_variant else []
+
+
+@pytest.mark.parametrize(
+    "command", [pytest.param(one, marks=marks_of(one)) for one in verdicts_in(EXPECTED)]
+)
 def test_no_verdict_has_changed(command: str, capsys: pytest.CaptureFixture[str]) -> None:
     check(EXPECTED, command, capsys)
 

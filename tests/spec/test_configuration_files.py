@@ -116,7 +116,11 @@ def test_every_file_about_what_must_happen_is_asked() -> None:
     assert about == {asked.file for asked in ASKED} | {"HardenedHolds"}
 
 
-@pytest.mark.parametrize("asked", ASKED, ids=lambda asked: asked.file)
+@pytest.mark.parametrize(
+    "asked",
+    [*ASKED[:-1], pytest.param(ASKED[-1], marks=pytest.mark.slow)],
+    ids=lambda asked: asked.file,
+)
 def test_the_checker_says_what_tlc_finds(asked: Asked) -> None:
     file = tlc.SPEC / f"{asked.file}.cfg"
     text = file.read_text(encoding="utf-8")

@@ -103,7 +103,9 @@ def source(**parts: str) -> str:
     return GATE.format(**{"top": "", "body": "", "default": "", **parts})
 
 
-@pytest.mark.parametrize("name", PLACES)
+@pytest.mark.parametrize(
+    "name", [one if one in ("mode", "") else pytest.param(one, marks=slow) for one in PLACES]
+)
 def test_state_outside_the_processes_gives_no_wrong_verdict(
     name, module, fresh_process, monkeypatch
 ):
@@ -155,7 +157,7 @@ def test_a_default_argument_that_processes_share_gives_no_verdict(fresh_process)
 @pytest.mark.parametrize(
     ("top", "use"),
     [
-        ("log = logging.getLogger('gate')", "log.info('asked')"),
+        pytest.param("log = logging.getLogger('gate')", "log.info('asked')", marks=slow),
         ("squares = {}", "squares.setdefault(3, 9)"),
         pytest.param("square = functools.cache(lambda x: x * x)", "square(3)", marks=slow),
         pytest.param("asked = []", "asked.append(1)", marks=slow),

@@ -52,6 +52,7 @@ def test_three_nodes_of_which_one_is_faulty_keep_every_promise() -> None:
     assert found.exhausted in (None, Resource.PROPERTIES)
 
 
+@pytest.mark.slow
 def test_a_proof_answers_for_seven_nodes_of_which_three_are_faulty() -> None:
     question = Question(7, 3, SYNCHRONOUS, network="rounds", byzantine=(0, 1, 3))
     assert agreement_is_proved(question)

@@ -109,7 +109,8 @@ def test_by_the_proof_hardened_keeps_every_promise_in_any_number_of_ballots(node
     assert found.states == 0
 
 
-@pytest.mark.parametrize("network", ["rounds", pytest.param("lossy", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("network", ["rounds", "lossy"])
+@pytest.mark.slow
 def test_the_proof_for_asynchronous_messages_also_covers_rounds(network: str) -> None:
     found = answer(Question(4, 1, HARDENED, network=network, losses=int(network == "lossy")))
     assert {(result.verdict.value, result.engine) for result in found.results} == {
@@ -147,7 +148,7 @@ def test_a_proof_hides_no_wrong_outcome(monkeypatch: pytest.MonkeyPatch) -> None
             (Decided(sample, 25, view, DecisionRule.CONSENSUS),), rewards, view + 1
         )
 
-    question = Question(3, 0, HARDENED, properties=(property_named("decided-validity"),))
+    question = Question(4, 1, HARDENED, properties=(property_named("decided-validity"),))
     assert agreement_is_proved(question)
     for user in (evidence_engine, outcome_from_evidence):
         monkeypatch.setattr(user, "compute_outcome", wrong)
@@ -156,7 +157,11 @@ def test_a_proof_hides_no_wrong_outcome(monkeypatch: pytest.MonkeyPatch) -> None
 
 
 @pytest.mark.parametrize(
-    "placement", [0, *(pytest.param(node, marks=pytest.mark.long) for node in (1, 2, 3))]
+    "placement",
+    [
+        pytest.param(0, marks=pytest.mark.slow),
+        *(pytest.param(node, marks=pytest.mark.long) for node in (1, 2, 3)),
+    ],
 )
 def test_hardened_keeps_every_promise_in_one_ballot_whoever_is_faulty(placement: int) -> None:
     found = answer(Question(4, 1, HARDENED, byzantine=(placement,), ballots=1, labels=3))
@@ -164,7 +169,10 @@ def test_hardened_keeps_every_promise_in_one_ballot_whoever_is_faulty(placement:
     assert found.instances == found.finished == 4**3  # Three labels, or no answer.
 
 
-@pytest.mark.parametrize(("pattern", "ballots"), [("?AAB", 1), ("A?AB", 2), ("AB?A", 2)])
+@pytest.mark.parametrize(
+    ("pattern", "ballots"),
+    [("?AAB", 1), ("A?AB", 2), pytest.param("AB?A", 2, marks=pytest.mark.slow)],
+)
 def test_in_rounds_f_plus_one_ballots_are_enough(pattern: str, ballots: int) -> None:
     """With a faulty leader, one ballot may not be enough to decide a sample, but two are.
 

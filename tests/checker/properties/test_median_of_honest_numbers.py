@@ -16,7 +16,7 @@ from poqi_checker.instance import parse_patterns
 from poqi_checker.question import Question
 from poqi_core.properties import property_named
 from poqi_core.protocols.median import middle
-from poqi_core.readings import HARDENED, SYNCHRONOUS
+from poqi_core.readings import HARDENED, SYNCHRONOUS, Readings
 
 NUMBERS = replace(HARDENED, outcome="median")
 RANGE = property_named("range-validity")
@@ -27,18 +27,25 @@ def verdict(question: Question) -> tuple[str, int | None]:
     return result.verdict.value, result.steps
 
 
-def test_a_decided_number_lies_between_honest_ones_whatever_one_node_says() -> None:
+@pytest.mark.parametrize(
+    ("nodes", "readings", "network"),
+    [
+        (3, replace(SYNCHRONOUS, outcome="median"), "rounds"),
+        pytest.param(4, NUMBERS, "asynchronous", marks=pytest.mark.slow),
+    ],
+    ids=["synchronous", "hardened"],
+)
+def test_a_decided_number_lies_between_honest_ones_whatever_one_node_says(
+    nodes: int, readings: Readings, network: str
+) -> None:
     """With numbers as answers, the checker explores every pattern of predictions.
 
     With classes, the checker skips patterns that differ only by a renaming of labels.  Numbers
     cannot be renamed, because the median depends on their order.
     """
-    question = Question(4, 1, NUMBERS, properties=(RANGE,))
-    assert question.instances_count == len([*question.instances()]) == 4 * 2**3
+    question = Question(nodes, 1, readings, network=network, properties=(RANGE,))
+    assert question.instances_count == len([*question.instances()]) == nodes * 2 ** (nodes - 1)
     assert verdict(question) == ("holds", None)
-    readings = replace(SYNCHRONOUS, outcome="median")
-    in_rounds = Question(3, 1, readings, network="rounds", properties=(RANGE,))
-    assert verdict(in_rounds) == ("holds", None)
 
 
 @pytest.mark.slow

@@ -200,4 +200,4 @@ def test_a_true_property_of_undeclared_rewards_holds(workers: int) -> None:
 
 def test_the_outcomes_of_evidence_show_undeclared_rewards() -> None:
     paid = never(lambda records, _: any(one.rewards for one in records.values()), pairwise=True)
-    assert verdict(Question(2, 0, HARDENED, byzantine=(), properties=(paid,))) == "violated"
+    assert verdict(Question(4, 1, HARDENED, byzantine=(), properties=(paid,))) == "violated"

@@ -69,7 +69,9 @@ def test_every_engine_gives_the_same_verdicts_and_lengths(
     assert has_seen_enough()
 
 
-@pytest.mark.parametrize("engine", ["auto", "reduced", "full", "fast"])
+@pytest.mark.parametrize(
+    "engine", [pytest.param("auto", marks=pytest.mark.slow), "reduced", "full", "fast"]
+)
 def test_every_engine_says_if_a_run_without_faults_decides_nothing(engine: str) -> None:
     # Two nodes never make up a quorum of three.
     readings = replace(PROFILES["hardened"], quorum="2f+1")

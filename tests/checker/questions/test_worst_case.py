@@ -3,8 +3,10 @@
 For example, faulty nodes may be able to make honest nodes decide a wrong label.
 """
 
+from collections.abc import Callable
 from dataclasses import replace
 from fractions import Fraction
+from functools import cache
 from itertools import permutations, product
 from random import Random
 from typing import Any
@@ -36,9 +38,14 @@ from poqi_core.readings import HARDENED, LITERAL, PAPER
 from poqi_core.step import step
 
 PUBLISHED = PublishedProtocol(4, 1)
-REPAIRED = RepairedProtocol(4, 1)
 FOUR = range(4)
 LABELS = st.lists(st.integers(0, 3), min_size=4, max_size=4)
+
+
+@cache
+def repaired() -> RepairedProtocol:
+    """Wait for the conformance check in a test, and not while every worker collects the tests."""
+    return RepairedProtocol(4, 1)
 
 
 def without(labels: list[int], faulty: int) -> Pattern:
@@ -57,15 +64,15 @@ def in_view_0(pattern: Pattern) -> WorstCase:
     names=st.permutations(range(4)),
     turn=st.integers(0, 3),
 )
-@pytest.mark.parametrize("protocol", [PUBLISHED, REPAIRED], ids=["published", "repaired"])
+@pytest.mark.parametrize("make", [lambda: PUBLISHED, repaired], ids=["published", "repaired"])
 def test_the_worst_case_is_the_same_after_renaming_labels_or_rotating_nodes(
-    protocol: PublishedProtocol | RepairedProtocol,
+    make: Callable[[], PublishedProtocol | RepairedProtocol],
     labels: list[int],
     faulty: int,
     names: list[int],
     turn: int,
 ) -> None:
-    pattern = without(labels, faulty)
+    pattern, protocol = without(labels, faulty), make()
     plain = protocol.worst_case(pattern)
     turned = [names[labels[(node - turn) % 4]] for node in FOUR]
     other = without(turned, (faulty + turn) % 4)
@@ -170,7 +177,7 @@ def labels_by_brute_force(pattern: Pattern) -> set[int]:
 @given(labels=LABELS, faulty=st.integers(0, 3))
 def test_the_worst_case_of_evidence_equals_brute_force(labels: list[int], faulty: int) -> None:
     pattern = without(labels, faulty)
-    attained = REPAIRED.worst_case(pattern)
+    attained = repaired().worst_case(pattern)
     assert attained.labels == labels_by_brute_force(pattern)
     assert attained.labels <= set(pattern), "a decided label has an honest supporter"
     assert not attained.every_label
@@ -212,7 +219,7 @@ def test_settings_that_cannot_be_certified_are_refused() -> None:
     with pytest.raises(QuestionError, match="nodes do not agree on evidence"):
         RepairedProtocol(4, 1, PAPER)
     with pytest.raises(QuestionError, match="2 nodes are faulty, more than f = 1"):
-        REPAIRED.worst_case((0, None, None, 0))
+        repaired().worst_case((0, None, None, 0))
     with pytest.raises(QuestionError, match="stop_after_decision=no"):
         PublishedProtocol(4, 1, LITERAL)
     with pytest.raises(QuestionError, match="quorum of at least two"):

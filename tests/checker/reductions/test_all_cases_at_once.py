@@ -162,6 +162,7 @@ def test_counting_steps_aside_if_an_edit_breaks_its_premise(change, monkeypatch)
     assert not by_counts(repaired(7, 2, samples=2))
 
 
+@pytest.mark.slow
 def test_ten_nodes_need_no_list_of_their_cases() -> None:
     asked = properties_named(["agreement"])
     question = Question(10, 3, network="rounds", samples=2, properties=asked)

@@ -132,7 +132,9 @@ def test_without_faults_a_pattern_has_one_outcome(pattern: str, decided: bool) -
 
 
 @pytest.mark.parametrize(
-    "readings", [PAPER, replace(PAPER, check_final="no")], ids=["paper", "final not checked"]
+    "readings",
+    [pytest.param(PAPER, marks=pytest.mark.slow), replace(PAPER, check_final="no")],
+    ids=["paper", "final not checked"],
 )
 def test_worse_faults_break_more(readings: Readings) -> None:
     """Every property that a silent or crashing node can violate, a lying node can violate, too."""

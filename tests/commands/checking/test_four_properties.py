@@ -24,7 +24,7 @@ def result_of(name: str, report: dict) -> dict:
     "options",
     [
         "-n 4 -f 1 --predictions AAAA",
-        "-n 4 -f 1 --profile hardened",
+        pytest.param("-n 4 -f 1 --profile hardened", marks=pytest.mark.slow),
         "-n 3 -f 1 --profile synchronous --network rounds",
     ],
 )

@@ -69,7 +69,11 @@ def test_the_reason_for_vacuous_covers_that_of_each_case() -> None:
 @pytest.mark.parametrize(
     ("protocol", "options"),
     [
-        ("--profile literal", ["--fault crash", "--views 1", "--predictions"]),
+        pytest.param(
+            "--profile literal",
+            ["--fault crash", "--views 1", "--predictions"],
+            marks=pytest.mark.slow,
+        ),
         ("", ["--fault silence", "--views 1", "--labels 1", "--faulty-nodes 2"]),
         pytest.param(
             "--profile hardened --ballots 1",

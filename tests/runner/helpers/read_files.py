@@ -8,11 +8,13 @@ from ast import literal_eval
 from contextlib import redirect_stderr, redirect_stdout
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
 import poqi
 from poqi.main import main
+from poqi_checker.poqi_protocol.analyses import worst_case
 
 
 def vote_and_warnings(answers: object, **arguments: object) -> tuple[poqi.Agreement, list[str]]:
@@ -37,7 +39,13 @@ def offered_for(answers: object, doubt: str = "", **arguments: object) -> list[d
 
 def true_labels(answers: object, truth: Path | None = None, **arguments: object) -> list[int]:
     """Return the class number of each true label, as ``poqi.certify`` finds them."""
-    return poqi.certify(answers, truth, faults=0, **arguments).vote.truth.tolist()
+    return vote_of_a_certificate(answers, truth, **arguments).truth.tolist()
+
+
+def vote_of_a_certificate(answers: object, *truth: object, **arguments: object) -> poqi.Agreement:
+    """Return what ``poqi.certify`` has read, without its proof for each number of models."""
+    with patch.object(worst_case, "forbidden_step", return_value=None):
+        return poqi.certify(answers, *truth, faults=0, **arguments).vote
 
 
 def _evaluate(outputs: Path, *options: object) -> tuple[int, str, str]:

@@ -9,9 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from numpy.typing import NDArray
-from read_files import models_in, refusal_of, report_on, true_labels, vote_on
+from read_files import models_in, refusal_of, report_on, true_labels, vote_of_a_certificate, vote_on
 
-import poqi
 from poqi_core.version import format_fields
 from poqi_runner.kinds.checks import warnings_about_accuracy
 from poqi_runner.load import read
@@ -208,7 +207,7 @@ def test_the_file_of_poqi_paper_outputs_is_read_as_it_was_written(tmp_path: Path
     again = read_outputs(path)
     assert (again.names, again.note) == (file.names, {**file.note, **format_fields(1)})
     assert again.vectors.tobytes() == vectors.tobytes()
-    vote = poqi.certify(path, faults=0).vote
+    vote = vote_of_a_certificate(path)
     assert (vote.nodes, vote.truth.tolist()) == (file.names, [0, 4, 2, 1])
     np.savez(path, names=np.array(["a"]), note=np.array('{"format": 2, "poqi": "9.1"}'))
     with pytest.raises(ValueError, match=r"it has format 2, .* formats up to 1; PoQI 9.1 reads it"):
