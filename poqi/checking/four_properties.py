@@ -6,6 +6,7 @@ import shlex
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import NamedTuple
 
 import poqi_traces
@@ -86,18 +87,17 @@ def compare_with_repair(arguments: argparse.Namespace, limits: Limits) -> int:
         found = _with_runs_of_commands(question, found, own.since(started), report)
         return _Column(profile, question, found)
 
-    def of_the_paper() -> tuple[_Column, list[_Column]]:
-        plain = column(_PROFILES["published"], 1, None)
-        return plain, _with_named_samples(plain, replace(limits, workers=1).since(started))
-
     # Random runs soon violate the published protocol.  It gets one core, or else the first turn.
     with (
         ctrl_c_ends_searches(),
-        in_background(of_the_paper, limits.workers) as published,
+        in_background(
+            partial(column, _PROFILES["published"], 1, None), limits.workers
+        ) as published,
         SearchProgress() as progress,
     ):
         repaired = column(_PROFILES["repaired"], limits.workers, progress.report)
-        plain, named = published()
+        plain = published()
+        named = _with_named_samples(plain, limits.since(started))
     columns = {"published": plain, "repaired": repaired}
     if arguments.json:
         print(json.dumps(_as_json(columns, named), indent=1))
@@ -114,15 +114,23 @@ def _with_named_samples(published: _Column, limits: Limits) -> list[_Column]:
 
     With N = 3f+1, quorums of 2f+1 share an honest node, so one node more is checked too.
     """
-    started, question, found = time.monotonic(), published.question, []
+    started, question = time.monotonic(), published.question
     results = zip(question.properties, published.answer.results, strict=True)
     violated = tuple(entry for entry, result in results if result.verdict is Verdict.VIOLATED)
     readings = replace(question.readings, name_sample="yes")
-    sizes = range(question.nodes, question.nodes + 1 + (question.nodes == 3 * question.faults + 1))
-    for nodes in sizes if violated and question.nodes <= _MOST_NAMED else ():
+
+    def column(nodes: int) -> _Column:
         asked = replace(question, nodes=nodes, readings=readings, properties=violated)
-        found.append(_Column(published.profile, asked, answer(asked, limits.since(started))))
-    return found
+        found = answer(asked, replace(limits, workers=1).since(started))
+        return _Column(published.profile, asked, found)
+
+    if not violated or question.nodes > _MOST_NAMED:
+        return []
+    if question.nodes != 3 * question.faults + 1:
+        return [column(question.nodes)]
+    with in_background(partial(column, question.nodes), limits.workers) as same_size:
+        larger = column(question.nodes + 1)
+        return [same_size(), larger]
 
 
 def _named_in_words(named: Sequence[_Column]) -> str:

@@ -37,6 +37,10 @@ _SEARCHED = {
 """Method -> what it has searched; the other methods go through the runs of each case."""
 
 
+_BEYOND_THE_PROOF = "the outcomes of batches, and several kept messages"
+"""What nodes of a cluster have, and the conformance check leaves to random runs at every size."""
+
+
 def scope_of(profile: str, question: Question, answer: QuestionResult) -> str:
     """Return a sentence that says which runs a search has covered."""
     sentence = f"Scope: {_extent(answer)} {subject_of(profile, question, answer)}"
@@ -123,7 +127,8 @@ def tested(question: Question, answer: QuestionResult) -> str:
     runs += " found no violation"
     if any(result.verdict is Verdict.VIOLATED for result in answer.results):
         runs += " of what holds"
-    return "; ".join(filter(None, [tested_part(question, answer), runs]))
+    beyond = _BEYOND_THE_PROOF if answer.rests_on_proof else ""
+    return "; ".join(filter(None, [tested_part(question, answer), beyond, runs]))
 
 
 def _proved_in_a_sentence(question: Question, answer: QuestionResult) -> str:
@@ -132,11 +137,11 @@ def _proved_in_a_sentence(question: Question, answer: QuestionResult) -> str:
         how = "which is proved of a model for every N and f (poqi prove)"
     elif CheckMethod.BROADCAST in answer.methods:
         how = "which was searched with all nodes together, by sample and author"
-    rest = tested_part(question, answer)
+    rest = ", ".join(filter(None, [tested_part(question, answer), _BEYOND_THE_PROOF]))
     return (
         f"; honest nodes agree on a set of predictions, {how}, and the search covers what follows "
         f"from each set; proved of the code: {proved_of_the_code(question.config)}"
-        f"{rest and '; only tested: '}{rest}"
+        f"; only tested: {rest}"
     )
 
 
