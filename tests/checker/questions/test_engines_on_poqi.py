@@ -70,7 +70,13 @@ def test_every_engine_gives_the_same_verdicts_and_lengths(
 
 
 @pytest.mark.parametrize(
-    "engine", [pytest.param("auto", marks=pytest.mark.slow), "reduced", "full", "fast"]
+    "engine",
+    [
+        pytest.param("auto", marks=pytest.mark.slow),
+        pytest.param("reduced", marks=pytest.mark.slow),
+        "full",
+        "fast",
+    ],
 )
 def test_every_engine_says_if_a_run_without_faults_decides_nothing(engine: str) -> None:
     # Two nodes never make up a quorum of three.

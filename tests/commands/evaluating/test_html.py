@@ -73,7 +73,14 @@ def test_the_results_of_the_functions_have_pages_too() -> None:
         robustness.save("report.csv")
 
 
-@pytest.mark.parametrize("command", ["evaluate", "robustness", "certify -f 0 --profile hardened"])
+@pytest.mark.parametrize(
+    "command",
+    [
+        "evaluate",
+        pytest.param("robustness", marks=pytest.mark.slow),
+        pytest.param("certify -f 0 --profile hardened", marks=pytest.mark.slow),
+    ],
+)
 def test_the_terminal_names_classes_by_their_names(command: str, capsys: Captured) -> None:
     true = ["cat", "dog", "fox"] * 20
     swapped = {"cat": "dog", "dog": "cat", "fox": "fox"}
