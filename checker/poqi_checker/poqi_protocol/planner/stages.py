@@ -14,7 +14,11 @@ from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.adversary.simulation import run_without_faults
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
 from poqi_checker.poqi_protocol.compositional.conditions import composes, obstacle_to_composition
-from poqi_checker.poqi_protocol.conformance.link import forbidden_step, smallest_config
+from poqi_checker.poqi_protocol.conformance.link import (
+    forbidden_step,
+    proved_config,
+    smallest_config,
+)
 from poqi_checker.poqi_protocol.evidence.broadcast_search import (
     broadcast_holds,
     searches_broadcast,
@@ -158,7 +162,8 @@ class Stages:
             self._take(replace(result, method=method_of_proof(question)) for result in holding)
             if not self._open():
                 self._found = replace(self._found, instances=counted.instances_count)
-        if question.instances_count > MOST_INSTANCES:
+        is_unproved = self._open() or proved_config(question.config).nodes < question.nodes
+        if is_unproved and question.instances_count > MOST_INSTANCES:
             self._play(runs, _LAST_HOPE * runs_for(question))
 
     # The other questions
