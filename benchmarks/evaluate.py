@@ -119,10 +119,12 @@ def write_votes(path: Path, are_texts: bool) -> None:
         file.writelines(map(line.format, tasks.tolist(), workers.tolist(), labels.tolist()))
 
 
-def reading(path: Path, request: ReadRequest | None) -> tuple[float, int]:
-    """Read a table, with pandas if there is no ``request``; return ``(CPU seconds, peak MiB)``."""
+def reading(path: Path, has_schema: bool, with_pandas: bool) -> tuple[float, int]:
+    """Read a table; return ``(CPU seconds, peak MiB)``."""
+    schemas = schemas_of({"sample": "task", "model": "worker", "answer": "label"})
+    request = ReadRequest(schemas=schemas) if has_schema else ReadRequest()
     reader: Callable[[Path], object] = partial(read, request=request)
-    if request is None:
+    if with_pandas:
         from pandas import read_csv
 
         reader = read_csv
@@ -133,16 +135,15 @@ def reading(path: Path, request: ReadRequest | None) -> tuple[float, int]:
 
 def sparse(path: Path) -> None:
     """Print the best of three times that PoQI and pandas take to read a long table of votes."""
-    schemas = schemas_of({"sample": "task", "model": "worker", "answer": "label"})
     print(f"{'':<30}{'seconds':>8}{'MiB':>7}{'pandas':>9}{'MiB':>7}{'x pandas':>10}")
     # Each step has a new process, so that the peak of memory is its own.
     with ProcessPoolExecutor(1, max_tasks_per_child=1) as pool:
-        for name, request in (
-            ("whole numbers, with a schema", ReadRequest(schemas=schemas)),
-            ("texts, without one", ReadRequest()),
+        for name, has_schema in (
+            ("whole numbers, with a schema", True),
+            ("texts, without one", False),
         ):
-            pool.submit(write_votes, path, not request.schemas).result()
-            runs = [*pool.map(partial(reading, path), [request, None] * 3)]
+            pool.submit(write_votes, path, not has_schema).result()
+            runs = [*pool.map(partial(reading, path, has_schema), [False, True] * 3)]
             (seconds, memory), (peer, peer_memory) = min(runs[::2]), min(runs[1::2])
             print(
                 f"{name:<30}{seconds:>8.2f}{memory:>7,}{peer:>9.2f}{peer_memory:>7,}"
@@ -173,6 +174,7 @@ def main() -> None:
             row(command, outputs, partial(running, command))
         return
     for command in COMMANDS:
+        running(command)  # The first run also checks the rules, and remembers that they pass.
         row(f"poqi {command}", outputs, partial(running, command))
     if arguments.large:
         with tempfile.TemporaryDirectory() as folder:
