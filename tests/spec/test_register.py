@@ -19,6 +19,7 @@ from tlc import SPEC
 
 import poqi_core
 from poqi_checker.answer import answer
+from poqi_checker.budget import Limits
 from poqi_core import PROFILES, Clause
 from poqi_core.node.node_in_step import Node
 from poqi_core.node.reasons_to_ignore import Reason
@@ -245,7 +246,9 @@ def test_the_state_graphs_that_are_compared_exercise_every_clause() -> None:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(Node, "applies", noted)
         for row in table():
-            said = {result.name: result.steps for result in answer(row.question).results}
+            limits = Limits(shortest_work=10**10)  # A random run may come first, and be longer.
+            found = answer(row.question, limits).results
+            said = {result.name: result.steps for result in found}
             assert said == {name: row.breaks.get(name) for name in said}, row.name
     for rule in RULES:
         assert set(rule.clauses) - applied <= NOT_IN_GRAPHS, rule.sentence

@@ -11,6 +11,7 @@ from plain_rounds import OF_SIGNED, PlainRounds
 from random_questions import questions_about_faults, questions_in_small_rounds
 
 from poqi_checker.answer import answer
+from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
 from poqi_checker.question import Question
 from poqi_core.properties import VALIDITY, property_named
@@ -115,7 +116,8 @@ def test_in_rounds_a_proposal_is_heard_before_honest_votes_can_overtake_it() -> 
             predictions=parse_patterns(pattern),
             properties=(VALIDITY,),
         )
-        assert answer(question).results[0].steps == steps
+        limits = Limits(shortest_work=10**10)  # A random run may come first, and be longer.
+        assert answer(question, limits).results[0].steps == steps
 
 
 @pytest.mark.parametrize(("pattern", "decided"), [("AAAA", True), ("AAAB", True), ("AABB", False)])
