@@ -7,6 +7,7 @@ names exist.  The tests that the page names for a rule apply this rule.
 import re
 import sys
 from collections.abc import Iterator
+from dataclasses import replace
 from importlib import import_module
 from inspect import isroutine, unwrap
 from pathlib import Path
@@ -247,7 +248,10 @@ def test_the_state_graphs_that_are_compared_exercise_every_clause() -> None:
         patch.setattr(Node, "applies", noted)
         for row in table():
             limits = Limits(shortest_work=10**10)  # A random run may come first, and be longer.
-            found = answer(row.question, limits).results
+            question = row.question
+            if question.config.uses_evidence and question.engine == "auto":
+                question = replace(question, engine="reduced")  # Only a search finds the shortest.
+            found = answer(question, limits).results
             said = {result.name: result.steps for result in found}
             assert said == {name: row.breaks.get(name) for name in said}, row.name
     for rule in RULES:
