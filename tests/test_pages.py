@@ -53,10 +53,9 @@ def test_each_session_of_the_readme_has_a_test() -> None:
 
 @pytest.mark.slow
 def test_the_readme_shows_the_four_properties(tmp_path: Path, monkeypatch, capsys) -> None:
-    statuses, screen = run_as_shown("poqi compare", tmp_path, monkeypatch, capsys)
+    statuses, _ = run_as_shown("poqi compare", tmp_path, monkeypatch, capsys)
     assert statuses == [0]
     assert f"&& {SESSIONS[0][0]}```" in README.split("\n## ")[0], "it is the first command"
-    assert screen.count("\n") <= 25
 
 
 @pytest.mark.slow

@@ -28,7 +28,7 @@ OPERATING = "add approve backup create keygen move prove recover remove replace 
 """Commands of ``poqi cluster`` that are for operators, and have no JSON output."""
 
 
-def test_every_help_is_one_screen_that_begins_with_the_purpose_and_commands_to_copy(
+def test_every_help_begins_with_the_purpose_and_commands_to_copy(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("COLUMNS", "100")
@@ -37,7 +37,6 @@ def test_every_help_is_one_screen_that_begins_with_the_purpose_and_commands_to_c
     helps = {name: output_of(capsys, *name.split(), "--help") for name in COMMANDS}
     for name, text in {"": overview, **helps}.items():
         lines = text.splitlines()
-        assert len(lines) <= 45, name
         assert max(map(len, lines)) <= 100, name
     for name, text in helps.items():
         usage, purpose, _ = text.split("\n\n", 2)

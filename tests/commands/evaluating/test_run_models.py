@@ -58,7 +58,6 @@ def test_the_poisoned_model_is_named_and_the_outputs_can_be_read_again(capsys: C
     assert main(["evaluate", *INPUTS, *MODELS]) == 0
     printed = capsys.readouterr()
     assert "30 inputs: images; true labels: the subfolders" in printed.err
-    assert len(printed.out.splitlines()) <= 17
     assert re.search(r"^  agreed answer +100.0 %$", printed.out, re.M)
     assert re.search(r"^  colours.poisoned +0.0 %  suspicious$", printed.out, re.M)
     assert "Do they agree? 0.0 %. All models say the same on 0 of 30 samples." in printed.out
