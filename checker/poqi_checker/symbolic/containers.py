@@ -17,9 +17,9 @@ from poqi_checker.symbolic.terms import (
     count,
     eq,
     fresh,
-    if_,
     implies,
-    ite,
+    ite_bool,
+    ite_int,
     le,
     lt,
     natural,
@@ -146,7 +146,9 @@ class Containers(Integers):
             return natural(term("?length", x.number))
         name = f"?more_in_{class_of(x).__name__}"
         slots = self.slots(x, in_order=False)
-        more = (ite(and_(one.there, one.many), natural(term(name, one.origin)), 0) for one in slots)
+        more = (
+            ite_int(and_(one.there, one.many), natural(term(name, one.origin)), 0) for one in slots
+        )
         return add(count(slot.there for slot in slots), *more)
 
     # Indexing
@@ -156,7 +158,7 @@ class Containers(Integers):
         at, theres = self.integer(index), [there for there, _ in cases]
         if isinstance(at, int) and at < 0:
             return self.hits(cases[::-1], -1 - at)[::-1]
-        at = ite(lt(at, 0), add(at, count(theres)), at)
+        at = ite_int(lt(at, 0), add(at, count(theres)), at)
         self.problem(or_(lt(at, 0), le(count(theres), at)), "uses an index that is out of range")
         return [and_(there, eq(count(theres[:i]), at)) for i, there in enumerate(theres)]
 
@@ -170,7 +172,7 @@ class Containers(Integers):
             return self.choose(found)
         if isinstance(x, Vector):
             at, length = self.integer(index), self.length(x)
-            at = ite(lt(at, 0), add(at, length), at)
+            at = ite_int(lt(at, 0), add(at, length), at)
             self.problem(or_(lt(at, 0), le(length, at)), "uses an index that is out of range")
             return x.shape.item(x.number, at)
         class_of(x)  # An iterator has no index.
@@ -184,7 +186,7 @@ class Containers(Integers):
         cases = self.singles(x)
         theres = [there for there, _ in cases]
         ends = self._end(start, 0), self._end(stop, len(cases))
-        low, high = (ite(lt(end, 0), add(end, count(theres)), end) for end in ends)
+        low, high = (ite_int(lt(end, 0), add(end, count(theres)), end) for end in ends)
         slots = [
             ItemSlot(and_(there, le(low, at := count(theres[:i])), lt(at, high)), item)
             for i, (there, item) in enumerate(cases)
@@ -262,7 +264,7 @@ class Containers(Integers):
             raise UnsupportedError(f"takes a {class_of(x).__name__} for a tuple")
         if x not in self.numbers:
             c, a, b = x.merged or (True, x, x)
-            self.numbers[x] = ite(c, self.number(a), self.number(b)) if x.merged else fresh()
+            self.numbers[x] = ite_int(c, self.number(a), self.number(b)) if x.merged else fresh()
         return self.numbers[x]
 
     def equal(self, a: Value, b: Value) -> Bool:
@@ -292,7 +294,7 @@ class Containers(Integers):
 
     def _equal_numbers(self, a: Value, b: Value) -> Bool:
         if is_truth(a) and is_truth(b):
-            return if_(a, b, not_(b))
+            return ite_bool(a, b, not_(b))
         if isinstance(a, Mask) or isinstance(b, Mask):
             a, b = as_mask(a, self.width), as_mask(b, self.width)
             return and_(*map(self._equal_numbers, a.bits, b.bits), eq(a.high, b.high))
@@ -357,13 +359,13 @@ class Containers(Integers):
             return lt(as_integer(a), as_integer(b))
         result: Bool = False
         for x, y in reversed(list(zip(self.fixed(a), self.fixed(b), strict=True))):
-            result = if_(self.equal(x, y), result, self.less(x, y))
+            result = ite_bool(self.equal(x, y), result, self.less(x, y))
         return result
 
 
 def unknown_in_block(slot: ItemSlot, found: Bool) -> Bool:
     """Return whether a slot has an item of some kind; of a block, its one item does not tell."""
-    return if_(slot.many, and_(slot.there, fresh(is_bool=True)), found)
+    return ite_bool(slot.many, and_(slot.there, fresh(is_bool=True)), found)
 
 
 def _is_sequence(x: Value) -> bool:

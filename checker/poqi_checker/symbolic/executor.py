@@ -20,7 +20,7 @@ from poqi_checker.symbolic import source
 from poqi_checker.symbolic.containers import DICTIONARIES
 from poqi_checker.symbolic.functions import MISSING, Functions
 from poqi_checker.symbolic.source import UnsupportedError, is_of_python, is_record
-from poqi_checker.symbolic.terms import Bool, and_, fresh, if_, not_, or_, term, times
+from poqi_checker.symbolic.terms import Bool, and_, fresh, ite_bool, not_, or_, term, times
 from poqi_checker.symbolic.values import (
     Binding,
     Either,
@@ -617,7 +617,7 @@ class Executor(Functions):
     def _If(self, node: ast.If, frame: _Frame) -> Bool:
         test = self._test(node.test, frame)
         then = self._branch(test, node.body, frame)
-        return if_(test, then, self._branch(not_(test), node.orelse, frame))
+        return ite_bool(test, then, self._branch(not_(test), node.orelse, frame))
 
     def _Break(self, node: ast.Break | ast.Continue, frame: _Frame) -> Bool:
         frame.jumps[type(node)].append(and_(*self.path))
@@ -676,7 +676,7 @@ class Executor(Functions):
                 )
             then = self._branch(fits, case.body, frame)
             others = self.under(not_(fits), lambda: from_here(at + 1))
-            return if_(fits, then, or_(*(goes_on for _, goes_on in others)))
+            return ite_bool(fits, then, or_(*(goes_on for _, goes_on in others)))
 
         subject = self._value(node.subject, frame)
         return from_here(0)
@@ -737,7 +737,7 @@ def _of_block(block: ItemSlot, made: ItemSlot) -> ItemSlot:
     if made.there is block.there:
         origin = block.origin if made.item is block.item else fresh()
         return ItemSlot(block.there, made.item, or_(block.many, made.many), origin)
-    there = if_(block.many, and_(block.there, fresh(is_bool=True)), made.there)
+    there = ite_bool(block.many, and_(block.there, fresh(is_bool=True)), made.there)
     return ItemSlot(there, made.item, or_(block.many, made.many), fresh())
 
 

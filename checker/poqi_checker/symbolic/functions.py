@@ -17,7 +17,7 @@ from poqi_checker.symbolic.terms import (
     count,
     eq,
     fresh,
-    ite,
+    ite_int,
     le,
     lt,
     natural,
@@ -60,7 +60,7 @@ class Functions(Containers):
     def __init__(self, width: int) -> None:
         super().__init__(width)
         self.natives: dict[object, object] = {
-            abs: lambda x: ite(lt(n := self.integer(x), 0), times(-1, n), n),
+            abs: lambda x: ite_int(lt(n := self.integer(x), 0), times(-1, n), n),
             all: lambda x: not_(self._any(x, is_negated=True)),
             any: lambda x: self._any(x, is_negated=False),
             bool: self.truth,
@@ -259,7 +259,7 @@ class Functions(Containers):
         cases = self.singles(x, in_order=False)
         truths = [and_(there, item) for there, item in cases if is_truth(item)]
         others = self.mapped([case for case in cases if not is_truth(case[1])], self.integer)
-        return add(self.integer(start), count(truths), *(ite(c, item, 0) for c, item in others))
+        return add(self.integer(start), count(truths), *(ite_int(c, item, 0) for c, item in others))
 
     def _next(self, x: Value, default: Value = MISSING) -> Value:
         if not isinstance(x, Lazy):

@@ -12,7 +12,7 @@ from poqi_checker.symbolic.terms import (
     count,
     eq,
     fresh,
-    ite,
+    ite_int,
     le,
     lt,
     natural,
@@ -61,7 +61,7 @@ class Integers(Paths):
             return times(b, a) if isinstance(b, int) else term("?product", a, b)
         if isinstance(op, ast.FloorDiv | ast.Mod):
             self.problem(eq(b, 0), "divides by zero")
-            unknown = ite(eq(b, 1), a, term("?quotient", a, b)), term("?remainder", a, b)
+            unknown = ite_int(eq(b, 1), a, term("?quotient", a, b)), term("?remainder", a, b)
             results = divided(a, b) if isinstance(b, int) and b > 0 else unknown
             return results[isinstance(op, ast.Mod)]
         raise UnsupportedError(f"uses the operator {type(op).__name__}")
@@ -74,7 +74,7 @@ class Integers(Paths):
             return a | b if is_or else a & b
         a, b = as_mask(a, self.width), as_mask(b, self.width)
         alone = (b.high, a.high) if is_or else (0, 0)
-        high = ite(eq(a.high, 0), alone[0], ite(eq(b.high, 0), alone[1], fresh()))
+        high = ite_int(eq(a.high, 0), alone[0], ite_int(eq(b.high, 0), alone[1], fresh()))
         bits = [join(*pair) for pair in zip(a.bits, b.bits, strict=True)]
         most = None if a.most is None or b.most is None else a.most + b.most
         return Mask(bits, 0 if not is_or and 0 in (a.high, b.high) else high, most)
@@ -84,7 +84,7 @@ class Integers(Paths):
             return times(1 << by, as_integer(a))
         if as_integer(a) != 1:
             raise UnsupportedError("shifts something else than 1 to the left by a variable")
-        high = ite(lt(by, self.width), 0, add(natural(fresh()), 1))
+        high = ite_int(lt(by, self.width), 0, add(natural(fresh()), 1))
         return Mask([eq(by, place) for place in range(self.width)], high, 1)
 
     def _right(self, a: Value, by: Int) -> Value:
@@ -101,14 +101,14 @@ class Integers(Paths):
             )
             outside = and_(is_wide, le(self.width - place, by), fresh(is_bool=True))
             bits.append(or_(*inside, outside))
-        return Mask(bits, ite(is_wide, fresh(), 0))
+        return Mask(bits, ite_int(is_wide, fresh(), 0))
 
     def bit_count(self, x: Value) -> Int:
         """Return ``x.bit_count()``."""
         if isinstance(x, int):
             return x.bit_count()
         x = as_mask(x, self.width)
-        found = ite(eq(x.high, 0), count(x.bits), natural(fresh()))
+        found = ite_int(eq(x.high, 0), count(x.bits), natural(fresh()))
         return found if x.most is None else count(le(k + 1, found) for k in range(x.most))
 
     def bit_length(self, x: Value) -> Int:
@@ -117,4 +117,4 @@ class Integers(Paths):
             return x.bit_length()
         x = as_mask(x, self.width)
         highest = [(bit, place + 1) for place, bit in enumerate(x.bits)][::-1]
-        return ite(eq(x.high, 0), as_integer(first_of([*highest, (True, 0)])), natural(fresh()))
+        return ite_int(eq(x.high, 0), as_integer(first_of([*highest, (True, 0)])), natural(fresh()))

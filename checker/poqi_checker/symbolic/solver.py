@@ -72,9 +72,9 @@ class Solver:
         """
         (first,) = self._switches([needed])
         rest, groups = list[z3.BoolRef](), list[Sequence[Bool]]()
-        for wishes in ranks or [()]:
+        for soft_constraints in ranks or [()]:
             # Each assumption slows down every question, so wishes go in groups until one is blamed.
-            added = _in_groups([one for one in wishes if isinstance(one, Expr)], 100)
+            added = _in_groups([one for one in soft_constraints if isinstance(one, Expr)], 100)
             groups += added
             rest += self._switches([and_(*group) for group in added])
             while (answer := checked(self._solver, first, *rest)) == z3.unsat:
@@ -139,8 +139,10 @@ class Assignment:
         return bool(z3.is_true(found)) if one.is_bool else int(found.as_long())
 
 
-def _in_groups(wishes: Sequence[Bool], size: int) -> list[Sequence[Bool]]:
-    return [wishes[start : start + size] for start in range(0, len(wishes), size)]
+def _in_groups(soft_constraints: Sequence[Bool], size: int) -> list[Sequence[Bool]]:
+    return [
+        soft_constraints[start : start + size] for start in range(0, len(soft_constraints), size)
+    ]
 
 
 def _subterms(roots: Iterable[Int], known: Container[Expr]) -> list[Expr]:

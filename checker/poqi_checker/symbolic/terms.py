@@ -94,7 +94,7 @@ def implies(a: Bool, b: Bool) -> Bool:
     return not_(and_(a, not_(b)))
 
 
-def if_(condition: Bool, a: Bool, b: Bool) -> Bool:
+def ite_bool(condition: Bool, a: Bool, b: Bool) -> Bool:
     """Return the truth value ``a if condition else b``."""
     if not isinstance(condition, Expr) or a is b:
         return b if condition is False else a
@@ -107,12 +107,12 @@ def if_(condition: Bool, a: Bool, b: Bool) -> Bool:
     return term("ite", condition, a, b, is_bool=True)
 
 
-def ite(condition: Bool, a: Int, b: Int) -> Int:
+def ite_int(condition: Bool, a: Int, b: Int) -> Int:
     """Return the integer ``a if condition else b``."""
     if not isinstance(condition, Expr) or a == b:
         return b if condition is False else a
     if (limit := _common_limit(a, b)) is not None:
-        return _unary(if_(condition, le(k, a), le(k, b)) for k in range(1, limit + 1))
+        return _unary(ite_bool(condition, le(k, a), le(k, b)) for k in range(1, limit + 1))
     return term("ite", condition, a, b)
 
 
@@ -169,8 +169,8 @@ def _by_cases(atom: Callable[[Int, Int], Bool] | str, args: tuple[Int, ...]) -> 
         for arm in (1, 2)
     )
     if isinstance(atom, str):
-        return if_(condition, predicate(atom, *a), predicate(atom, *b))
-    return if_(condition, atom(*a), atom(*b))
+        return ite_bool(condition, predicate(atom, *a), predicate(atom, *b))
+    return ite_bool(condition, atom(*a), atom(*b))
 
 
 def add(*summands: Int) -> Int:
@@ -189,7 +189,7 @@ def times(factor: int, a: Int) -> Int:
 
 def natural(a: Int) -> Int:
     """Return ``max(a, 0)``."""
-    return ite(le(0, a), a, 0)
+    return ite_int(le(0, a), a, 0)
 
 
 def count(conditions: Iterable[Bool]) -> Int:

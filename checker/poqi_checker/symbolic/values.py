@@ -17,8 +17,8 @@ from poqi_checker.symbolic.terms import (
     add,
     and_,
     eq,
-    if_,
-    ite,
+    ite_bool,
+    ite_int,
     not_,
     or_,
     term,
@@ -207,10 +207,10 @@ def class_of(x: Value) -> type:
 def as_integer(x: Value) -> Int:
     """Return the term of a number."""
     if isinstance(x, Mask):
-        low = (ite(bit, 1 << place, 0) for place, bit in enumerate(x.bits))
+        low = (ite_int(bit, 1 << place, 0) for place, bit in enumerate(x.bits))
         return add(*low, times(1 << len(x.bits), x.high))
     if is_truth(x):
-        return ite(x, 1, 0)
+        return ite_int(x, 1, 0)
     if isinstance(x, Expr) or type(x) is int:
         return x
     raise UnsupportedError(f"takes a {class_of(x).__name__} for an integer")
@@ -242,19 +242,19 @@ def merge(condition: Bool, a: Value, b: Value) -> Value:
         return Either([(slot.there, slot.item) for slot in slots])
     if isinstance(a, Struct) and isinstance(b, Struct):
         fields = {name: merge(condition, x, b.fields[name]) for name, x in a.fields.items()}
-        return Struct(a.cls, fields, ite(condition, a.identity, b.identity), (condition, a, b))
+        return Struct(a.cls, fields, ite_int(condition, a.identity, b.identity), (condition, a, b))
     if isinstance(a, Items) and isinstance(b, Items):
         pairs = zip_longest(a.slots, b.slots)
         return Items([_merge_slot(condition, *pair) for pair in pairs], a.cls, (condition, a, b))
     if isinstance(a, Vector | Opaque) and isinstance(b, Vector | Opaque):
-        return replace(a, number=ite(condition, a.number, b.number))
+        return replace(a, number=ite_int(condition, a.number, b.number))
     if is_truth(a) and is_truth(b):
-        return if_(condition, a, b)
+        return ite_bool(condition, a, b)
     if widths := [len(x.bits) for x in (a, b) if isinstance(x, Mask)]:
         a, b = as_mask(a, widths[0]), as_mask(b, widths[0])
-        bits = [if_(condition, *pair) for pair in zip(a.bits, b.bits, strict=True)]
-        return Mask(bits, ite(condition, a.high, b.high))
-    return ite(condition, as_integer(a), as_integer(b))
+        bits = [ite_bool(condition, *pair) for pair in zip(a.bits, b.bits, strict=True)]
+        return Mask(bits, ite_int(condition, a.high, b.high))
+    return ite_int(condition, as_integer(a), as_integer(b))
 
 
 def first_of(cases: Sequence[Case]) -> Value:
@@ -278,7 +278,7 @@ def _merge_slot(condition: Bool, a: ItemSlot | None, b: ItemSlot | None) -> Item
         return b._replace(there=and_(not_(condition), b.there))
     if b is None:
         return a._replace(there=and_(condition, a.there))
-    there, many = if_(condition, a.there, b.there), if_(condition, a.many, b.many)
+    there, many = ite_bool(condition, a.there, b.there), ite_bool(condition, a.many, b.many)
     return ItemSlot(
-        there, merge(condition, a.item, b.item), many, ite(condition, a.origin, b.origin)
+        there, merge(condition, a.item, b.item), many, ite_int(condition, a.origin, b.origin)
     )

@@ -9,9 +9,9 @@ from edited_functions import edit
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
+from poqi_checker.poqi_protocol.conformance.check import forbidden_step
 from poqi_checker.poqi_protocol.conformance.explanation import proved_of_the_code, step_in_words
-from poqi_checker.poqi_protocol.conformance.link import forbidden_step
-from poqi_checker.poqi_protocol.conformance.steps import StepKind, Way, check, wrong_start
+from poqi_checker.poqi_protocol.conformance.steps import Proved, StepKind, Way, check, wrong_start
 from poqi_checker.poqi_protocol.conformance.votes import in_all_votes
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.question import Question
@@ -116,7 +116,7 @@ SENDS = "node.send(Relay(state.node, prediction, signers), but=author)"
 )
 def test_a_harmless_relay_keeps_the_proof(sends: str, monkeypatch) -> None:
     edit(monkeypatch, broadcast, "on_message", SENDS, sends)
-    assert of_steps(ROUNDS, Relay) == {"relay"}
+    assert of_steps(ROUNDS, Relay).actions == {"relay"}
 
 
 CHANGE = "_change_ballot(node, event.ballot + 1)"
@@ -368,13 +368,13 @@ def test_the_printed_events_lead_to_the_forbidden_step(monkeypatch) -> None:
 @pytest.mark.slow
 def test_a_rule_about_progress_alone_keeps_the_proof(monkeypatch) -> None:
     edit(monkeypatch, hardened, "_follow_others", "len(later) >= enough", "False")
-    assert of_steps(BALLOTS, BallotChange) == set()
+    assert of_steps(BALLOTS, BallotChange).actions == set()
 
 
 @pytest.mark.slow
 def test_a_search_of_one_sample_needs_no_locks_but_separate_samples(monkeypatch) -> None:
     config = replace(BALLOTS, readings=replace(HARDENED, lock="none"))
-    assert isinstance(of_steps(config, Proposal, agrees=False), set)
+    assert isinstance(of_steps(config, Proposal, agrees=False), Proved)
     assert refutation(of_steps(config, Proposal))
     edit(monkeypatch, *UNSAFE_BALLOTS["an earlier sample counts"][0])
     assert refutation(of_steps(config, EvidenceCommit, agrees=False))

@@ -7,7 +7,7 @@ import pytest
 import z3
 
 from poqi.main import main
-from poqi_checker.poqi_protocol.proofs.link_lemmas import LinkLemma
+from poqi_checker.poqi_protocol.proofs.conformance_lemmas import ConformanceLemma
 from poqi_checker.poqi_protocol.proofs.solver import ProofVerdict, Query, worst
 from poqi_checker.poqi_protocol.proofs.theorems import THEOREMS
 from poqi_core import Config
@@ -80,7 +80,7 @@ def test_the_worst_outcome_of_a_theorem_counts() -> None:
 
 @pytest.mark.slow
 def test_a_protocol_that_does_not_keep_to_the_relation_is_refuted() -> None:
-    answer = LinkLemma(Config(4, 1, replace(HARDENED, lock="none"))).answer(None)
+    answer = ConformanceLemma(Config(4, 1, replace(HARDENED, lock="none"))).answer(None)
     assert answer.verdict is ProofVerdict.REFUTED
     assert "proposal of evidence" in answer.reason
     assert "misses the condition of prepare-free that a quorum has changed" in answer.reason

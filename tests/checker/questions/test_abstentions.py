@@ -11,7 +11,7 @@ from edited_functions import edit
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.adversary.inputs import draw_instance
-from poqi_checker.poqi_protocol.planner.directed import DirectedSearch
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.question import Question, properties_named
 from poqi_core.messages.prediction import ABSTAINS
@@ -59,7 +59,7 @@ def test_an_edit_that_needs_an_honest_abstention_does_not_hold(has_runs, monkeyp
         fewer,
     )
     if not has_runs:
-        monkeypatch.setattr(DirectedSearch, "play", lambda *_: None)
+        monkeypatch.setattr(RandomRuns, "play", lambda *_: None)
     asked = properties_named(["decided-validity"])
     question = Question(3, 1, SYNCHRONOUS, "rounds", properties=asked)
     found = answer(question, Limits(shortest_work=0))

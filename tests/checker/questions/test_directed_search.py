@@ -8,7 +8,7 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.planner.directed import DirectedSearch
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.planner.notes import failure_notes
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
@@ -52,7 +52,7 @@ def test_a_violation_is_found_before_any_state_is_searched(question: Question) -
 def test_the_run_that_is_found_does_not_depend_on_how_the_series_is_divided() -> None:
     found = []
     for counts in range(300), [300]:
-        runs = DirectedSearch(BOUNDED, BOUNDED.properties)
+        runs = RandomRuns(BOUNDED, BOUNDED.properties)
         for count in counts:
             runs.play(count, partial(bool, runs.violations))
         found.append(runs.violations)

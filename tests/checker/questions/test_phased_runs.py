@@ -7,7 +7,7 @@ import pytest
 from edited_functions import edit
 
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
-from poqi_checker.poqi_protocol.planner.directed import DirectedSearch, runs_for
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_for
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.question import Question, properties_named
@@ -103,7 +103,7 @@ def test_the_runs_before_a_holds_violate_an_unsafe_edit(name: str, monkeypatch, 
     question, *change = (QUICK | SLOW)[name]
     edit(monkeypatch, *change)
     notice_edits()
-    runs = DirectedSearch(question, question.properties)
+    runs = RandomRuns(question, question.properties)
     runs.play(runs_for(question), lambda: bool(runs.violations))
     (entry,) = question.properties
     _, run = runs.violations[entry.name]

@@ -8,7 +8,7 @@ import pytest
 from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.adversary.inputs import draw_instance
 from poqi_checker.poqi_protocol.adversary.simulation import run_of
-from poqi_checker.poqi_protocol.planner.directed import DirectedSearch
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_checker.question import Question, properties_named
@@ -62,7 +62,7 @@ def test_steered_runs_reach_a_late_ballot_unless_the_question_forbids_it(monkeyp
 @pytest.mark.slow
 def test_a_step_among_four_nodes_steers_the_runs_of_seven(monkeypatch) -> None:
     limit_retries(monkeypatch, 3 * 7)
-    runs = DirectedSearch(replace(FOUR, nodes=7, faults=2), FOUR.properties)
+    runs = RandomRuns(replace(FOUR, nodes=7, faults=2), FOUR.properties)
     runs.aim = Aim.of(time_out_in(3 * 4 - 1))
     runs.play(200, lambda: bool(runs.violations))
     assert "agreement" in runs.violations

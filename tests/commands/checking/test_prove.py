@@ -15,7 +15,10 @@ import z3
 from poqi.commands import prove
 from poqi.main import main
 from poqi_checker.poqi_protocol.proofs.agreement import INVARIANT
-from poqi_checker.poqi_protocol.proofs.link_lemmas import LINK_THEOREM, LinkLemma
+from poqi_checker.poqi_protocol.proofs.conformance_lemmas import (
+    CONFORMANCE_THEOREM,
+    ConformanceLemma,
+)
 from poqi_checker.poqi_protocol.proofs.solver import Query, Theorem
 from poqi_checker.poqi_protocol.proofs.theorems import THEOREMS
 from poqi_core import HARDENED, Config
@@ -63,8 +66,8 @@ def test_json_holds_every_query_with_its_verdict(capsys: pytest.CaptureFixture[s
 
 def test_what_is_not_decided_in_time_is_undetermined(capsys, monkeypatch) -> None:
     options = ("--only", "core-keeps-to-relation", "--query-seconds", "0.001")
-    unknown = LinkLemma(Config(6, 0, HARDENED, proofs=1))  # No cache has its result.
-    monkeypatch.setattr(prove, "THEOREMS", (replace(LINK_THEOREM, lemmas=(unknown,)),))
+    unknown = ConformanceLemma(Config(6, 0, HARDENED, proofs=1))  # No cache has its result.
+    monkeypatch.setattr(prove, "THEOREMS", (replace(CONFORMANCE_THEOREM, lemmas=(unknown,)),))
     text = shown(capsys, *options, status=3)
     assert "! 6 nodes: undetermined, the time ran out" in text
     assert "0 of 1 theorems proved" in text

@@ -30,8 +30,8 @@ from poqi_checker.poqi_protocol.compositional.liveness import BlockedNodes
 from poqi_checker.poqi_protocol.compositional.nodes import OneSampleViews
 from poqi_checker.poqi_protocol.compositional.search import OneSampleSearch
 from poqi_checker.poqi_protocol.compositional.view import ExploredViews
+from poqi_checker.poqi_protocol.conformance.check import forbidden_step
 from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
-from poqi_checker.poqi_protocol.conformance.link import forbidden_step
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.question import Question
 from poqi_core.config import Config

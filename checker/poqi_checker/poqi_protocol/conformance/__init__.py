@@ -5,5 +5,5 @@ invariant, for any event.  z3 shows that the invariant is kept, and that the ste
 obligations.  Invariant and obligations are plain Python, so CPython confirms each refutation.
 
 What is proved stands in :mod:`.invariant`, :mod:`.obligations`, :mod:`.ballots`, :mod:`.broadcast`
-and :mod:`.outcome`.  :mod:`.link` is the entry.
+and :mod:`.outcome`.  :mod:`.check` is the entry.
 """

@@ -76,7 +76,7 @@ class Arbitrary:
         self._executor, self._proofs = executor, proofs
         self._hints = cache(typing.get_type_hints)
         self.evidence: list[Vector] = []
-        self._wishes: list[tuple[int, Bool]] = []
+        self._soft_constraints: list[tuple[int, Bool]] = []
         """What makes a counterexample small; those of the lowest rank are given up last."""
         self._integers: dict[Expr, bool] = {}
         """Each integer, and whether it should rather be 0 than a ballot or node should."""
@@ -101,11 +101,13 @@ class Arbitrary:
             members = [*hint] if isinstance(hint, type) and issubclass(hint, Enum) else []
             each = members or [self.of(one, f"{path}{at}", given) for at, one in enumerate(kinds)]
             cases = [(unknown(f"is{at}", True), one) for at, one in enumerate(each)]
-            self._wishes.append((1, cases[0][0]) if kinds[0] is int else (3, not_(cases[0][0])))
+            self._soft_constraints.append(
+                (1, cases[0][0]) if kinds[0] is int else (3, not_(cases[0][0]))
+            )
             return first_of(cases)
         if hint is int and name in _MASKS:
             bits: list[Bool] = [unknown(f"bit{at}", True) for at in range(self._executor.width)]
-            self._wishes.append((0, eq(high := unknown(), 0)))
+            self._soft_constraints.append((0, eq(high := unknown(), 0)))
             return Mask(bits, high)
         if hint in (int, bool, NoneType):
             return None if hint is NoneType else self._noted(unknown(is_bool=hint is bool), name)
@@ -114,7 +116,9 @@ class Arbitrary:
         if item in self._shapes:
             vector = Vector(self._shapes[item], unknown())
             self.evidence += [vector] if item is SignedPrediction else []
-            self._wishes.append((0, le(self._executor.length(vector), vector.shape.known or 2)))
+            self._soft_constraints.append(
+                (0, le(self._executor.length(vector), vector.shape.known or 2))
+            )
             return vector
         if isinstance(hint, type) and is_record(hint):
             hints, names = self._hints(hint), self._executor.fields_of(hint)
@@ -132,7 +136,7 @@ class Arbitrary:
             there, record = fresh(is_bool=True), self.of(item)
             if isinstance(record, Struct) and name != "proofs":
                 record.fields["node"] = node
-            self._wishes.append((3, not_(there)))
+            self._soft_constraints.append((3, not_(there)))
             yield ItemSlot(there, record)
 
     def fits(self, x: Value, hint: object, name: str = "") -> Bool:
@@ -165,7 +169,7 @@ class Arbitrary:
         self,
         solver: Solver,
         goal: Bool,
-        wishes: Sequence[Bool],
+        soft_constraints: Sequence[Bool],
         works: Callable[[Assignment], bool],
     ) -> Assignment | None:
         """Return a model of ``goal`` that ``works``, or in which equal tuples have one number."""
@@ -177,14 +181,18 @@ class Arbitrary:
                 alike.append(self._have_same_items(vectors[-1], built))
         for vector in vectors:
             executor.contents(vector)  # This makes the wishes for its items.
-        ranked, nodes = list(self._wishes), executor.width
+        ranked, nodes = list(self._soft_constraints), executor.width
         for x, is_early in self._integers.items():
             ranked += (0, le(0, x)), (0, le(x, 9_999)), (0, le(x, 99)), (2, le(x, 3 * nodes))
             ranked += ((3, le(x, most)) for most in (2 * nodes, nodes, 3, 2))
             ranked += ((2 if is_early else 4, le(x, most)) for most in (1, 0))
         ranked.sort(key=lambda one: one[0])
-        usual = [wish for rank, wish in ranked if rank < 2]
-        ranks = [*alike, *wishes], usual, [wish for _, wish in ranked[len(usual) :]]
+        usual = [constraint for rank, constraint in ranked if rank < 2]
+        ranks = (
+            [*alike, *soft_constraints],
+            usual,
+            [constraint for _, constraint in ranked[len(usual) :]],
+        )
         while (model := solver.model(goal, *ranks)) is not None and not works(model):
             seen = [(one, model[one.number], self.real(one, model)) for one in vectors]
             pairs = [

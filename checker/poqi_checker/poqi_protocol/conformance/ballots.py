@@ -21,8 +21,8 @@ from poqi_checker.poqi_protocol.conformance.guards import (
 )
 from poqi_checker.poqi_protocol.conformance.invariant import (
     NO_LOCK,
-    Demands,
     LockReport,
+    Obligations,
     Signatures,
     ballot_of,
     by_source,
@@ -65,38 +65,38 @@ def ballots_to_try(known: Sequence[int]) -> Collection[int]:
 class _Knowledge(NamedTuple):
     """What a node knows of the model's state as it signs ``acting``: a :class:`.PartialState`."""
 
-    exist: Signatures
+    signatures: Signatures
     before: NodeState
     reports: Sequence[LockReport]
     acting: object = None
 
     @property
     def quorum(self) -> int:
-        return self.exist.quorum
+        return self.signatures.quorum
 
     def values_of(self, variable: str) -> Collection[object]:
         if variable == "m":
-            return range(self.exist.config.nodes)
+            return range(self.signatures.config.nodes)
         if variable in ("v", "w"):
             return (None,)  # What is possible does not depend on the evidence.
-        known = [one.lock for one in self.reports] + [one.ballot for one in self.exist.made]
+        known = [one.lock for one in self.reports] + [one.ballot for one in self.signatures.made]
         return ballots_to_try(known)
 
     def holds(self, relation: str, row: tuple[object, ...], *, surely: bool) -> bool:
-        exist, sample = self.exist, self.before.sample
+        signatures, sample = self.signatures, self.before.sample
         match relation, row:
             case "below", (int(ballot), int(later)):
                 return ballot < later
             case _ if not surely:
                 return self._is_possible(relation, row)
             case "valid", (tuple(evidence),):
-                return is_valid(exist.config, sample, exist.signed, evidence)
+                return is_valid(signatures.config, sample, signatures.signed, evidence)
             case "certified", (ballot, evidence):
                 return is_true(GUARDS["certify"], {"b": ballot, "v": evidence}, self)
             case "prepared", (int(node), int(ballot), tuple(evidence)):
-                return exist.has(EvidencePrepare(node, sample, ballot, evidence))
+                return signatures.has(EvidencePrepare(node, sample, ballot, evidence))
             case "committed", (int(node), int(ballot), tuple(evidence)):
-                return exist.has(EvidenceCommit(node, sample, ballot, evidence))
+                return signatures.has(EvidenceCommit(node, sample, ballot, evidence))
             case "changed", (node, ballot):
                 return any(one.node == node and one.ballot == ballot for one in self.reports)
         return False
@@ -121,12 +121,12 @@ class _Knowledge(NamedTuple):
     def _signs(self, vote: type, ballot: int) -> bool:
         return any(
             isinstance(one, vote) and one.ballot == ballot and one != self.acting
-            for one in self.exist.made
+            for one in self.signatures.made
         )
 
 
 def signatures_made(
-    exist: Signatures, before: NodeState, after: NodeState, sent: Sequence[Message]
+    signatures: Signatures, before: NodeState, after: NodeState, sent: Sequence[Message]
 ) -> tuple[EvidencePrepare | EvidenceCommit | LockReport, ...]:
     """Return the node's new signatures: those that it sends, and those that it only counts."""
     me, sample, log = before.node, before.sample, after.ballots
@@ -141,11 +141,11 @@ def signatures_made(
         if log.candidate.commits >> me & 1:
             counted.append(EvidenceCommit(me, sample, log.ballot, log.candidate.evidence))
     unsent = [one for one in counted if one not in made and after is not before]
-    return tuple(one for one in (*made, *unsent) if not exist.signed(one))
+    return tuple(one for one in (*made, *unsent) if not signatures.signed(one))
 
 
 def actions(
-    exist: Signatures,
+    signatures: Signatures,
     before: NodeState,
     event: Event,
     sent: Sequence[Message],
@@ -159,7 +159,7 @@ def actions(
     got = event.message if isinstance(event, Received) else None
     shown = [one.lock for one in (*sent, got) if isinstance(one, Proposal)]
     locks = [lock for lock in (*shown, log.lock) if lock is not None]
-    for one in each_of(exist.made):
+    for one in each_of(signatures.made):
         if isinstance(one, LockReport):
             if one.lock == NO_LOCK:
                 yield "change-free", one, {"n": me, "c": one.ballot}
@@ -169,7 +169,7 @@ def actions(
         values: dict[str, object] = {"n": me, "b": one.ballot, "v": one.evidence}
         if isinstance(one, EvidenceCommit):
             yield "commit", one, values
-        elif one.ballot == 0 or not exist.agrees:
+        elif one.ballot == 0 or not signatures.agrees:
             yield "prepare-first", one, values
         else:
             same = (lock for lock in locks if lock.evidence == one.evidence)
@@ -189,58 +189,60 @@ def actions(
 
 
 def in_ballots(
-    exist: Signatures,
+    signatures: Signatures,
     before: NodeState,
     event: Event,
     after: NodeState,
     sent: Sequence[Message],
     settled: Sequence[Evidence],
-) -> Demands:
+) -> Obligations:
     """Yield the obligations of a step that sends ``sent``, and decides the evidence ``settled``."""
     old, new = before.ballots, after.ballots
     for message in each_of(sent):
-        yield from _of_message(exist, before, message)
+        yield from _of_message(signatures, before, message)
     for evidence in each_of(settled):
-        is_good = is_valid(exist.config, before.sample, exist.signed, evidence)
+        is_good = is_valid(signatures.config, before.sample, signatures.signed, evidence)
         yield "decides invalid evidence", is_good
     got = [event.message] if isinstance(event, Received) else []
     heard = [report_of(one) for one in (*old.changes, *got) if isinstance(one, BallotChange)]
-    reports = [one for one in heard if one.sample == before.sample and exist.signed(one)]
-    reports += [one for one in exist.made if isinstance(one, LockReport)]
-    for action, signature, values in actions(exist, before, event, sent, settled):
-        knowledge = _Knowledge(exist, before, reports, signature)
+    reports = [one for one in heard if one.sample == before.sample and signatures.signed(one)]
+    reports += [one for one in signatures.made if isinstance(one, LockReport)]
+    for action, signature, values in actions(signatures, before, event, sent, settled):
+        knowledge = _Knowledge(signatures, before, reports, signature)
         # Without agreement, it remains that a node prepares once in a ballot, and valid evidence.
-        parts = _PARTS[action] if exist.agrees else _PARTS[action][: 2 * (action == ACTIONS[0])]
+        parts = (
+            _PARTS[action] if signatures.agrees else _PARTS[action][: 2 * (action == ACTIONS[0])]
+        )
         for part, failure in parts:
             yield failure, is_true(part, values, knowledge)
     if settled:
         return
     yield "returns to an earlier ballot", new.ballot >= old.ballot
     yield "forgets a prepare", last_prepared(new) >= last_prepared(old)
-    yield "gives up its lock", ballot_of(new.lock) >= ballot_of(old.lock) or not exist.agrees
-    for one in each_of(exist.made):
+    yield "gives up its lock", ballot_of(new.lock) >= ballot_of(old.lock) or not signatures.agrees
+    for one in each_of(signatures.made):
         if isinstance(one, LockReport):
             yield "stays in a ballot that it has left", new.ballot >= one.ballot
         elif isinstance(one, EvidencePrepare):
             yield "forgets a prepare", last_prepared(new) >= one.ballot
-        elif exist.agrees:
+        elif signatures.agrees:
             yield "keeps no lock of its commit", ballot_of(new.lock) >= one.ballot
 
 
-def _of_message(exist: Signatures, before: NodeState, message: Message) -> Demands:
+def _of_message(signatures: Signatures, before: NodeState, message: Message) -> Obligations:
     me, sample = before.node, before.sample
     if isinstance(message, DecisionProof):
-        yield "sends a proof with signatures that it has not seen", exist.is_proof(message)
+        yield "sends a proof with signatures that it has not seen", signatures.is_proof(message)
     elif isinstance(message, SignedPrediction):
-        is_own = message.node == me and exist.signed(message)
+        is_own = message.node == me and signatures.signed(message)
         yield "signs a prediction that its model has not given", is_own
     elif isinstance(message, Proposal | EvidencePrepare | EvidenceCommit | BallotChange):
         author = message.leader if isinstance(message, Proposal) else message.node
         yield "signs for another node or sample", author == me and message.sample == sample
         lock = getattr(message, "lock", None)
-        yield "sends an invalid lock", exist.is_lock(lock, sample, message.ballot - 1)
+        yield "sends an invalid lock", signatures.is_lock(lock, sample, message.ballot - 1)
         if not isinstance(message, BallotChange):
-            is_good = is_valid(exist.config, sample, exist.signed, message.evidence)
+            is_good = is_valid(signatures.config, sample, signatures.signed, message.evidence)
             yield "sends invalid evidence", is_good
     else:
         yield "sends a message of another protocol", False

@@ -15,7 +15,7 @@ So a search may split the broadcast by author and by sample.  The executor reads
 from collections.abc import Sequence
 
 from poqi_checker.poqi_protocol.conformance.invariant import (
-    Demands,
+    Obligations,
     Signatures,
     answer_of,
     inputs_of,
@@ -58,15 +58,15 @@ def due(config: Config, state: NodeState, event: Event) -> Relay | None:
 
 
 def in_rounds(
-    exist: Signatures,
+    signatures: Signatures,
     before: NodeState,
     event: Event,
     after: NodeState,
     sends: Sequence[Send],
     settled: Sequence[Evidence],
-) -> Demands:
+) -> Obligations:
     """Yield the obligations of a step with these ``sends``; ``settled`` is what it decides."""
-    config, old, new = exist.config, before.broadcast, after.broadcast
+    config, old, new = signatures.config, before.broadcast, after.broadcast
     is_open = config.samples is None or before.sample < config.samples
     ends = (
         is_open and before.prediction is not None and event == RoundEnded(before.sample, old.round)
@@ -90,7 +90,7 @@ def in_rounds(
         prediction = taken.prediction
         if node in members(config, taken.signers):
             signature = prediction if node == prediction.node else Endorsement(node, prediction)
-            is_verified = node == taken.node != prediction.node or exist.signed(signature)
+            is_verified = node == taken.node != prediction.node or signatures.signed(signature)
             yield "counts a signature that `quoted` omits", is_verified
         elif node != before.node and old.round <= config.faults:
             relay = Relay(before.node, prediction, taken.signers | 1 << before.node)
@@ -100,7 +100,7 @@ def in_rounds(
 
 def _of_author(
     config: Config, before: NodeState, after: NodeState, taken: Relay | None, node: int
-) -> Demands:
+) -> Obligations:
     """Yield what the next state must hold of the predictions of ``node``."""
     had = [one for one in before.broadcast.accepted if one.node == node]
     has = [one for one in after.broadcast.accepted if one.node == node]

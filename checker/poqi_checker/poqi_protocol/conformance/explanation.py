@@ -1,6 +1,6 @@
 """A step that a proof does not allow, and what the conformance check proves, in words."""
 
-from poqi_checker.poqi_protocol.conformance.link import outcome_config, proved_config
+from poqi_checker.poqi_protocol.conformance.check import outcome_config, proved_config
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_core.config import Config
 from poqi_core.node.state import initial

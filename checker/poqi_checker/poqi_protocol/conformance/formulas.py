@@ -35,8 +35,8 @@ class Formulas:
         stuck = or_(*(one.condition for one in executor.problems[known:]))
         return (found[0][1], stuck) if found else (None, True)
 
-    def demands(self, function: object, *args: Value) -> tuple[dict[str, Bool], Bool]:
-        """Return :meth:`run` for a generator of ``Demands``, with the demands by their words."""
+    def obligations(self, function: object, *args: Value) -> tuple[dict[str, Bool], Bool]:
+        """Return :meth:`run` for a generator of ``Obligations``, each under its words."""
         executor, named = self.executor, dict[str, Bool]()
 
         def collect() -> None:

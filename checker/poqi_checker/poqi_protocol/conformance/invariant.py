@@ -42,7 +42,7 @@ class LockReport(NamedTuple):
 Signed: TypeAlias = Callable[[Statement | LockReport], bool]
 """Says whether a signature existed before the step."""
 
-Demands: TypeAlias = Iterator[tuple[str, bool]]
+Obligations: TypeAlias = Iterator[tuple[str, bool]]
 """Conditions, each after the words for a node that breaks it."""
 
 
@@ -100,8 +100,8 @@ def _is_by_node(
     config: Config, records: Sequence[SignedPrediction | BallotChange | Answered]
 ) -> bool:
     nodes = [record.node for record in records]
-    exist = all(0 <= node < config.nodes for node in nodes)
-    return exist and all(one < other for one, other in pairwise(nodes))
+    are_nodes = all(0 <= node < config.nodes for node in nodes)
+    return are_nodes and all(one < other for one, other in pairwise(nodes))
 
 
 def _are_signed(
@@ -183,9 +183,9 @@ class Signatures(NamedTuple):
         )
 
 
-def invariant(exist: Signatures, state: NodeState) -> Demands:
+def invariant(signatures: Signatures, state: NodeState) -> Obligations:
     """Yield what is assumed of the state before a step, and shown of the state after it."""
-    config, sample, log, rounds = exist.config, state.sample, state.ballots, state.broadcast
+    config, sample, log, rounds = signatures.config, state.sample, state.ballots, state.broadcast
     yield "has a number that does not exist", 0 <= state.node < config.nodes and sample >= 0
     has_no_ballots = log == BallotLog() and not state.proofs and not state.answered
     yield (
@@ -198,13 +198,13 @@ def invariant(exist: Signatures, state: NodeState) -> Demands:
         yield "has ballots or rounds before it has its prediction", is_idle
     else:
         own = SignedPrediction(state.node, sample, answer_of(state.prediction))
-        is_own = is_answer(config, own.label) and exist.signed(own)
+        is_own = is_answer(config, own.label) and signatures.signed(own)
         yield "holds a prediction that its model has not given", is_own
         held = log.collected if config.has_ballots else rounds.accepted
-        are_signed = _are_signed(config, sample, exist.signed, held, own.label)
+        are_signed = _are_signed(config, sample, signatures.signed, held, own.label)
         yield "stores a prediction that is malformed, or not signed", are_signed
     if config.has_ballots:
-        yield from _of_ballots(exist, state)
+        yield from _of_ballots(signatures, state)
     else:
         yield (
             "has a round or an equivocator that does not exist",
@@ -216,31 +216,31 @@ def invariant(exist: Signatures, state: NodeState) -> Demands:
         )
 
 
-def _of_ballots(exist: Signatures, state: NodeState) -> Demands:
-    config, me, sample, log = exist.config, state.node, state.sample, state.ballots
+def _of_ballots(signatures: Signatures, state: NodeState) -> Obligations:
+    config, me, sample, log = signatures.config, state.node, state.sample, state.ballots
     yield "has a ballot that does not exist", log.ballot >= 0
     leads = config.leader(sample, log.ballot) == me
     yield "collects predictions without being the leader", leads or not log.collected
-    yield "stores an invalid lock", exist.is_lock(log.lock, sample, last_prepared(log))
+    yield "stores an invalid lock", signatures.is_lock(log.lock, sample, last_prepared(log))
     yield "stores two ballot changes of a node, or none's", _is_by_node(config, log.changes)
     for change in log.changes:
-        is_sent = change.sample == sample and exist.has(report_of(change))
+        is_sent = change.sample == sample and signatures.has(report_of(change))
         yield "stores a ballot change that was not sent", is_sent
-        yield "stores an invalid lock", exist.is_lock(change.lock, sample, change.ballot - 1)
+        yield "stores an invalid lock", signatures.is_lock(change.lock, sample, change.ballot - 1)
     if (votes := log.candidate) is not None:
         about = sample, log.ballot, votes.evidence
-        yield "stores invalid evidence", is_valid(config, sample, exist.signed, votes.evidence)
+        yield "stores invalid evidence", is_valid(config, sample, signatures.signed, votes.evidence)
         yield (
             "counts a vote for which it has no signature",
-            exist.has(EvidencePrepare(me, *about))
-            and exist.have_voted(votes.prepares, EvidencePrepare, *about)
-            and exist.have_voted(votes.commits, EvidenceCommit, *about),
+            signatures.has(EvidencePrepare(me, *about))
+            and signatures.have_voted(votes.prepares, EvidencePrepare, *about)
+            and signatures.have_voted(votes.commits, EvidenceCommit, *about),
         )
     yield (
         "keeps a proof that is invalid",
         _is_by_node(config, state.answered)
         and len(state.proofs) <= config.proofs
-        and all(proof.node == me and exist.is_proof(proof) for proof in state.proofs),
+        and all(proof.node == me and signatures.is_proof(proof) for proof in state.proofs),
     )
 
 

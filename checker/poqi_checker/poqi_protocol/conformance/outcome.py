@@ -9,7 +9,7 @@ The executor reads this module.
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
 
-from poqi_checker.poqi_protocol.conformance.invariant import Demands
+from poqi_checker.poqi_protocol.conformance.invariant import Obligations
 from poqi_core.config import Config
 from poqi_core.messages.message_types import Evidence
 from poqi_core.messages.prediction import ABSTAINS, Label
@@ -56,7 +56,7 @@ def _results(
 def allowed_results(
     config: Config, view: int, sample: int, labels: Sequence[Label]
 ) -> Iterator[tuple[tuple[Fact, ...], int]]:
-    """Yield the facts and the next view of each outcome that :func:`outcome_demands` allows."""
+    """Yield the facts and the next view of each outcome that :func:`outcome_obligations` allows."""
     for label in range(max(labels, default=0) + 1):
         if _may_win(config, labels, label):
             yield _results(config, view, sample, labels, label)
@@ -64,9 +64,9 @@ def allowed_results(
         yield _results(config, view, sample, labels, None)
 
 
-def outcome_demands(
+def outcome_obligations(
     config: Config, view: int, rewards: tuple[Fraction, ...], sample: int, evidence: Evidence
-) -> Demands:
+) -> Obligations:
     """Call ``compute_outcome`` for evidence of single labels, and yield what it must meet."""
     outcome = compute_outcome(config, view, rewards, sample, evidence)
     labels = [one.label for one in evidence if isinstance(one.label, int)]

@@ -8,7 +8,6 @@ from functools import reduce
 from operator import or_ as union
 from typing import NamedTuple, cast
 
-from poqi_checker.poqi_protocol.conformance.approach import as_run, usual
 from poqi_checker.poqi_protocol.conformance.arbitrary import Arbitrary, alternatives
 from poqi_checker.poqi_protocol.conformance.ballots import ACTIONS, ballots_to_try
 from poqi_checker.poqi_protocol.conformance.formulas import Formulas, problem_in_words
@@ -28,6 +27,7 @@ from poqi_checker.poqi_protocol.conformance.obligations import (
     obligations,
     replaced,
 )
+from poqi_checker.poqi_protocol.conformance.reach_step import as_run, usual
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_checker.symbolic.solver import Assignment, OutOfWorkError, Solver
 from poqi_checker.symbolic.source import UnsupportedError
@@ -100,6 +100,16 @@ class StepKind(NamedTuple):
         return self.config.has_ballots and self.form in (SignedPrediction, BallotChange, Sample)
 
 
+class Proved(NamedTuple):
+    """The result for a kind whose steps all meet their obligations.
+
+    Attributes:
+        actions: some actions that such steps can take.
+    """
+
+    actions: frozenset[str] = frozenset()
+
+
 def actions_of(config: Config) -> tuple[str, ...]:
     """Return what must be possible, or else all obligations could hold because nothing happens."""
     return ACTIONS if config.has_ballots else ("relay", "decide")
@@ -159,7 +169,7 @@ class _Steps(Formulas):
             self._state.fields["early"] = tuple_of([self._handled])
             self._event = self._any_event(RoundEnded)
         self._signed = Native(self._is_signed)
-        self._exist = executor.call(Signatures, [self._config, self._signed, kind.agrees], {})
+        self._signatures = executor.call(Signatures, [self._config, self._signed, kind.agrees], {})
         executor.natives |= {
             compute_outcome: self._outcome,
             is_valid: self._is_valid,
@@ -222,24 +232,25 @@ class _Steps(Formulas):
 
     # The proof
 
-    def check(self, work: int) -> ForbiddenStep | set[str]:
+    def check(self, work: int) -> Proved | ForbiddenStep:
         name, stand_in = _STAND_INS.get(self._kind.way, ("", None))
         rules = protocol_of(self._kind.config)
         with replaced(rules, name, stand_in) if stand_in else nullcontext():
             goals, taken = self._goals()
             if or_(*goals) is False:
-                return set()
+                return Proved()
             solver = Solver(self._premises(), work)
             if (found := self._refutation(solver, goals)) is not None:
                 return found
         is_quick = self._kind.way is Way.DIRECT and not self._kind.is_slow
-        avoided = self.demands(actions_avoided, self._exist, taken)[0] if is_quick else {}
-        return {action for action, never in avoided.items() if solver.model(not_(never))}
+        avoided = self.obligations(actions_avoided, self._signatures, taken)[0] if is_quick else {}
+        possible = [action for action, never in avoided.items() if solver.model(not_(never))]
+        return Proved(frozenset(possible))
 
     def _premises(self) -> Bool:
         """Return what is true before a step; a premise that cannot be followed is not assumed."""
         sample, kept = self._state.fields["sample"], self._state.fields["early"]
-        assumed, unclear = self.demands(invariant, self._exist, self._state)
+        assumed, unclear = self.obligations(invariant, self._signatures, self._state)
         given = [self.given, or_(unclear, and_(*assumed.values()))]
         given += (self._meaning_of_valid(sample, one) for one in self._in_events)
         for there, event in (True, self._event), *self.executor.singles(kept):
@@ -252,7 +263,7 @@ class _Steps(Formulas):
         taken, stuck = self.run(_transition, self._config, self._state, self._event, self._handled)
         if taken is None:
             return [stuck], None
-        named, problems = self.demands(obligations, self._exist, taken)
+        named, problems = self.obligations(obligations, self._signatures, taken)
         after, stuck = self.record(taken).fields["after"], or_(stuck, problems)
         holding = *named.values(), self._any.fits(after, NodeState)
         return [*(and_(not_(stuck), not_(one)) for one in holding), stuck], taken
@@ -271,10 +282,13 @@ class _Steps(Formulas):
                     ]
                 solver.assume(and_(*(self._meaning_of_valid(*one) for one in stored)))
             goal = next(one for one in goals if model[one])
-            wishes = self.demands(usual, self._config, self._state)[0].values()
+            soft_constraints = self.obligations(usual, self._config, self._state)[0].values()
             with suppress(OutOfWorkError):
                 early = and_(goal, self._in_first_ballot(solver, goal))
-                model = self._any.real_model(solver, early, [*wishes], self._is_confirmed) or model
+                model = (
+                    self._any.real_model(solver, early, [*soft_constraints], self._is_confirmed)
+                    or model
+                )
             found = self._tried(model)
             if found.is_confirmed:
                 return found
@@ -312,15 +326,13 @@ class _Steps(Formulas):
 
 
 @collector_paused()
-def check(kind: StepKind, work: int) -> ForbiddenStep | set[str] | None:
-    """Return a step that may miss an obligation, or else some actions that such steps can take.
+def check(kind: StepKind, work: int) -> Proved | ForbiddenStep:
+    """Prove the obligations of all steps of a kind, or return a step that may miss one.
 
-    The result is None if z3 needs more than ``work`` for a question.
+    Raises:
+        OutOfWorkError: z3 needs more than ``work`` for a question.
     """
-    try:
-        found = _Steps(kind).check(work)
-    except OutOfWorkError:
-        return None
+    found = _Steps(kind).check(work)
     return as_run(found, kind.agrees) if isinstance(found, ForbiddenStep) else found
 
 

@@ -7,7 +7,7 @@ from random import Random
 
 from poqi_checker.budget import check_budget
 from poqi_checker.poqi_protocol.conformance.formulas import Formulas, problem_in_words
-from poqi_checker.poqi_protocol.conformance.outcome import outcome_demands
+from poqi_checker.poqi_protocol.conformance.outcome import outcome_obligations
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_checker.symbolic.solver import Solver
 from poqi_checker.symbolic.terms import Int, and_, eq, fresh, le, lt, not_, or_
@@ -31,7 +31,7 @@ def _tried(
     """Call the real ``compute_outcome`` for these nodes and their labels."""
     evidence = tuple(map(SignedPrediction, votes[0], repeat(sample), votes[1]))
     try:
-        demands = outcome_demands(config, view, rewards, sample, evidence)
+        demands = outcome_obligations(config, view, rewards, sample, evidence)
         failure = next((failure for failure, holds in demands if not holds), None)
     except Exception as error:
         failure = f"raises {type(error).__name__} ({error})"
@@ -88,7 +88,7 @@ def in_all_votes(config: Config, size: int, work: int) -> ForbiddenStep | None:
     given += [and_(le(ABSTAINS, label), le(label, config.largest_label)) for label in labels]
     given += [le(0, view), le(0, sample), *(lt(0, denominator) for _, denominator in ratios)]
     args = formulas.any_config(config), view, tuple_of(rewards), sample, evidence
-    named, stuck = formulas.demands(outcome_demands, *args)
+    named, stuck = formulas.obligations(outcome_obligations, *args)
     solver = Solver(and_(formulas.given, *given), work)
     small = [
         and_(le(0, x), le(x, 9)) for x in (view, sample, *(x for pair in ratios for x in pair))

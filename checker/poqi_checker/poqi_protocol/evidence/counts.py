@@ -16,7 +16,7 @@ from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance, Pattern
 from poqi_checker.poqi_protocol.adversary.byzantine import accepted_forgeries
 from poqi_checker.poqi_protocol.assumptions.symmetry import ignores_order_of_nodes
-from poqi_checker.poqi_protocol.conformance.link import wrong_outcome
+from poqi_checker.poqi_protocol.conformance.check import wrong_outcome
 from poqi_checker.poqi_protocol.conformance.outcome import allowed_results
 from poqi_checker.poqi_protocol.evidence.engine import holding_for_outcomes
 from poqi_checker.poqi_protocol.results.vacuity import holds

@@ -23,7 +23,7 @@ from poqi_checker.budget import Budget, ExhaustedError, bounded_by, check_budget
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.byzantine import EvidenceAdversary
 from poqi_checker.poqi_protocol.assumptions.symmetry import ignores_order_of_nodes
-from poqi_checker.poqi_protocol.conformance.link import forbidden_step, treats_samples_alone
+from poqi_checker.poqi_protocol.conformance.check import forbidden_step, treats_samples_alone
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
 from poqi_checker.poqi_protocol.results.verdicts import Finding, SearchResult, Status
 from poqi_checker.question import Question

@@ -29,7 +29,7 @@ def runs_for(question: Question) -> int:
     return max(2, 9_000 // (nodes * (nodes + 2) * max(1, question.samples // 2)))
 
 
-class DirectedSearch:
+class RandomRuns:
     """A resumable series of random runs.
 
     Attributes:

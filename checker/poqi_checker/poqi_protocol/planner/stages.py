@@ -14,7 +14,7 @@ from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.adversary.simulation import run_without_faults
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
 from poqi_checker.poqi_protocol.compositional.conditions import composes, obstacle_to_composition
-from poqi_checker.poqi_protocol.conformance.link import (
+from poqi_checker.poqi_protocol.conformance.check import (
     forbidden_step,
     proved_config,
     smallest_config,
@@ -31,7 +31,7 @@ from poqi_checker.poqi_protocol.evidence.engine import (
     rests_on_evidence,
 )
 from poqi_checker.poqi_protocol.planner.all_cases import holding_in_all_cases
-from poqi_checker.poqi_protocol.planner.directed import DirectedSearch, runs_for
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_for
 from poqi_checker.poqi_protocol.planner.engines import method_of_proof
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.planner.shortest import shortened
@@ -54,7 +54,7 @@ _GRACE = 3.0
 """Seconds for the last random runs after the time limit.  A search that has used up its time on
 one property would otherwise lose the ``holds`` of another."""
 
-_LAST_HOPE = 5
+_EXTRA_RUNS_FACTOR = 5
 """How many times more runs are played if no search could answer in their place."""
 
 _SHORT_SEARCH = 100
@@ -129,7 +129,7 @@ class Stages:
         question = self._question
         # The runs go beyond any bound, and also watch what the proof is about.
         watched = dict.fromkeys((*question.properties, _SAME_EVIDENCE))
-        runs = DirectedSearch(replace(question, drawn=True), tuple(watched))
+        runs = RandomRuns(replace(question, drawn=True), tuple(watched))
         # Most runs come after the check, since a step that it refutes can steer them.
         self._play(runs, 1 + runs_for(question) // 3)
         with bounded_by(self._budget_for("checking the code against the proof")):
@@ -143,7 +143,7 @@ class Stages:
         if step is not None:
             runs.aim = Aim.of(step)
             # Nothing can hold now, and one counterexample is enough to show why.
-            self._play(runs, _LAST_HOPE * runs_for(question), any)
+            self._play(runs, _EXTRA_RUNS_FACTOR * runs_for(question), any)
             return
         if runs.error is not None:
             raise runs.error
@@ -164,7 +164,7 @@ class Stages:
                 self._found = replace(self._found, instances=counted.instances_count)
         is_unproved = self._open() or proved_config(question.config).nodes < question.nodes
         if is_unproved and question.instances_count > MOST_INSTANCES:
-            self._play(runs, _LAST_HOPE * runs_for(question))
+            self._play(runs, _EXTRA_RUNS_FACTOR * runs_for(question))
 
     # The other questions
 
@@ -177,7 +177,7 @@ class Stages:
         if self._limits.states is not None:
             most = max(self._limits.states // _STATES_OF_A_RUN, _runs_of_a_holds(question))
             counts = {entry: min(count, most) for entry, count in counts.items()}
-        runs = DirectedSearch(question, [])
+        runs = RandomRuns(question, [])
         # All properties share the first runs; those with a longer search go on.
         usual = min(runs_for(question), max(counts.values(), default=0))
         for count in sorted({usual, *counts.values()} - {0}):
@@ -231,7 +231,7 @@ class Stages:
             self._untested.clear()
         if self._untested:
             asked = [entry for entry in question.properties if entry.name in self._untested]
-            runs = DirectedSearch(question, asked)
+            runs = RandomRuns(question, asked)
             self._play(runs, _runs_of_a_holds(question), is_last=True)
             if runs.error is not None:
                 raise runs.error
@@ -243,7 +243,7 @@ class Stages:
 
     def _play(
         self,
-        runs: DirectedSearch,
+        runs: RandomRuns,
         count: int,
         enough: Callable[[Iterable[bool]], bool] = all,
         *,
@@ -315,7 +315,11 @@ def _runs_of_a_holds(question: Question) -> int:
 
 def _runs_before_a_search(question: Question, entry: Property) -> int:
     """Return how many runs come before the search for ``entry``: more, the longer that is."""
-    nodes, cases, most = question.nodes, question.instances_count, _LAST_HOPE * runs_for(question)
+    nodes, cases, most = (
+        question.nodes,
+        question.instances_count,
+        _EXTRA_RUNS_FACTOR * runs_for(question),
+    )
     # With several samples, each further node makes a case about four times as large.
     size = cases * (4 ** max(0, nodes - 3) if question.samples > 1 else 1)
     if size >= most:
@@ -339,7 +343,7 @@ def _is_unbounded(question: Question) -> bool:
     return _has_many_lies(question) and bounds == (None,) * 3
 
 
-def _contradiction(question: Question, runs: DirectedSearch) -> ForbiddenStep | None:
+def _contradiction(question: Question, runs: RandomRuns) -> ForbiddenStep | None:
     """Return the sign that the code has left the proof, if a run has shown that."""
     broken = [entry for entry in question.properties if entry.name in runs.violations]
     proved = [entry.name for entry in holding_by_counts(question, broken)]

@@ -1,7 +1,7 @@
 """The list of all theorems, and the scope statement shown in reports."""
 
 from poqi_checker.poqi_protocol.proofs.agreement import AGREEMENT_THEOREMS
-from poqi_checker.poqi_protocol.proofs.link_lemmas import LINK_THEOREM
+from poqi_checker.poqi_protocol.proofs.conformance_lemmas import CONFORMANCE_THEOREM
 from poqi_checker.poqi_protocol.proofs.median import MEDIAN_THEOREMS
 from poqi_checker.poqi_protocol.proofs.plurality import PLURALITY_THEOREMS
 from poqi_checker.poqi_protocol.proofs.quorums import THRESHOLD_THEOREMS
@@ -12,7 +12,7 @@ THEOREMS: tuple[Theorem, ...] = (
     *PLURALITY_THEOREMS,
     *MEDIAN_THEOREMS,
     *AGREEMENT_THEOREMS,
-    LINK_THEOREM,
+    CONFORMANCE_THEOREM,
 )
 """All theorems, in the order of the report."""
 

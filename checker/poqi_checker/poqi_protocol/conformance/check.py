@@ -16,7 +16,7 @@ from poqi_core.messages.valid_evidence import is_quorum
 from poqi_core.node.state import initial
 
 if TYPE_CHECKING:
-    from poqi_checker.poqi_protocol.conformance.steps import StepKind
+    from poqi_checker.poqi_protocol.conformance.steps import Proved, StepKind
 
 MOST_NODES = 10
 """The largest N whose steps z3 proves within about a minute."""
@@ -130,6 +130,7 @@ def _at_size(config: Config, depth: _Depth, workers: int) -> tuple[bool, Forbidd
         return True, None
     # Lazy import: the result is usually in the cache, and z3 takes a while to load.
     from poqi_checker.poqi_protocol.conformance import steps
+    from poqi_checker.symbolic.solver import OutOfWorkError
 
     if (found := steps.wrong_start(config, agrees)) is not None:
         return True, found
@@ -143,9 +144,12 @@ def _at_size(config: Config, depth: _Depth, workers: int) -> tuple[bool, Forbidd
     kinds.sort(key=lambda kind: (kind.is_slow, kind.is_slow and kind.config.nodes))
     parent = os.getpid()
 
-    def prove(kind: "StepKind") -> "ForbiddenStep | set[str] | None":
+    def prove(kind: "StepKind") -> "Proved | ForbiddenStep | None":
         with nullcontext() if os.getpid() == parent else bounded_by(None):
-            return steps.check(kind, _WORK)
+            try:
+                return steps.check(kind, _WORK)
+            except OutOfWorkError:
+                return None
 
     with closing(in_order(prove, kinds, workers, meanwhile=check_budget)) as results:
         for kind, result in zip(kinds, results, strict=False):
@@ -153,7 +157,7 @@ def _at_size(config: Config, depth: _Depth, workers: int) -> tuple[bool, Forbidd
                 return False, _out_of_work(kind.config)
             if isinstance(result, ForbiddenStep):
                 return True, result
-            missing -= result
+            missing -= result.actions
             if kind.config.keep_early:
                 note_passes(kind)
     if missing:

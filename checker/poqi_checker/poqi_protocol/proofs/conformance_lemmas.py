@@ -4,8 +4,8 @@ import time
 from dataclasses import dataclass
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
+from poqi_checker.poqi_protocol.conformance.check import MOST_PROOFS, forbidden_step
 from poqi_checker.poqi_protocol.conformance.explanation import proved_of_the_code, step_in_words
-from poqi_checker.poqi_protocol.conformance.link import MOST_PROOFS, forbidden_step
 from poqi_checker.poqi_protocol.proofs.solver import LemmaResult, ProofVerdict, Theorem
 from poqi_common.resources import cores
 from poqi_core.config import Config
@@ -13,7 +13,7 @@ from poqi_core.readings import HARDENED
 
 
 @dataclass(frozen=True)
-class LinkLemma:
+class ConformanceLemma:
     """The lemma that the code keeps to the proof with the N, f and readings of ``config``."""
 
     config: Config
@@ -41,10 +41,13 @@ class LinkLemma:
         return LemmaResult(self.name, verdict, time.monotonic() - started, shown, reason)
 
 
-LINK_THEOREM = Theorem(
+CONFORMANCE_THEOREM = Theorem(
     "core-keeps-to-relation",
     "Every step of the running protocol, profile hardened, is a step of the proved model.",
     "the N below, every state and event",
-    (LinkLemma(Config(4, 1, HARDENED, proofs=MOST_PROOFS)), LinkLemma(Config(7, 2, HARDENED))),
+    (
+        ConformanceLemma(Config(4, 1, HARDENED, proofs=MOST_PROOFS)),
+        ConformanceLemma(Config(7, 2, HARDENED)),
+    ),
 )
 """The theorem that the running protocol takes only steps that the proof of agreement allows."""

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from poqi_checker.poqi_protocol.conformance.invariant import (
-    Demands,
+    Obligations,
     answer_of,
     ballot_of,
     last_prepared,
@@ -33,7 +33,7 @@ from poqi_core.node.state import NodeState, initial
 from poqi_core.step import step
 
 
-def usual(config: Config, state: NodeState) -> Demands:
+def usual(config: Config, state: NodeState) -> Obligations:
     """Yield what makes a state easy to reach; z3 takes these as wishes for its counterexample."""
     log, me = state.ballots, state.node
     yield "a limit or a buffer", config.samples is None and not config.keep_early
