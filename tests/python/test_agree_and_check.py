@@ -15,6 +15,7 @@ import pandas as pd
 import pytest
 from numpy.typing import NDArray
 from PIL import Image
+from soaking import scaled
 
 import poqi
 import poqi_traces
@@ -81,8 +82,8 @@ def test_arrays_lists_and_tensors_give_the_same() -> None:
     assert poqi.agree([Tensor(node) for node in FOUR_NODES]).histories == expected
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("profile", PROFILES)
+@pytest.mark.slow
+@pytest.mark.parametrize("profile", scaled(ci=["paper", "hardened"], soak=PROFILES))
 def test_the_command_evaluate_finds_the_same(profile: str, capsys) -> None:
     with np.load(ROOT / "runner/poqi_runner/data/cifar10.npz") as shipped:
         vectors, labels = shipped["vectors"][:, :60], shipped["labels"][:60]
@@ -365,7 +366,7 @@ def blocks(page: str) -> list[tuple[str, str]]:
     return re.findall(r"^```python\n(.*?)^```$(?:\n\n```text\n(.*?)^```$)?", text, re.M | re.S)
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize("page", ["docs/guide/voting.md", "README.md"])
 def test_the_examples_of_a_page_print_what_it_shows(
     page: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]

@@ -293,7 +293,7 @@ def test_a_long_table_can_have_the_index_that_pandas_saves() -> None:
     assert poqi.agree(saved).answers.tolist() == ["cat", "dog"]
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_table_beyond_the_limit_is_refused_before_it_is_built() -> None:
     votes = np.zeros(700_000, np.int8)
     with pytest.raises(ValueError, match="200 models and 700,000 samples are too large"):

@@ -6,6 +6,7 @@ from random import Random
 import pytest
 import trace_runs
 from core_runs import execute
+from soaking import in_soak
 from trace_runs import NOTHING
 
 import poqi_traces
@@ -145,7 +146,7 @@ def twins(config: Config, faulty: tuple[int, ...], random: Random) -> Run | None
     ("nodes", "faulty"),
     [
         *((4, faulty) for faulty in ((0, 1), (1, 2), (2, 3))),
-        pytest.param(7, (0, 1, 2, 3), marks=pytest.mark.long),
+        *in_soak((7, (0, 1, 2, 3))),
     ],
 )
 def test_when_agreement_on_evidence_breaks_more_than_f_nodes_are_convicted(

@@ -14,6 +14,7 @@ from io import BytesIO
 from pathlib import Path
 
 import pytest
+from soaking import seed_range
 from trace_runs import at_random, by_name
 
 import poqi_traces
@@ -77,10 +78,7 @@ def _with_another_number(text: str, chance: random.Random) -> str:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "seeds", [range(250), pytest.param(range(600, 2_600), marks=pytest.mark.long)]
-)
-def test_mutated_files(seeds: range, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_mutated_files(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     names = ("forged final", "two words", "two words with vectors")
     traces = [*(by_name()[name].trace() for name in names), at_random()["total-order"].trace()]
     texts = [poqi_traces.write(trace) for trace in traces]
@@ -90,7 +88,7 @@ def test_mutated_files(seeds: range, tmp_path: Path, capsys: pytest.CaptureFixtu
         *(["blame"], ["trace", "shrink", "-o", drawn], ["trace", "replay"]),
     )
     statuses = dict.fromkeys((0, 1, 2), 0)
-    for seed in seeds:
+    for seed in seed_range(ci=250, soak=2_000):
         chance = random.Random(seed)
         text = chance.choices(texts, [6, 10, 8, 1])[0]
         kind = chance.random()

@@ -24,7 +24,7 @@ from poqi_core.runs.possible_events import DepartureError
 from poqi_traces.shrinking.renaming import Renaming
 
 SLOW = ("dead zone", "termination")
-"""The names of the traces whose test is marked ``long``, because they are slow to shrink.
+"""The names of the traces whose test is marked ``slow``, because they are slow to shrink.
 
 These traces end in a stuck run.  To confirm that a run is stuck, every next step has to be tried.
 """
@@ -33,7 +33,7 @@ These traces end in a stuck run.  To confirm that a run is stuck, every next ste
 @pytest.mark.parametrize(
     "name",
     [
-        pytest.param(name, marks=pytest.mark.long if name in SLOW else ())
+        pytest.param(name, marks=pytest.mark.slow if name in SLOW else ())
         for name in {**by_name(), **at_random()}
     ],
 )

@@ -14,6 +14,7 @@ import itf_py
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from soaking import scaled
 from trace_runs import at_random, by_name
 
 import poqi_traces
@@ -36,10 +37,10 @@ st.register_type_strategy(int, st.integers(-(10**40), 10**40))
     [
         Delivery,
         Softmax,
-        *(pytest.param(one, marks=pytest.mark.long) for one in (NodeState, Record)),
+        *(pytest.param(one, marks=pytest.mark.slow) for one in (NodeState, Record)),
     ],
 )
-@settings(max_examples=40)
+@settings(max_examples=scaled(ci=20, soak=100))
 @given(data=st.data())
 def test_every_value_survives_a_file(kind: type[object], data: st.DataObject) -> None:
     value = data.draw(st.from_type(kind))

@@ -6,6 +6,7 @@ from dataclasses import fields, replace
 
 import pytest
 from random_protocols import draw
+from soaking import in_soak, seed_range
 from test_published_flaws import protocol as benchmark
 from test_random_protocols import protocol_of
 
@@ -146,7 +147,7 @@ def test_a_search_without_liars_that_ends_in_its_first_turn_has_all_the_work() -
         ("ibft", "small_quorum", 1_500_000),
         ("pbft", "no_commits", 1_500_000),
         pytest.param("paxos", "literal", 9_000_000, marks=pytest.mark.slow),
-        pytest.param("tendermint", "no_lock", 32_000_000, marks=pytest.mark.long),
+        *in_soak(("tendermint", "no_lock", 32_000_000)),
     ],
 )
 def test_a_published_flaw_is_found_within_some_work(file: str, name: str, work: int) -> None:
@@ -234,10 +235,9 @@ def test_an_error_soon_after_the_goal_is_still_found() -> None:
     assert [one.name for one in found.results if one.run] == ["no error"]
 
 
-@pytest.mark.parametrize("seeds", [range(12), pytest.param(range(12, 300), marks=pytest.mark.long)])
-def test_the_search_up_to_a_goal_agrees_with_that_of_all_states(seeds: range) -> None:
+def test_the_search_up_to_a_goal_agrees_with_that_of_all_states() -> None:
     shares, compared = replace(SOON, methods=("goals",)), 0
-    for drawn in map(draw, seeds):
+    for drawn in map(draw, seed_range(ci=12, soak=300)):
         protocol = protocol_of(drawn)
         for name in () if protocol.liars else protocol.in_the_end:
             alone = protocol.only([name])

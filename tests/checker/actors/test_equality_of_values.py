@@ -92,10 +92,7 @@ WRAPPINGS = {
 }
 
 
-@pytest.mark.parametrize(
-    "wrapping",
-    [pytest.param(it, marks=() if it == "bare" else pytest.mark.long) for it in WRAPPINGS],
-)
+@pytest.mark.parametrize("wrapping", WRAPPINGS)
 @pytest.mark.parametrize("name", VALUES)
 def test_equal_values_that_differ_are_two_states(name: str, wrapping: str) -> None:
     (make, tell), (wrap, unwrap) = VALUES[name], WRAPPINGS[wrapping]

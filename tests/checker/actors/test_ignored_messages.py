@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from random import Random
 
 import pytest
+from soaking import seed_range
 
 from poqi import Process, Protocol
 from poqi_checker.actors.search import explore
@@ -119,11 +120,10 @@ def explored(seed: int) -> tuple[int, int, int]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seeds", [range(20), pytest.param(range(20, 300), marks=pytest.mark.long)])
-def test_no_effect_of_a_message_is_missed(seeds: range, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_no_effect_of_a_message_is_missed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(explore, "what_grows", lambda system: ())  # Stubbed for speed.
     most = 0
-    for seed in seeds:
+    for seed in seed_range(ci=20, soak=300):
         found = explored(seed)
         with monkeypatch.context() as without:
             without.setattr(HandlerSystem, "listener", lambda self, process: None)

@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import pytest
+from soaking import in_soak, scaled
 
 from poqi import Process, Protocol, timer
 from poqi_checker.actors.effort.sweep import TOO_MANY_LIES
@@ -126,7 +127,7 @@ MISTAKES = {
     "hotstuff-lock": (HOTSTUFF, "return not self.lock or", "return True or"),
 }
 """Name -> the source of a protocol, a check in it, and what is left without the check."""
-QUICK = "broadcast-value", "broadcast-only-the-first"
+IN_CI = "broadcast-value", "broadcast-only-the-first", "notaries-distinct"
 
 
 def protocol_in(source: str) -> Protocol:
@@ -135,12 +136,8 @@ def protocol_in(source: str) -> Protocol:
     return names["protocol"]
 
 
-def cases(names) -> list:
-    return [pytest.param(it, marks=() if it in QUICK else pytest.mark.long) for it in names]
-
-
 @pytest.mark.slow
-@pytest.mark.parametrize("name", cases(MISTAKES))
+@pytest.mark.parametrize("name", scaled(ci=IN_CI, soak=MISTAKES))
 def test_a_liar_breaks_a_protocol_that_lacks_one_check(name: str) -> None:
     source, check, rest = MISTAKES[name]
     assert source.count(check) == 1
@@ -151,7 +148,8 @@ def test_a_liar_breaks_a_protocol_that_lacks_one_check(name: str) -> None:
     protocol_in(source).replay(result.run, result.name)
 
 
-@pytest.mark.parametrize("name", cases(["broadcast", "notaries", "hotstuff"]))
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["broadcast", *in_soak("notaries", "hotstuff")])
 def test_the_protocol_with_all_checks_holds(name: str) -> None:
     found = protocol_in(MISTAKES[f"{name}-value"][0]).check()
     assert [(it.verdict.value, it.reason) for it in found.results] == [("holds", None)]
@@ -202,7 +200,7 @@ def lies_alone(relays) -> bool:
     return [(it.me, it.has_spoken) for it in relays] == [(0, False), (1, True)]
 
 
-@pytest.mark.parametrize("engine", [pytest.param("auto", marks=pytest.mark.long), "full"])
+@pytest.mark.parametrize("engine", ["full", *in_soak("auto")])
 def test_a_liar_whose_lies_grow_does_not_keep_the_last_from_its_turn(engine: str) -> None:
     (result,) = (
         Protocol([Relay] * 3, liars=1, never={"it": lies_alone})

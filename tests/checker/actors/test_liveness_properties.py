@@ -9,9 +9,9 @@ from random import Random
 
 import networkx as nx
 import pytest
-from bounded_time import for_a_while
 from plain_explorer import PlainExplorer, World
 from random_system import LETTERS, ForgetfulObserver, Occurrence, RandomSystem
+from soaking import seed_range
 
 from poqi_checker.actors.properties.liveness import (
     LabellingObserver,
@@ -23,9 +23,6 @@ from poqi_checker.engine import level_work
 from poqi_checker.engine.compiled import machine_code
 from poqi_checker.engine.hybrid import FastSearch
 from poqi_checker.engine.transition_table import Tables
-
-SEEDS = range(60)
-MANY_SEEDS = range(1_000, 4_000)
 
 
 def random_condition(random: Random, processes: int) -> Callable[[Sequence[str]], bool]:
@@ -92,9 +89,8 @@ def least_steps(plain: PlainExplorer, wanted: LivenessProperty[str]) -> tuple[in
     return min(found, default=None), not all(covered.values())
 
 
-@pytest.mark.parametrize("seeds", [SEEDS, pytest.param(MANY_SEEDS, marks=pytest.mark.long)])
 def test_violated_liveness_properties_are_those_of_a_simple_search(
-    seeds: range, monkeypatch: pytest.MonkeyPatch
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     broken = for_ever = 0
     monkeypatch.setattr(level_work, "_FEWEST_STATES", 3)
@@ -102,10 +98,7 @@ def test_violated_liveness_properties_are_those_of_a_simple_search(
     monkeypatch.setattr(level_work, "_STATES_BEFORE_LIVENESS", 0)
     monkeypatch.setattr(machine_code, "are_ready", lambda **kind: True)
 
-    def has_seen_enough() -> bool:
-        return broken > 30 and for_ever > 4
-
-    for seed in for_a_while(seeds, has_seen_enough):
+    for seed in seed_range(ci=60, soak=1_000):
         random = Random(seed)
         system = RandomSystem(random)
         observer = ForgetfulObserver("last", ())
@@ -130,4 +123,5 @@ def test_violated_liveness_properties_are_those_of_a_simple_search(
                 assert (name in found.unknown) == (one is None and beyond)
                 broken += one is not None
                 for_ever += one is not None and bool(one.for_ever)
-    assert has_seen_enough()
+    assert broken > 30
+    assert for_ever > 4

@@ -12,6 +12,7 @@ from random import Random
 from textwrap import indent
 
 import pytest
+from soaking import seed_range
 
 from poqi import Process, Protocol, timer
 from poqi_checker.budget import Budget
@@ -151,10 +152,9 @@ def compared(protocol: Protocol) -> Iterator[str]:
                 yield f"{kind} with logs" if any("as a log" in it for it in found.notes) else kind
 
 
-@pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 30), marks=pytest.mark.long)])
-def test_what_is_proved_holds_in_the_plain_search(seeds: range, tmp_path: Path) -> None:
+def test_what_is_proved_holds_in_the_plain_search(tmp_path: Path) -> None:
     proved = Counter[str]()
-    for seed in seeds:
+    for seed in seed_range(ci=2, soak=30):
         print("seed", seed)
         proved.update(compared(loaded(random_source(seed), tmp_path / f"protocol_{seed}.py")))
     print(proved)
@@ -210,12 +210,12 @@ def is_proved(protocol: Protocol) -> bool:
     return found.verdict.value == "holds" and "as a log: votes" in found.notes[-1]
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_brachas_broadcast_with_four_nodes_is_proved_with_totality(tmp_path: Path) -> None:
     assert is_proved(loaded(BROADCAST.format(readies=3), tmp_path / "broadcast.py"))
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_totality_is_not_proved_if_a_node_delivers_too_early(tmp_path: Path) -> None:
     protocol = loaded(BROADCAST.format(readies=2), tmp_path / "broadcast.py")
     assert is_proved(protocol.only(["two values"]))

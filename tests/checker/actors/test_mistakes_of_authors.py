@@ -674,7 +674,7 @@ def test_a_late_message_that_is_never_dealt_with_is_reported(
     assert "TimeoutError" in run.steps[-1].changes[0]
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_messages_that_double_do_not_hold_up_the_answer() -> None:
     class Echo(Process):
         def start(self):

@@ -13,6 +13,7 @@ from types import SimpleNamespace
 from typing import Any, NamedTuple
 
 import pytest
+from soaking import seed_range
 
 from poqi import Process, Protocol, timer
 
@@ -131,11 +132,8 @@ def content(held: dict[str, Any]) -> str:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "seeds", [range(150), pytest.param(range(150, 1_500), marks=pytest.mark.long)]
-)
-def test_every_state_is_that_of_a_plain_program(seeds: range) -> None:
-    for seed in seeds:
+def test_every_state_is_that_of_a_plain_program() -> None:
+    for seed in seed_range(ci=150, soak=1_500):
         first = Random(seed).choices(MAKERS, k=3)
         plain = {f"value {number}": make() for number, make in enumerate(first)}
         expected = [content(plain)]

@@ -4,6 +4,7 @@ import runpy
 from pathlib import Path
 
 import pytest
+from soaking import in_soak, scaled
 
 from poqi import Process, Protocol
 from poqi_checker.actors.processes.process import Turn
@@ -21,10 +22,12 @@ def protocol(file: str, name: str) -> Protocol:
     ("file", "name"),
     [
         ("register", "highest_timestamp"),
-        pytest.param("ibft", "small_quorum", marks=pytest.mark.long),
-        pytest.param("bracha", "no_amplification", marks=pytest.mark.long),
-        pytest.param("pbft", "no_commits", marks=pytest.mark.long),
-        pytest.param("tendermint", "two_liars", marks=pytest.mark.long),
+        *in_soak(
+            ("ibft", "small_quorum"),
+            ("bracha", "no_amplification"),
+            ("pbft", "no_commits"),
+            ("tendermint", "two_liars"),
+        ),
     ],
 )
 def test_a_check_finds_a_flaw_whose_run_replays(file: str, name: str) -> None:
@@ -34,10 +37,11 @@ def test_a_check_finds_a_flaw_whose_run_replays(file: str, name: str) -> None:
     protocol(file, name).replay(result.run, result.name)
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize("file", sorted(path.stem for path in MODELS.glob("*.py")))
 def test_random_runs_find_nothing_in_a_repaired_protocol(file: str) -> None:
-    assert protocol(file, "repaired").simulate(300) == (None, 300)
+    runs = scaled(ci=10, soak=300)
+    assert protocol(file, "repaired").simulate(runs) == (None, runs)
 
 
 class Script:

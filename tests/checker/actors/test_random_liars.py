@@ -7,11 +7,13 @@ from collections import Counter, defaultdict, deque
 from dataclasses import dataclass, field
 from enum import Enum
 from fractions import Fraction
+from itertools import product
 from pathlib import Path
 from typing import NamedTuple
 from xml.etree import ElementTree
 
 import pytest
+from soaking import scaled
 
 from poqi import Process, Protocol, timer
 from poqi_checker.actors.processes.freeze import Strict, freeze
@@ -152,18 +154,15 @@ def voting(spelling: str, container: str, mistake: str = "") -> Protocol:
     return Protocol([Leader, *[Voter] * 3], liars=1, may_lie=Leader, never=never)
 
 
-def spelled_both_ways() -> list[object]:
-    """Return every pair of a spelling and a container; all but a few are long."""
-    quick = {("tuple", "frozenset"), ("dict", "dict"), ("dataclass", "list")}
-    return [
-        pytest.param(one, other, marks=() if (one, other) in quick else pytest.mark.long)
-        for one in SPELLINGS
-        for other in CERTIFICATES
-    ]
+SPELLED = scaled(
+    ci=[("tuple", "frozenset"), ("dict", "dict"), ("dataclass", "list")],
+    soak=list(product(SPELLINGS, CERTIFICATES)),
+)
+"""Pairs of a spelling and a container."""
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("spelling", "container"), spelled_both_ways())
+@pytest.mark.parametrize(("spelling", "container"), SPELLED)
 def test_liars_build_certificates_also_empty_ones_but_forge_none(spelling, container) -> None:
     for mistake in ("votes twice", "takes no votes"):
         assert voting(spelling, container, mistake).simulate(3_000)[0] is not None, mistake
@@ -350,7 +349,7 @@ def test_an_undetermined_answer_counts_the_runs_and_names_what_has_the_most_valu
     assert "the message hello (6)" in note
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_random_runs_do_not_depend_on_the_hash_seed() -> None:
     program = (
         "from collections import Counter; from test_random_liars import voting; c = Counter(); "
@@ -362,6 +361,6 @@ def test_random_runs_do_not_depend_on_the_hash_seed() -> None:
         subprocess.check_output(
             [sys.executable, "-c", program], env={"PYTHONHASHSEED": seed, "PYTHONPATH": path}
         )
-        for seed in "123"
+        for seed in scaled(ci="12", soak="123")
     }
     assert len(outputs) == 1

@@ -3,22 +3,14 @@
 The plain search (``plain_protocol.py``) is slow, but easy to review.  The tests compare the verdict
 on each property, the length of the counterexample, and the number of states, and they replay each
 counterexample.  The protocols have every kind of container, object, network, fault and property.
-To test new random protocols for an hour, run
-
-    export PYTHONPATH=tests/checker/helpers
-    python tests/checker/actors/test_random_protocols.py --seconds 3600
 """
 
-import argparse
-import sys
-import time
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 from copy import deepcopy
 from dataclasses import replace
 from itertools import count
-from random import SystemRandom
 from tempfile import TemporaryDirectory
 from typing import Any
 
@@ -27,6 +19,7 @@ from plain_network import Environment
 from plain_protocol import Actor, PlainSearch, TooManyStatesError, lies_from, signatures
 from plain_verdicts import expected, plain_searches, with_invented_numbers
 from random_protocols import VALUES, RandomProtocol, draw, draw_for_proof
+from soaking import seed_range
 
 from poqi import Process, Protocol, timer
 from poqi_checker import budget
@@ -49,7 +42,7 @@ from poqi_traces.custom.trace import ToldRun
 
 WAYS = ("auto", "full", "fast", "dropping", "in parts", "by splitting")
 """Three engines, ``fast`` with dead messages dropped, a saved search, and a proof by splitting."""
-SEEDS = range(90)
+SEEDS = seed_range(ci=90, soak=1_800)
 
 covered = Counter[str]()
 """How many of the compared protocols had each feature, or met each reduction."""
@@ -350,44 +343,3 @@ def difference(seed: int) -> str | None:
 def test_verdicts_are_those_of_a_plain_search(way: str) -> None:
     seeds = SEEDS[WAYS.index(way) :: len(WAYS)]
     assert {seed: found for seed in seeds if (found := difference(seed))} == {}
-
-
-@pytest.mark.long
-def test_verdicts_are_those_of_a_plain_search_for_a_minute() -> None:
-    assert compare(60, SEEDS.stop) == {}
-
-
-def compare(seconds: float, first: int) -> dict[int, str]:
-    """Compare the checker with a plain search on random protocols for ``seconds``.
-
-    Seeds count up from ``first``.  Returns a description of each difference, by seed.
-    """
-    ends, found = time.monotonic() + seconds, dict[int, str]()
-    for seed in count(first):
-        is_over = time.monotonic() > ends
-        if is_over or not (seed - first + 1) % 1_000:
-            kinds = ", ".join(f"{name} {times:,}" for name, times in covered.most_common())
-            print(
-                f"{seed - first:,} from seed {first} on, {len(found)} differ; {kinds}", flush=True
-            )
-        if is_over:
-            break
-        try:
-            differs = difference(seed)
-        except Exception as error:
-            differs = repr(error)
-        if differs:
-            found[seed] = differs
-            print(f"seed {seed}: {differs}", flush=True)
-    return found
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
-    parser.add_argument("--seconds", type=float, default=60, help="how long (60)")
-    parser.add_argument("--seed", type=int, help="of the first protocol (another one each time)")
-    arguments = parser.parse_args()
-    seed = SystemRandom().randrange(10**9) if arguments.seed is None else arguments.seed
-    sys.exit(bool(compare(arguments.seconds, seed)))

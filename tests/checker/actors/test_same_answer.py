@@ -13,6 +13,7 @@ import pytest
 from plain_protocol import TooManyStatesError
 from plain_verdicts import plain_searches
 from random_protocols import draw
+from soaking import scaled, seed_range
 from test_random_protocols import protocol_of
 
 from poqi_checker.actors.search import engines
@@ -56,10 +57,9 @@ def differs(seed: int) -> bool:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seeds", [range(3), pytest.param(range(3, 60), marks=pytest.mark.long)])
-def test_random_protocols_get_the_same_answer_without_numba_on_a_slow_machine(seeds: range) -> None:
+def test_random_protocols_get_the_same_answer_without_numba_on_a_slow_machine() -> None:
     pytest.importorskip("numba")
-    assert list(filter(differs, seeds)) == []
+    assert list(filter(differs, seed_range(ci=3, soak=60))) == []
 
 
 VOTERS = """
@@ -111,8 +111,8 @@ def printed(file: Path, machine: str, hash_seed: int, *options: str) -> dict[str
     return {name: fields[name] for name in ("results", "scope")}
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("question", QUESTIONS)
+@pytest.mark.slow
+@pytest.mark.parametrize("question", scaled(ci=QUESTIONS[1:2], soak=QUESTIONS))
 def test_the_command_prints_the_same_on_another_machine(question: str, tmp_path: Path) -> None:
     file = tmp_path / "voters.py"
     file.write_text(VOTERS % question)

@@ -10,8 +10,8 @@ from importlib import import_module, invalidate_caches
 from pathlib import Path
 from typing import NamedTuple
 
-import bounded_time
 import pytest
+import soaking
 
 from poqi import Process, Protocol, timer
 from poqi.main import main
@@ -347,7 +347,7 @@ def test_a_search_that_names_no_files_is_resumed_only_for_a_single_file(tmp_path
 
 class Importer(Process):
     def start(self):
-        self.seconds = bounded_time.SECONDS
+        self.seed = soaking.SOAK_SEED
 
 
 MOVABLE = {

@@ -11,6 +11,7 @@ from types import SimpleNamespace
 from typing import NamedTuple
 
 import pytest
+from soaking import seed_range
 
 from poqi import Process, Protocol, timer
 from poqi_checker.budget import Budget
@@ -115,17 +116,14 @@ SHORT = {"first_turn": 100, "longer_turn": 2, "shorter_runs": 0, "afterwards": 1
 SOON = {"search_patience": 0, "short_search": 0, "stalled": 1, "random_first_with_liars": 0}
 
 
-@pytest.mark.parametrize(
-    "seeds", [range(30), pytest.param(range(30, 400), marks=pytest.mark.long)], ids=str
-)
 # One method could hide a mistake of another, by being faster.
 @pytest.mark.parametrize(
     "methods",
     [Shares().methods, pytest.param(("searches", "goals"), marks=pytest.mark.slow)],
     ids=" ".join,
 )
-def test_turns_do_not_change_a_verdict(seeds: range, methods: tuple[str, ...]) -> None:
+def test_turns_do_not_change_a_verdict(methods: tuple[str, ...]) -> None:
     shares = Shares(methods, **SHORT, **SOON)
-    for seed in seeds:
+    for seed in seed_range(ci=30, soak=400):
         found = protocol_of(table := draw(seed)).check(budget=Budget(shares=shares))
         assert found.verdict.value == plain_verdict(table), seed

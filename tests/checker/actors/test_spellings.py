@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 import pytest
+from soaking import in_soak, scaled
 from spellings import WITH_OBJECTS, chain, digest_of, register, voting
 
 from poqi import Process, Protocol
@@ -20,12 +21,19 @@ VARIANTS = [
     *((register, it) for it in ("", "same time", "higher time")),
 ]
 """A protocol with its mistake, which is empty for the correct one."""
-QUICK = {
+IN_CI = [
     (voting, "empty passes", 3),
     (register, "higher time", 0),
     (register, "same time", 2),
     (register, "same time", WITH_OBJECTS + 3),
-}
+    *(pytest.param(*it, 1, marks=pytest.mark.slow) for it in VARIANTS),
+]
+IN_SOAK = [
+    (*it, seed)
+    for it in VARIANTS
+    for seed in (*range(8), *range(WITH_OBJECTS, WITH_OBJECTS + 4))
+    if it != (chain, "") or seed in (0, 1, WITH_OBJECTS + 3)
+]
 
 
 def searches() -> Budget:
@@ -37,15 +45,7 @@ def without_random_runs() -> Budget:
     return Budget(first=True, shares=Shares(("searches", "proof"), shorter_runs=0))
 
 
-@pytest.mark.parametrize(
-    ("make", "mistake", "seed"),
-    [
-        pytest.param(*it, seed, marks=() if (*it, seed) in QUICK else pytest.mark.long)
-        for it in VARIANTS
-        for seed in (*range(8), *range(WITH_OBJECTS, WITH_OBJECTS + 4))
-        if it != (chain, "") or seed in (0, 1, WITH_OBJECTS + 3)
-    ],
-)
+@pytest.mark.parametrize(("make", "mistake", "seed"), scaled(IN_CI, IN_SOAK))
 def test_every_spelling_has_the_same_verdict(make, mistake: str, seed: int) -> None:
     spelling, protocol = make(seed, mistake)
     (result,) = protocol.check(budget=without_random_runs()).results
@@ -55,8 +55,8 @@ def test_every_spelling_has_the_same_verdict(make, mistake: str, seed: int) -> N
         make(seed, mistake)[1].replay(result.run, result.name)
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("seed", [10, 13, 15, WITH_OBJECTS + 3])
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [10, *in_soak(13, 15, WITH_OBJECTS + 3)])
 def test_random_runs_alone_have_these_verdicts_too(seed: int) -> None:
     for make, mistake in VARIANTS:
         spelling, protocol = make(seed, mistake)

@@ -192,8 +192,7 @@ def test_the_bully_election_needs_its_timers_to_wait(bully) -> None:
     assert "a timer fires only when no message between correct processes" in found.scope
 
 
-@pytest.mark.long
-@pytest.mark.small_tlc
+@pytest.mark.slow
 def test_tlc_finds_the_same_states_of_the_bully_election(bully, tmp_path: Path) -> None:
     if tlc.missing():
         pytest.skip(tlc.missing())

@@ -6,6 +6,7 @@ from functools import partial
 
 import pytest
 from edited_functions import edit
+from soaking import in_soak
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
@@ -61,8 +62,7 @@ def refutation(found) -> str:
         slow(Config(1, 0, SYNCHRONOUS)),
         slow(replace(BALLOTS, proofs=2)),
         slow(Config(100, 33, HARDENED)),
-        pytest.param(Config(40, 19, SYNCHRONOUS), marks=pytest.mark.long),
-        *(pytest.param(Config(n, 1, HARDENED), marks=pytest.mark.long) for n in (5, 6, 7)),
+        *in_soak(Config(40, 19, SYNCHRONOUS), *(Config(n, 1, HARDENED) for n in (5, 6, 7))),
     ],
     ids=lambda config: f"{config.readings.agree_on}-{config.nodes}-{config.proofs}",
 )

@@ -6,8 +6,8 @@ Both are evaluated on random states of the model, with three nodes, three ballot
 from itertools import product
 from random import Random
 
-import pytest
 import z3
+from soaking import scaled
 
 from poqi_checker.poqi_protocol.conformance.guards import GUARDS, is_true
 from poqi_checker.poqi_protocol.proofs import agreement
@@ -71,10 +71,9 @@ def by_z3(guard, values, state) -> bool:
     return solver.check() == z3.sat
 
 
-@pytest.mark.parametrize("count", [3, pytest.param(60, marks=pytest.mark.long)])
-def test_each_guard_is_true_where_z3_says_so(count: int) -> None:
+def test_each_guard_is_true_where_z3_says_so() -> None:
     random, seen = Random(0), set()
-    for action, _ in product(agreement.ACTIONS, range(count)):
+    for action, _ in product(agreement.ACTIONS, range(scaled(ci=3, soak=60))):
         state = RandomState(random)
         values = {variable: random.choice(state.values_of(variable)) for variable in SORTS}
         truth = is_true(GUARDS[action.name], values, state)

@@ -7,6 +7,7 @@ from random import Random
 
 import pytest
 import z3
+from soaking import scaled
 
 from poqi_checker.poqi_protocol.proofs.median import ASCENDING, COUNT, IS_SUPPORTED, MEDIAN, SUPPORT
 from poqi_checker.poqi_protocol.proofs.plurality import can_win, must_win
@@ -58,8 +59,8 @@ def test_the_quorum_of_the_profile_is_the_least_above_half_of_n_and_f(
     assert Config(nodes, faults, PAPER).quorum == 2 * faults + 1
 
 
-@pytest.mark.long
-@pytest.mark.parametrize(("nodes", "faults"), sizes(10))
+@pytest.mark.slow
+@pytest.mark.parametrize(("nodes", "faults"), sizes(scaled(ci=5, soak=10)))
 def test_a_primary_in_the_evidence_is_accepted_rejected_or_passed_as_the_formulas_say(
     nodes: int, faults: int
 ) -> None:

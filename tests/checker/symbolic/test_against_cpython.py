@@ -10,6 +10,7 @@ from random import Random
 
 import pytest
 from edited_functions import run_source
+from soaking import seed_range
 
 from poqi_checker.symbolic.executor import Executor
 from poqi_checker.symbolic.solver import Solver
@@ -183,12 +184,9 @@ class Programs:
         return f"{start}items = alias = [c, a]\n{self.block(2)}{end}"
 
 
-@pytest.mark.parametrize(
-    "seeds", [range(40), pytest.param(range(40, 1200), marks=pytest.mark.long)]
-)
-def test_random_programs_do_what_they_do_in_cpython(seeds) -> None:
+def test_random_programs_do_what_they_do_in_cpython() -> None:
     seen = Counter()
-    for seed in seeds:
+    for seed in seed_range(ci=40, soak=1_200):
         random = Random(seed)
         source = Programs(random).whole()
         inputs = [[random.randint(-2, 3) for _ in range(3)] for _ in range(4)]

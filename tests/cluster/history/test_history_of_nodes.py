@@ -177,7 +177,7 @@ def test_a_full_disk_stops_the_node_and_loses_no_answer(tmp_path):
     assert found >= sum(len(one.result().labels) for one in asked if one.done()) > 0
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_node_joins_after_pruning_and_the_history_still_extends_an_earlier_head(tmp_path):
     create_single(tmp_path)
     heads = []

@@ -1,7 +1,4 @@
-"""Nodes in processes of their own keep every answer, through kills, changes and an upgrade.
-
-``POQI_SOAK_SECONDS`` sets the length of the run with kills; ten minutes are ``600``.
-"""
+"""Nodes in processes of their own keep every answer, through kills, changes and an upgrade."""
 
 import json
 import os
@@ -18,6 +15,7 @@ import pytest
 from clients_without_pause import POQI, Clients
 from cluster_world import PATIENCE, free_port
 from histories import edit
+from soaking import in_soak, scaled
 
 from poqi.client import Cluster
 from poqi_cluster.certificate import answer_bytes, certificate_text, verify
@@ -28,9 +26,10 @@ from poqi_cluster.history.tree import TILE, digest
 from poqi_cluster.inputs import request_of
 from poqi_cluster.membership.epochs import read_epochs
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.slow
 
-SECONDS = float(os.environ.get("POQI_SOAK_SECONDS", 30))
+KILLS = scaled(ci=1, soak=5)
+"""The number of kills before, between and after the changes."""
 ROOT, WITHOUT_HISTORY, WITHOUT_TIMES = Path(__file__).parents[3], "7d2d6f3d", "2c0ba706"
 WITHOUT_NOTED_LIMITS, WITHOUT_SIGNED_REPORTS = "d921bf19", "92c7ecd5"
 
@@ -116,37 +115,34 @@ def check_answers(nodes, answers):
 def test_an_audit_finds_every_answer_after_kills_and_changes_and_names_a_forger(nodes):
     draw, kills = random.Random(0), []
 
-    def kill_until(share):
-        """Kill a node every few seconds until this share of the time is over."""
-        while time.monotonic() < began + share * SECONDS:
-            time.sleep(draw.uniform(0.3, 1) * min(20, SECONDS / 10))
+    def kill_some():
+        for _ in range(KILLS):
+            time.sleep(draw.uniform(0.3, 1))
             restart(draw.choice(sorted(nodes.running)))
 
     def restart(*numbers):
         kills.extend(numbers)
         nodes.kill(*numbers)
-        time.sleep(draw.uniform(0, min(10, SECONDS / 30)))
+        time.sleep(draw.uniform(0, 0.5))
         nodes.start(*numbers)
         nodes.wait()
 
     nodes.create()
-    began = time.monotonic()
     with Clients(nodes.lab, pause=0.15) as clients:
-        kill_until(0.2)
+        kill_some()
         nodes.run("audit", "lab", "--save", "early", "--wait", PATIENCE)
         restart(0, 1, 2, 3)
-        kill_until(0.35)
         nodes.kill(1)
         shutil.rmtree(nodes.lab / "node1")
         nodes.run("replace", "lab", 1)
         nodes.start(1)
         nodes.wait()
-        kill_until(0.6)
+        kill_some()
         nodes.run("add", "lab")
-        time.sleep(SECONDS / 10)
+        time.sleep(1)
         nodes.start(4)
         nodes.wait()
-        kill_until(1)
+        kill_some()
     report = nodes.run("audit", "lab", "--since", "early", "--wait", PATIENCE)
     print(f"{len(clients.answers):,} answers, {len(kills) + 1} kills\n{report}")
     assert report.count("labels follow from their votes") == 5
@@ -173,7 +169,9 @@ def code_of(commit, folder):
     return folder
 
 
-@pytest.mark.parametrize("release", [WITHOUT_TIMES, WITHOUT_NOTED_LIMITS, WITHOUT_SIGNED_REPORTS])
+@pytest.mark.parametrize(
+    "release", [WITHOUT_TIMES, *in_soak(WITHOUT_NOTED_LIMITS, WITHOUT_SIGNED_REPORTS)]
+)
 def test_a_history_is_continued_by_an_upgrade_under_load(nodes, tmp_path, release):
     released = code_of(release, tmp_path / "released")
     nodes.create(released)
@@ -184,7 +182,9 @@ def test_a_history_is_continued_by_an_upgrade_under_load(nodes, tmp_path, releas
             nodes.start(number)
             nodes.wait()
             answered, ends = len(clients.answers), time.monotonic() + PATIENCE
-            while len(clients.answers) < answered + 30 and time.monotonic() < ends:
+            while (
+                len(clients.answers) < answered + scaled(ci=8, soak=30) and time.monotonic() < ends
+            ):
                 time.sleep(0.1)
             if number == 1:
                 nightly = "--since", "early", "--only-new", "--save", "later"

@@ -11,6 +11,7 @@ import pytest
 from cluster_world import PATIENCE, QuickModel, inputs, run_lab
 from histories import create_single, files_of, one_history
 from simulated_cluster import run_simulated
+from soaking import seed_range
 
 from poqi_cluster.history.listing import ListedInput, Listing, Selection
 from poqi_cluster.history.reader import HistoryReader
@@ -104,9 +105,8 @@ def test_waiting_requests_get_their_labels_from_the_new_model():
     asyncio.run(asyncio.wait_for(scenario(), PATIENCE))
 
 
-@pytest.mark.parametrize(
-    "seed", [pytest.param(n, marks=pytest.mark.long if n else pytest.mark.slow) for n in range(4)]
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", seed_range(ci=1, soak=4))
 def test_models_and_nodes_restart_at_random_moments(tmp_path, monkeypatch, seed):
     async def ask(lab, client):
         for number in range(60):

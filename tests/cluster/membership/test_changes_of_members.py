@@ -12,6 +12,7 @@ import pytest
 from cluster_world import Lab, check_journals, inputs, run_lab
 from msgspec import json
 from new_members import NewMember, begun
+from soaking import in_soak
 
 from poqi_cluster.certificate import CertificateError, verify
 from poqi_cluster.config import host_and_port, read_cluster
@@ -207,7 +208,7 @@ def test_a_change_that_too_few_have_approved_is_refused(tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("changes", [2, pytest.param(25, marks=pytest.mark.long)])
+@pytest.mark.parametrize("changes", [2, *in_soak(25)])
 def test_no_answer_is_lost_while_nodes_are_replaced_and_killed(tmp_path, changes):
     """In each change, one node is replaced, and another one is killed at a random moment."""
     answers = {}

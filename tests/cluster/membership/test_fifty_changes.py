@@ -1,4 +1,4 @@
-"""Operators make fifty consecutive membership changes by command, while nodes are killed."""
+"""Operators make membership changes by command, fifty in a soak, while nodes are killed."""
 
 import os
 import re
@@ -11,13 +11,14 @@ from random import Random
 import pytest
 from clients_without_pause import POQI, Clients
 from cluster_world import free_port
+from soaking import scaled
 
 from poqi.client import Cluster
 from poqi_cluster.certificate import verify
 from poqi_cluster.config import read_cluster, read_node_file
 from poqi_cluster.membership.epochs import read_epochs
 
-CHANGES = int(os.environ.get("POQI_CHANGES", "12"))
+CHANGES = scaled(ci=2, soak=50)
 SECONDS = 1500
 """Timeout of the test in seconds, long enough for the slowest machine."""
 
@@ -134,9 +135,8 @@ class Cloud:
             process.wait()
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_no_answer_is_lost_in_many_changes_of_members_while_nodes_are_killed(tmp_path):
-    """The environment variable ``POQI_CHANGES`` sets the number of changes, such as 50."""
     (tmp_path / "quick.py").write_text(MODEL)
     lab, port = tmp_path / "lab", str(free_port(20))
     subprocess.run([*POQI, "create", lab, "--model", "quick:first", "--port", port], check=True)

@@ -23,7 +23,7 @@ from poqi_cluster.network.tls import client_context
 from poqi_cluster.node import replies
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_an_operator_of_all_nodes_needs_one_command_for_each_change(tmp_path, capsys):
     async def scenario(operators):
         lab, folder = operators.lab, operators.lab.folder

@@ -44,7 +44,7 @@ REVIEWS = {
 SENTIMENTS = ("negative", "positive")
 
 
-@pytest.mark.long
+@pytest.mark.torch
 def test_a_network_that_reads_reviews(folder: Path) -> None:
     pytest.importorskip("sentence_transformers")
     assert labels_by("nearest", folder, list(REVIEWS), SENTIMENTS) == tuple(REVIEWS.values())

@@ -6,6 +6,7 @@ from random import Random
 import numpy as np
 import pytest
 from cluster_world import inputs, run_lab
+from soaking import seed_range
 
 from poqi_cluster.node import loop, requests, timeouts
 from poqi_cluster.server.health import health_of
@@ -116,8 +117,8 @@ def test_a_long_request_does_not_wait_for_a_node_that_is_gone(tmp_path):
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", seed_range(ci=1, soak=3))
 def test_nothing_waits_after_random_outages_and_repeated_inputs(tmp_path, seed):
     async def scenario(lab):
         random = Random(seed)

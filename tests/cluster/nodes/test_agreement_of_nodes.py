@@ -11,6 +11,7 @@ import pytest
 from cluster_world import Lab, check_journals, free_port, has_signed, inputs, run_lab
 from histories import stop_the_clock
 from msgspec import json, structs
+from soaking import in_soak
 
 import poqi_traces
 from poqi_cluster.admin.create import create
@@ -125,7 +126,7 @@ def test_a_dead_leader_costs_one_change_of_ballot(
     assert ballots == {1}
 
 
-@pytest.mark.parametrize("kills", [6, pytest.param(100, marks=pytest.mark.long)])
+@pytest.mark.parametrize("kills", [6, *in_soak(100)])
 def test_nodes_that_are_killed_at_random_moments_go_on_where_they_were(
     tmp_path: Path, kills: int
 ) -> None:
@@ -234,7 +235,7 @@ def test_one_question_gets_a_node_the_proofs_of_all_batches_whatever_their_sizes
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_node_that_was_away_for_longer_than_proofs_are_kept_takes_the_others_state(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -169,7 +169,7 @@ def test_an_input_that_breaks_models_costs_its_own_client_an_answer_and_no_other
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.usefixtures("_impatient")
 def test_nodes_that_waited_alone_for_long_meet_the_others_again(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:

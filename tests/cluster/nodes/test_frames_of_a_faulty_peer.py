@@ -16,6 +16,7 @@ from histories import audit_of, one_history
 from msgspec import json, msgpack, structs
 from mutations import mutated
 from new_members import NewMember, begun
+from soaking import scaled, seed_range
 
 from poqi_cluster.history.transfer import entries_after
 from poqi_cluster.history.tree import digest, leaf_bytes, read_leaf
@@ -234,10 +235,8 @@ async def offer_entries(lab, random, count):
             await asyncio.sleep(0.002)
 
 
-@pytest.mark.parametrize(
-    ("seed", "rounds"), [(0, 1), *(pytest.param(n, 30, marks=pytest.mark.long) for n in (1, 2, 3))]
-)
-def test_random_changes_to_frames_of_every_kind_stop_nobody(tmp_path, seed, rounds):
+@pytest.mark.parametrize("seed", seed_range(ci=1, soak=3))
+def test_random_changes_to_frames_of_every_kind_stop_nobody(tmp_path, seed):
     async def scenario(lab):
         random = Random(seed)
         lab.start(0, 1, 2, 3)
@@ -247,7 +246,7 @@ def test_random_changes_to_frames_of_every_kind_stop_nobody(tmp_path, seed, roun
             await lab.ask(1, label, at=label)
         await one_history(lab)
         heard, before = [*heard], settings(lab)
-        for number in range(rounds):
+        for number in range(scaled(ci=1, soak=30)):
             for kind, frames in frames_of_every_kind(lab, heard).items():
                 for _ in range(300 if kind is wire.MessageFrame else 25):
                     tell(lab.nodes[0], mutated(packed(random.choice(frames)), random))

@@ -7,6 +7,7 @@ import pytest
 from cluster_world import PATIENCE, QuickModel, free_port, run_lab
 from histories import stop_the_clock
 from msgspec import json
+from soaking import in_soak
 
 from poqi_cluster.admin.create import create
 from poqi_cluster.inputs import MOST_BYTES, MOST_INPUTS
@@ -26,10 +27,8 @@ LARGE = [(1, MOST_BYTES), (MOST_INPUTS, MOST_BYTES // MOST_INPUTS)]
         (1, 0, SMALL + LARGE),
         pytest.param(2, 0, SMALL + LARGE, marks=pytest.mark.slow),
         pytest.param(3, 0, SMALL, marks=pytest.mark.slow),
-        *(
-            pytest.param(nodes, faults, SMALL + LARGE, marks=pytest.mark.long)
-            for nodes, faults in [(3, 0), (4, 0), (4, 1), (5, 1)]
-        ),
+        pytest.param(4, 1, SMALL + LARGE, marks=pytest.mark.slow),
+        *in_soak((3, 0, SMALL + LARGE), (4, 0, SMALL + LARGE), (5, 1, SMALL + LARGE)),
     ],
 )
 def test_requests_up_to_the_limits_are_answered(tmp_path, nodes, faults, shapes):
@@ -55,7 +54,7 @@ def test_a_proposal_with_the_longest_numbers_is_not_too_long(nodes):
     assert largest_size(BatchFrame(0, ()), nodes * MOST_INPUTS) == 1 << 20
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_sixteen_nodes_decide_the_largest_batch_of_numbers(tmp_path, monkeypatch):
     """Their votes take more than a megabyte."""
     monkeypatch.setattr(timeouts, "_LEAST_PATIENCE", 60)  # All nodes share one thread.

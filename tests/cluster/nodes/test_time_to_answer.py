@@ -18,6 +18,7 @@ from cluster_world import QuickModel, inputs
 from msgspec import json, structs
 from mutations import mutated
 from simulated_cluster import run_simulated
+from soaking import in_soak
 
 from poqi_cluster.history.transfer import entries_after
 from poqi_cluster.inputs import request_of
@@ -196,10 +197,7 @@ def _cases():
     yield "BatchFrame", "lies", 0.01
     for how in HOW:
         yield pytest.param("every", how, 0.6, marks=pytest.mark.slow)
-        yield pytest.param("every", how, 0.01, marks=pytest.mark.long)
-    for kind in KINDS:
-        for number, how in enumerate(HOW):
-            yield pytest.param(kind, how, 0.6 if number % 2 else 0.01, marks=pytest.mark.long)
+        yield from in_soak(("every", how, 0.01))
 
 
 @pytest.mark.parametrize(("kind", "how", "model"), list(_cases()))

@@ -108,7 +108,7 @@ def test_a_node_that_missed_more_than_it_is_told_at_a_time_asks_again(tmp_path, 
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_node_that_was_away_for_long_is_told_everything(tmp_path):
     async def scenario(lab):
         await lab.kill(3)

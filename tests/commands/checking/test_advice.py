@@ -7,6 +7,7 @@ import sys
 from itertools import product
 
 import pytest
+from soaking import in_soak
 
 from poqi.main import main
 from poqi_checker.actors.search import engines
@@ -46,16 +47,18 @@ def test_the_advice_without_faults(capsys) -> None:
     assert refused_advice("-n 4 -f 1 --profile hardened --fault none", capsys) == []
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     "protocol",
     [
-        *PROTOCOLS,
-        "-n 3 -f 1 --profile experiments",
-        "-n 2 -f 0 --profile literal",
-        "-n 3 -f 1 --profile hardened",
-        "-n 2 -f 1 --profile synchronous --network rounds",
-        "-n 4 -f 1 --profile hardened --reading outcome=median",
+        PROTOCOLS[0],
+        *in_soak(
+            *PROTOCOLS[1:],
+            "-n 3 -f 1 --profile experiments",
+            "-n 2 -f 0 --profile literal",
+            "-n 3 -f 1 --profile hardened",
+            "-n 2 -f 1 --profile synchronous --network rounds",
+            "-n 4 -f 1 --profile hardened --reading outcome=median",
+        ),
     ],
 )
 def test_the_advice_for_every_network_and_fault(protocol, capsys) -> None:

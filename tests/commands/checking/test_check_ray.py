@@ -25,10 +25,12 @@ def words(text: str) -> list[str]:
 
 SPLIT = words("-n 3 -f 1 --views 1 --predictions ?AA --reading check_final=no")
 LONG = words("-n 4 -f 1 --views 2 --predictions ?AAB --property agreement")
-needs_ray = pytest.mark.skipif(find_spec("ray") is None, reason="needs ray: pip install '.[ray]'")
+pytestmark = [
+    pytest.mark.torch,
+    pytest.mark.skipif(find_spec("ray") is None, reason="needs ray: pip install '.[ray]'"),
+]
 
 
-@needs_ray
 def test_they_give_the_counts_and_verdicts_of_one_process(capsys: Capture) -> None:
     answers = []
     for more in (["--engine", "fast"], ["--ray"]):
@@ -41,7 +43,6 @@ def test_they_give_the_counts_and_verdicts_of_one_process(capsys: Capture) -> No
     assert answers[0] == answers[1]
 
 
-@needs_ray
 def test_a_partition_that_ray_ended_to_save_memory_is_one_that_died() -> None:
     import ray
 
@@ -69,8 +70,6 @@ def is_worker(pid: int) -> bool:
     return False
 
 
-@pytest.mark.long
-@needs_ray
 def test_the_others_take_over_from_a_worker_that_is_killed() -> None:
     process = subprocess.Popen(
         [sys.executable, "-m", "poqi", "check", *LONG, "--ray"],
@@ -96,8 +95,6 @@ def test_the_others_take_over_from_a_worker_that_is_killed() -> None:
     assert "agreement  holds" in out
 
 
-@pytest.mark.long
-@needs_ray
 def test_what_ray_prints_does_not_get_into_the_answer(capsys: Capture) -> None:
     from poqi.checking.distributed import connected
 

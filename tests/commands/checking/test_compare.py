@@ -98,7 +98,7 @@ def test_a_reading_is_compared_without_a_repository(tmp_path: Path) -> None:
     assert "neither a commit nor a folder" in unknown.stderr
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_each_sentence_is_about_the_run_that_its_command_shows(tmp_path: Path) -> None:
     def poqi(*words: str) -> str:
         command = [sys.executable, "-m", "poqi", *words]

@@ -16,6 +16,7 @@ from urllib.request import urlopen
 
 import pytest
 from served_explorer import Explorer, exploring, words
+from soaking import in_soak, seed_range
 from trace_runs import by_name
 
 import poqi_traces
@@ -49,13 +50,13 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Explorer]:
         yield explorer
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize("network", ["asynchronous", "rounds"])
-@pytest.mark.parametrize("profile", ["paper", "literal", "hardened"])
+@pytest.mark.parametrize("profile", ["paper", *in_soak("literal", "hardened")])
 def test_a_choice_leads_to_the_step_that_its_text_describes(network: str, profile: str) -> None:
     predictions = "?AAB" if profile == "literal" else "?AAB,?ABA"
     with exploring(*options(predictions, f"--network {network} --profile {profile}")) as explorer:
-        for seed in range(3):
+        for seed in seed_range(ci=1, soak=3):
             chance, walk = random.Random(seed), "0"
             while walk.count(".") < 24 and (offered := list(explorer.offered(walk).items())):
                 ends = [link for link in offered if re.fullmatch(r"round \d+ ends", link[1])]

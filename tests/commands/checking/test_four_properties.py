@@ -103,7 +103,7 @@ def test_side_by_side_a_limit_gives_no_verdict(capsys) -> None:
     assert "leave out --network" in capsys.readouterr().err
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_side_by_side_each_violation_has_a_command_that_shows_it(capsys) -> None:
     assert main(["compare", "--paper", "--json"]) == 0
     report = json.loads(capsys.readouterr().out)

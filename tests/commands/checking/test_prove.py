@@ -105,7 +105,7 @@ def test_the_page_about_the_proofs_has_every_theorem_and_every_conjunct() -> Non
         assert conjunct.english in page, conjunct.name
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_everything_is_proved(capsys: pytest.CaptureFixture[str]) -> None:
     document = json.loads(shown(capsys, "--json"))
     assert {entry["verdict"] for entry in document["theorems"]} == {"proved"}

@@ -30,7 +30,7 @@ def only_result(found: dict[str, object]) -> dict[str, object]:
     return result
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_violation_is_handed_over_as_a_trace_that_replays_and_shrinks(
     capsys: Capture, tmp_path: Path
 ) -> None:
@@ -105,7 +105,7 @@ def test_a_premise_that_never_occurs_is_told(capsys: Capture) -> None:
     assert "undetermined: its premise never occurred\n" in capsys.readouterr().out
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_run_that_no_trace_file_holds_is_told_by_its_number(
     capsys: Capture, tmp_path: Path
 ) -> None:

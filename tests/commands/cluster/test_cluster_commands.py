@@ -23,6 +23,7 @@ import pytest
 from cluster_folders import description_in
 from cluster_world import PATIENCE, free_port
 from msgspec import structs
+from soaking import scaled
 
 from poqi.client import Cluster, load_inputs
 from poqi.main import main
@@ -72,7 +73,7 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     assert not re.search("Traceback|SpawnProcess", said.read())
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_client_that_was_interrupted_gets_no_answer_to_another_question(
     lab: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -303,34 +304,35 @@ def _held(folder: Path) -> tuple[int, int, int]:
     return memory, files, sum(file.stat().st_size for file in folder.iterdir()) >> 20
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_under_load_with_kills_a_node_needs_no_more_and_more(tmp_path: Path) -> None:
-    """Soak test: the memory, open files and disk usage of node 0 stay bounded.
+    """The memory, open files and disk usage of node 0 stay bounded.
 
-    For 90 seconds (or ``POQI_SOAK_SECONDS``), a client sends inputs to the nodes.  Every five
-    seconds, one of the other nodes is killed and started again.
+    A client sends inputs to the nodes.  After every twenty requests, one of the other nodes is
+    killed and started again.
     """
-    seconds = float(os.environ.get("POQI_SOAK_SECONDS", "90"))
     folder = tmp_path / "lab"
     subprocess.run([*POQI, "create", folder, "--port", str(free_port(8))], check=True)
     nodes = [subprocess.Popen([*POQI, "start", folder / f"node{node}"]) for node in range(4)]
     cluster, draw = Cluster(folder), np.random.default_rng(0)
-    began, killed, held = time.monotonic(), 0.0, []
-    while (passed := time.monotonic() - began) < seconds:
-        with suppress(ClusterError):  # The nodes may still be starting.
-            cluster.classify(draw.integers(256, size=(100, 8, 8), dtype=np.uint8))
-        if passed > killed + 5:
-            killed = passed
-            victim = int(draw.integers(1, 4))
-            _kill(folder / f"node{victim}")
-            nodes[victim].wait()
-            nodes[victim] = subprocess.Popen([*POQI, "start", folder / f"node{victim}"])
-            held.append(_held(folder / "node0"))
+    held = []
+    for _ in range(scaled(ci=3, soak=30)):
+        answered = 0
+        while answered < 20:
+            assert nodes[0].poll() is None
+            with suppress(ClusterError):  # The nodes may still be starting.
+                cluster.classify(draw.integers(256, size=(100, 8, 8), dtype=np.uint8))
+                answered += 1
+        victim = int(draw.integers(1, 4))
+        _kill(folder / f"node{victim}")
+        nodes[victim].wait()
+        nodes[victim] = subprocess.Popen([*POQI, "start", folder / f"node{victim}"])
+        held.append(_held(folder / "node0"))
     decisions = cluster.status()[0]
     for node in nodes:
         node.terminate()
         node.wait()
-    print(f"after {seconds:.0f} s: {decisions}; MiB, files, MiB on disk: {held[::6]}")
+    print(f"{decisions}; MiB, files, MiB on disk: {held[::6]}")
     early, late = held[len(held) // 3], held[-1]
     assert late[0] < early[0] + 50
     assert late[1] < early[1] + 20

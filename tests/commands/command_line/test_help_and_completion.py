@@ -101,7 +101,7 @@ entry()
     assert ran.stderr == "poqi: interrupted; nothing was written\n"
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "offered"),
     [

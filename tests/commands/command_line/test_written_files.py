@@ -74,7 +74,7 @@ def test_a_verdict_needs_no_open_streams(closed: str) -> None:
     assert "error" not in ran.stderr
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_trace_file_can_be_a_standard_stream() -> None:
     def poqi(*arguments: str, given: bytes = b"") -> "subprocess.CompletedProcess[bytes]":
         command = [sys.executable, "-m", "poqi", *arguments]

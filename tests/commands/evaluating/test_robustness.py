@@ -45,7 +45,7 @@ def test_a_sentence_a_table_and_the_scope(capsys: pytest.CaptureFixture[str]) ->
     ]
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_no_attack_gets_below_the_guarantee(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["robustness", "--samples", "60", "--json"]) == 0
     result = json.loads(capsys.readouterr().out)

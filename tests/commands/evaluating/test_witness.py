@@ -8,6 +8,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 from served_explorer import exploring
+from soaking import in_soak
 
 import poqi
 import poqi_traces
@@ -76,7 +77,7 @@ def test_paper_is_certified_until_the_nodes_can_be_out_of_step(
     [
         (4, 1, 3),
         pytest.param(4, 1, 30, marks=pytest.mark.slow),
-        *(pytest.param(*one, marks=pytest.mark.long) for one in ((7, 2, 30), (7, 1, 2))),
+        *in_soak((7, 2, 30), (7, 1, 2)),
     ],
 )
 def test_witnesses_run_on_the_real_scores_and_stay_within_the_figures(

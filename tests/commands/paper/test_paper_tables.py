@@ -58,7 +58,7 @@ def test_the_tables_of_the_paper_beside_ours(tmp_path: Path, capsys) -> None:
     assert ["PoQI", "published", "SVHN", "-", *["93.18", "93.18", "-"] * 2] in rows
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_all_tables_for_who_asks(data: Path, capsys) -> None:
     assert main(command(data, "--workers", "1", "--all")) == 0
     rows = rows_of(capsys.readouterr().out)
@@ -109,7 +109,7 @@ def test_ctrl_c_says_that_the_runs_are_kept(
     assert "the same command resumes from there" in capsys.readouterr().err
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_after_kill_9_the_same_command_continues(
     data: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
