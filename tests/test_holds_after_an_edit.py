@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 from changed_cores import run_with
+from soaking import in_soak, scaled
 from test_edited_rules import answered, copy_with, edit_file
 
 from poqi_checker import answer as answering
@@ -37,10 +38,11 @@ UNCHECKED = "protocols/hardened.py", ("def _on_proposal", "if not is_valid_evide
             f"-n 4 -f 1 {ROUNDS} reward-consistency",
             marks=pytest.mark.slow,
         ),
-        pytest.param(
-            ("protocols/hardened.py", ("def on_message", "sample != state", "sample > state")),
-            f"{BALLOTS} agreement --samples 2",
-            marks=pytest.mark.long,
+        *in_soak(
+            (
+                ("protocols/hardened.py", ("def on_message", "sample != state", "sample > state")),
+                f"{BALLOTS} agreement --samples 2",
+            )
         ),
     ],
 )
@@ -238,19 +240,14 @@ FAR_FROM_PLAIN_RUNS = {
 }
 
 
-@pytest.mark.parametrize(
-    "name",
-    [
-        pytest.param(name, marks=pytest.mark.long if place > 1 else pytest.mark.slow)
-        for place, name in enumerate(FAR_FROM_PLAIN_RUNS)
-    ],
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("name", scaled(ci=[*FAR_FROM_PLAIN_RUNS][:2], soak=FAR_FROM_PLAIN_RUNS))
 def test_the_refuted_step_leads_to_a_counterexample(name: str, tmp_path: Path) -> None:
     copy_with(tmp_path, HARDENED, FAR_FROM_PLAIN_RUNS[name])
     assert answered(tmp_path, f"{BALLOTS} agreement")["verdict"] == "violated"
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_safe_step_outside_the_proof_stays_undetermined(tmp_path: Path) -> None:
     """Peers refuse a lock with too few signers, and a decision still takes a quorum of commits."""
     hasty = "def _count_prepare", "node.config.quorum", "node.config.quorum - 2 * (log.ballot > 7)"

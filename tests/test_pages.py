@@ -75,7 +75,7 @@ def test_the_readme_shows_a_counterexample(tmp_path: Path, monkeypatch) -> None:
     )
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_the_page_of_tables_has_what_the_command_prints(tmp_path: Path, capsys) -> None:
     assert main(["paper", "tables", "--output", str(tmp_path)]) == 0
     tables = capsys.readouterr().out.partition("\n- ")[0]

@@ -95,7 +95,7 @@ def test_a_run_without_steps_is_shown_as_a_page(page: Page, tmp_path: Path) -> N
     expect(page.locator(".card:visible")).to_have_count(4)
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 def test_all_text_stands_out_from_its_background(page: Page, tmp_path: Path, scheme: str) -> None:
     """WCAG 2, success criterion 1.4.3, asks for a contrast of at least 4.5 to 1."""

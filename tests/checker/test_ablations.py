@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 from ablations import ABLATIONS, FOLDER, Ablation
+from soaking import scaled
 
 import poqi_traces
 from poqi_checker.answer import answer
@@ -41,14 +42,8 @@ def test_every_search_has_its_trace() -> None:
 
 @pytest.mark.parametrize(
     "ablation",
-    [
-        pytest.param(
-            ablation,
-            id=ablation.reading,
-            marks=[] if ablation.reading == "support" else pytest.mark.long,
-        )
-        for ablation in ABLATIONS
-    ],
+    scaled(ci=[one for one in ABLATIONS if one.reading == "support"], soak=ABLATIONS),
+    ids=lambda ablation: ablation.reading,
 )
 def test_the_search_finds_the_violation_only_without_the_part(ablation: Ablation) -> None:
     (broken,) = answer(ablation.question()).results

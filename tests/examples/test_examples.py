@@ -12,6 +12,7 @@ from typing import NamedTuple, Protocol
 
 import pytest
 from plain_explorer import PlainExplorer
+from soaking import in_soak, scaled
 
 from poqi_checker.budget import Budget
 from poqi_checker.examples import paxos, pbft, reliable_broadcast, two_phase_commit
@@ -118,11 +119,11 @@ def test_a_simple_search_finds_the_same_states_and_violations() -> None:
     assert_a_plain_search_agrees(reliable_broadcast.model(informed="nobody", mistake="credulous"))
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_plain_search_without_tables_agrees_about_paxos_and_pbft() -> None:
-    for mistake in (None, "forgetful", "headstrong"):
+    for mistake in ("forgetful", *in_soak(None, "headstrong")):
         assert_a_plain_search_agrees(paxos.model(acceptors=2, mistake=mistake))
-    for mistake in (None, "small-quorum"):
+    for mistake in ("small-quorum", *in_soak(None)):
         assert_a_plain_search_agrees(pbft.model(views=1, mistake=mistake))
 
 
@@ -141,11 +142,8 @@ def test_the_shortest_run_to_a_mistake_is_told_as_written(name: str) -> None:
 
 @pytest.mark.parametrize(
     "name",
-    [
-        # The larger ones take ten seconds each.
-        pytest.param(name, marks=pytest.mark.long if name.startswith("p") else ())
-        for name in MISTAKES
-    ],
+    # Paxos and PBFT take ten seconds each.
+    scaled(ci=[name for name in MISTAKES if not name.startswith("p")], soak=MISTAKES),
 )
 def test_every_engine_finds_the_mistake_by_a_run_of_the_same_length(name: str) -> None:
     lengths = {
@@ -155,7 +153,7 @@ def test_every_engine_finds_the_mistake_by_a_run_of_the_same_length(name: str) -
     assert len(lengths) == 1
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_every_engine_finds_that_pbft_agrees_in_two_views() -> None:
     found = [pbft.model().check(engine) for engine in ENGINES]
     assert [(one.verdict.value, one.states) for one in found] == [("holds", 35_588)] * 3

@@ -41,7 +41,7 @@ def test_the_code_of_the_page_prints_what_the_page_says(tmp_path: Path) -> None:
     assert re.fullmatch(pattern, ran.stdout, re.S), ran.stdout
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_the_code_of_the_page_keeps_to_the_types(tmp_path: Path) -> None:
     program = tmp_path / "election.py"
     program.write_text(code(), encoding="utf-8")

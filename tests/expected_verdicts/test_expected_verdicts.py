@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TypeAlias
 
 import pytest
+from soaking import scaled
 
 from poqi.main import main
 from poqi_core.readings import PROFILES
@@ -33,6 +34,9 @@ def verdicts_in(file: Path) -> Mapping[str, Found]:
             name, verdict = line.split(maxsplit=1)
             found[name] = verdict
     return blocks
+
+
+LARGER = list(verdicts_in(EXPECTED_LONG))
 
 
 def rewritten(text: str, command: str, expected: Found, found: Found) -> str:
@@ -75,8 +79,8 @@ def test_no_verdict_has_changed(command: str, capsys: pytest.CaptureFixture[str]
     check(EXPECTED, command, capsys)
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("command", verdicts_in(EXPECTED_LONG))
+@pytest.mark.slow
+@pytest.mark.parametrize("command", scaled(ci=LARGER[:1], soak=LARGER))
 def test_no_verdict_of_a_larger_question_has_changed(
     command: str, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 import pytest
+from soaking import in_soak
 
 import poqi
 from poqi.evaluating.certification import CertificationRequest, certify_aggregations
@@ -24,7 +25,7 @@ SIZES = pytest.mark.parametrize(
     [
         (4, 1),
         pytest.param(5, 1, marks=pytest.mark.slow),
-        pytest.param(7, 2, marks=pytest.mark.long),
+        *in_soak((7, 2)),
     ],
 )
 

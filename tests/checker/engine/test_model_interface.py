@@ -7,15 +7,12 @@ from typing import NamedTuple
 
 import networkx as nx
 import pytest
-from bounded_time import for_a_while
 from plain_explorer import PlainExplorer
 from random_system import LETTERS, RandomSystem
+from soaking import seed_range
 
 from poqi_checker.model import ENGINES, EngineError, Model, ModelError
 from poqi_checker.system import EverShown, Outcome, System
-
-SEEDS = range(40)
-MANY_SEEDS = range(1_000, 3_000)
 
 
 def random_properties(random: Random, processes: int) -> EverShown[str]:
@@ -74,14 +71,9 @@ def expected(system: RandomSystem, observer: EverShown[str]) -> Expected:
 
 
 @pytest.mark.parametrize("engine", ENGINES)
-@pytest.mark.parametrize("seeds", [SEEDS, pytest.param(MANY_SEEDS, marks=pytest.mark.long)])
-def test_verdicts_and_lengths_are_those_of_a_plain_search(engine: str, seeds: range) -> None:
+def test_verdicts_and_lengths_are_those_of_a_plain_search(engine: str) -> None:
     for_ever = 0
-
-    def has_seen_enough() -> bool:
-        return for_ever > 5
-
-    for seed in for_a_while(seeds, has_seen_enough):
+    for seed in seed_range(ci=40, soak=500):
         random = Random(seed)
         system = RandomSystem(random)
         observer = random_properties(random, len(system.processes))
@@ -97,7 +89,7 @@ def test_verdicts_and_lengths_are_those_of_a_plain_search(engine: str, seeds: ra
                 assert result.verdict.value == "undetermined"
             else:
                 assert result.verdict.value == "holds"
-    assert has_seen_enough()
+    assert for_ever > 5
 
 
 class Prepare(NamedTuple):

@@ -5,6 +5,7 @@ everything that honest nodes could send.
 """
 
 import pytest
+from soaking import in_soak
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget
@@ -45,12 +46,11 @@ def question(
     "asked",
     [
         question("paper", 3, 1, None),
-        pytest.param(question("paper", 4, 1, None), marks=pytest.mark.long),
         question("literal", 3, 0, "A??", views=1),
         question("literal", 3, 1, "?A?", views=1),
         question("literal", 3, 1, "AA?", views=1),
         question("hardened", 3, 0, "A??", ballots=1),
-        pytest.param(question("hardened", 4, 1, "A???", ballots=1), marks=pytest.mark.long),
+        *in_soak(question("paper", 4, 1, None), question("hardened", 4, 1, "A???", ballots=1)),
     ],
 )
 def test_no_honest_node_is_convicted_in_any_run(asked: Question) -> None:

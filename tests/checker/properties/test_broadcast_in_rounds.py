@@ -36,7 +36,7 @@ def broken(question: Question) -> dict[str, int | None]:
     }
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_three_nodes_of_which_one_is_faulty_keep_every_promise() -> None:
     """The search tries each node as the faulty one, and each pattern with up to three labels."""
     question = Question(3, 1, SYNCHRONOUS, network="rounds", labels=3, engine="reduced")

@@ -4,6 +4,7 @@ One node may learn of the change late, and replaced members keep voting with the
 """
 
 import pytest
+from soaking import in_soak
 
 from poqi.main import main
 from poqi_checker.model import Model
@@ -34,19 +35,19 @@ def test_a_replaced_liar_that_keeps_voting_breaks_nothing(capsys):
     assert "node 3 Byzantine before the change" in told
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("members", ["0,1,2,new", "0,new,2,3"])
+@pytest.mark.slow
+@pytest.mark.parametrize("members", ["0,1,2,new", *in_soak("0,new,2,3")])
 def test_a_change_is_safe_whoever_lies(members):
     assert main(f"check --profile hardened -n 4 -f 1 --members {members}".split()) == 0
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_change_of_members_is_safe_if_nodes_decide_it_in_different_ballots():
     asked = "check --profile hardened -n 3 -f 0 --members 0,1,2 --ballots 2"
     assert main(asked.split()) == 0
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_stolen_old_key_deceives_a_node_that_is_late():
     """Agreement breaks if a liar uses a stolen old key on a node that is still in the old epoch.
 
@@ -73,7 +74,7 @@ def test_rewards_that_do_not_follow_their_node_are_noticed(monkeypatch):
     broken(ChangingMembers(change), "rewards-stay")
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_old_keys_that_count_in_the_new_epoch_split_the_nodes():
     """If nodes accept signatures from the old epoch in the new one, they can disagree."""
 

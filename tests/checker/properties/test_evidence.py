@@ -5,6 +5,7 @@ from fractions import Fraction
 from random import Random
 
 import pytest
+from soaking import in_soak, scaled
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
@@ -66,7 +67,7 @@ def compare_with_the_whole_search(question: Question, monkeypatch: pytest.Monkey
     return composed
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_evidence_first_agrees_with_a_full_search_if_the_protocol_lacks_parts(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -80,7 +81,7 @@ def test_evidence_first_agrees_with_a_full_search_if_the_protocol_lacks_parts(
     changed = [({name: value}, "?AB") for name, value in TAKEN_BACK.items()]
     # The lowest label wins a tie of the plurality, so only here a liar alone can get its own.
     changed.append(({"support": "1"}, "?BC"))
-    for _ in range(8):
+    for _ in range(scaled(ci=0, soak=8)):
         pattern = random.choice(("?AA", "?AB", "A?A", "A?B", "AB?"))
         changed.append((dict(random.sample(list(TAKEN_BACK.items()), 2)), pattern))
     for changes, pattern in changed:
@@ -91,8 +92,8 @@ def test_evidence_first_agrees_with_a_full_search_if_the_protocol_lacks_parts(
     assert {"decided-validity", "acceptance"} <= violated
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("changes", [{}, {"lock": "none"}, {"quorum": "majority"}])
+@pytest.mark.slow
+@pytest.mark.parametrize("changes", [{"lock": "none"}, *in_soak({}, {"quorum": "majority"})])
 def test_evidence_first_agrees_with_a_full_search_in_two_ballots(
     changes: dict[str, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -156,13 +157,8 @@ def test_a_proof_hides_no_wrong_outcome(monkeypatch: pytest.MonkeyPatch) -> None
     assert not agreement_is_proved(question)
 
 
-@pytest.mark.parametrize(
-    "placement",
-    [
-        pytest.param(0, marks=pytest.mark.slow),
-        *(pytest.param(node, marks=pytest.mark.long) for node in (1, 2, 3)),
-    ],
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("placement", [0, *in_soak(1, 2, 3)])
 def test_hardened_keeps_every_promise_in_one_ballot_whoever_is_faulty(placement: int) -> None:
     found = answer(Question(4, 1, HARDENED, byzantine=(placement,), ballots=1, labels=3))
     assert {result.verdict.value for result in found.results} == {"holds"}
@@ -194,7 +190,7 @@ def test_in_rounds_f_plus_one_ballots_are_enough(pattern: str, ballots: int) -> 
     assert broken == ({"termination"} if ballots == 1 else set())
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_hardened_keeps_every_promise_through_a_change_of_ballot() -> None:
     """The liar leads the first ballot, and has one set of predictions to propose."""
     question = Question(4, 1, HARDENED, predictions=parse_patterns("?AAB"), ballots=2)

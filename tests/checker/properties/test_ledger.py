@@ -8,6 +8,7 @@ import json
 import pytest
 import tlc
 from ledgers import LedgerProperties, Ledgers, RecordingMembers
+from soaking import in_soak, scaled
 from tla_value import entries, field, parsed
 
 from poqi_checker.budget import Budget
@@ -33,27 +34,24 @@ def verdicts(recovers, *asked):
     return {result.name: result.verdict.value for result in found.results}
 
 
-@pytest.mark.parametrize("recovers", [pytest.param(False, marks=pytest.mark.long), True])
+@pytest.mark.parametrize("recovers", [True, *in_soak(False)])
 def test_heads_extend_each_other_and_every_gap_is_filled(recovers):
     assert verdicts(recovers) == dict.fromkeys(("append-only", "complete", "available"), "holds")
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "changes",
     [
-        member_changes(3, 0, (0, 1, None), ballots=2),
-        member_changes(4, 1, (0, 1, 2, None), byzantine=(3,)),
+        pytest.param(member_changes(3, 0, (0, 1, None), ballots=2), id="two ballots"),
+        *in_soak(pytest.param(member_changes(4, 1, (0, 1, 2, None), byzantine=(3,)), id="a liar")),
     ],
-    ids=["two ballots", "a liar"],
 )
 def test_nodes_make_the_same_leaves_across_ballots_and_a_membership_change(changes):
     assert same_leaves(*changes) == "holds"
 
 
-@pytest.mark.parametrize(
-    ("part", "ballots"), [("signers", 1), pytest.param("ballot", 2, marks=pytest.mark.long)]
-)
+@pytest.mark.parametrize(("part", "ballots"), [("signers", 1), *in_soak(("ballot", 2))])
 def test_leaves_would_differ_with_the_signers_or_the_ballot_of_the_commits(
     monkeypatch, part, ballots
 ):
@@ -73,9 +71,7 @@ ABLATIONS = {
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "name", ["gap", "signatures", "origin", pytest.param("commits", marks=pytest.mark.long)]
-)
+@pytest.mark.parametrize("name", ["gap", "signatures", "origin", "commits"])
 def test_the_checker_finds_what_breaks_without_a_rule(monkeypatch, name):
     rule, replacement, broken = ABLATIONS[name]
     monkeypatch.setattr(ledger, rule, replacement)
@@ -88,9 +84,9 @@ def specification(recovers, ablation, *invariants, definitions=""):
     return tlc.Model("Ledger, TLC", constants, statements, definitions)
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @needs_tlc
-@pytest.mark.parametrize("name", ["signers", *ABLATIONS])
+@pytest.mark.parametrize("name", scaled(ci=["signers"], soak=["signers", *ABLATIONS]))
 def test_tlc_finds_what_breaks_without_a_rule(tmp_path, name):
     broken = "Available" if name == "commits" else "AppendOnly"
     assert tlc.run(specification(name == "origin", name, broken), tmp_path).violated == broken
@@ -122,9 +118,9 @@ def node_of_the_specification(node):
     return epoch, sample, origin, names, len(held), has_crashed
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @needs_tlc
-@pytest.mark.parametrize("recovers", [False, True])
+@pytest.mark.parametrize("recovers", [True, *in_soak(False)])
 def test_the_code_and_the_specification_reach_the_same_states(tmp_path, recovers):
     printed = 'Printed == PrintT("nodes " \\o ToString(node))'
     invariants = "AppendOnly", "Complete", "Available", "Printed"

@@ -180,7 +180,7 @@ ENDLESS = {
 """Questions whose search takes minutes or never ends; each uses a different part of the checker."""
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize("question", ENDLESS.values(), ids=ENDLESS)
 def test_a_budget_of_time_ends_every_search(question: Question) -> None:
     found = answer(question, Limits(seconds=0.5))

@@ -6,6 +6,7 @@ from itertools import product
 from random import Random
 
 import pytest
+from soaking import seed_range
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -75,8 +76,8 @@ def random_question(random: Random) -> Question:
     )
 
 
-@pytest.mark.parametrize("seeds", [range(10), pytest.param(range(10, 150), marks=pytest.mark.long)])
-def test_random_properties_get_the_verdict_of_the_full_search(seeds: range) -> None:
+def test_random_properties_get_the_verdict_of_the_full_search() -> None:
+    seeds = seed_range(ci=10, soak=150)
     verdicts = Counter[str]()
     for seed in seeds:
         question = random_question(Random(seed))

@@ -5,13 +5,12 @@ predictions, and the numbers of samples and views.  Questions with too many stat
 """
 
 from dataclasses import replace
-from itertools import count
 from random import Random
 
 import pytest
-from bounded_time import for_a_while
 from random_questions import random_question
 from replayed_counterexamples import assert_replays
+from soaking import scaled, seed_range
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -33,28 +32,19 @@ def assert_same_answers(question: Question, one: QuestionResult, other: Question
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("first_seed", "instances", "states"),
-    [(922, 9, 300), pytest.param(10_000, 2_000, 2_000, marks=pytest.mark.long)],
-)
-def test_every_engine_gives_the_same_verdicts_and_lengths(
-    first_seed: int, instances: int, states: int
-) -> None:
+def test_every_engine_gives_the_same_verdicts_and_lengths() -> None:
+    most_nodes, states = scaled(ci=(3, 300), soak=(4, 2_000))
     violated: set[str] = set()
-    compared = 0
-
-    def has_seen_enough() -> bool:
-        return len(violated) > len(PROPERTIES) / 2
-
-    for seed in for_a_while(count(first_seed), has_seen_enough):
-        question = random_question(Random(seed), most_nodes=3 if instances < 100 else 4)
+    for seed in seed_range(ci=14, soak=150, first=922):
+        question = random_question(Random(seed), most_nodes=most_nodes)
         if seed % 4 == 0 and question.readings.agree_on == "label":
             question = replace(question, fault=SILENCE, properties=())
         unreduced = answer(replace(question, engine="full"), Limits(states=states))
         if unreduced.exhausted is not None:
             continue
         for engine in ("reduced", "auto", "fast"):
-            found = answer(replace(question, engine=engine))
+            # Without this work for a shortest run, a longer random run may come first.
+            found = answer(replace(question, engine=engine), Limits(shortest_work=10**10))
             assert_same_answers(question, unreduced, found)
             assert_replays(found)
             if engine == "fast" and any(
@@ -63,10 +53,7 @@ def test_every_engine_gives_the_same_verdicts_and_lengths(
                 counted = unreduced.states, unreduced.transitions
                 assert (found.states, found.transitions) == counted
         violated |= {result.name for result in unreduced.results if result.run is not None}
-        compared += 1
-        if compared == instances:
-            break
-    assert has_seen_enough()
+    assert len(violated) > len(PROPERTIES) / 2
 
 
 @pytest.mark.parametrize(

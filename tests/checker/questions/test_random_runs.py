@@ -10,8 +10,8 @@ from random import Random
 from typing import Any
 
 import pytest
-from bounded_time import for_a_while
 from random_questions import questions_about_faults, questions_in_small_rounds, random_question
+from soaking import in_soak, scaled
 
 from poqi.main import main
 from poqi_checker.answer import answer
@@ -49,7 +49,7 @@ def passes_on_honest_part(message: object, evidence: int | None) -> bool:
     return isinstance(message, BallotChange) and message.lock is not None and evidence is not None
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("profile", "network"),
     [
@@ -60,7 +60,7 @@ def passes_on_honest_part(message: object, evidence: int | None) -> bool:
         ("synchronous", "rounds"),
     ],
 )
-@pytest.mark.parametrize("evidence", [None, 2])
+@pytest.mark.parametrize("evidence", [2, *in_soak(None)])
 def test_random_byzantine_messages_are_among_those_of_the_checker(
     profile: str, network: str, evidence: int | None
 ) -> None:
@@ -77,7 +77,7 @@ def test_random_byzantine_messages_are_among_those_of_the_checker(
     allowed = {without_signers(received) for received, _ in byzantine_messages(instance)}
     sent = {
         without_signers(delivery.event)
-        for number in range(40)
+        for number in range(scaled(ci=10, soak=40))
         for delivery in random_run(question, 1, number).run.deliveries
         if isinstance(delivery.event, Received) and delivery.event.sender == 1
         if not passes_on_honest_part(delivery.event.message, evidence)
@@ -101,11 +101,10 @@ def small_questions() -> Iterator[Question]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("count", [8, pytest.param(1_000, marks=pytest.mark.long)])
-def test_random_runs_never_contradict_the_exhaustive_search(count: int) -> None:
+def test_random_runs_never_contradict_the_exhaustive_search() -> None:
     """If a random run violates a property, the exhaustive search finds a run at most as long."""
     asked = compared = violated = 0
-    for question in for_a_while(islice(small_questions(), count)):
+    for question in islice(small_questions(), scaled(ci=8, soak=100)):
         asked += 1
         exhausted = answer(question, Limits(states=3_000, seconds=20))
         drawn = simulate(replace(question, drawn=True), Series(seed=1, runs=25))

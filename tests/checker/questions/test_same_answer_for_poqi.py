@@ -11,6 +11,7 @@ from functools import partial
 from pathlib import Path
 
 import pytest
+from soaking import in_soak
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -18,7 +19,6 @@ from poqi_checker.question import Question, properties_named
 from poqi_core.readings import HARDENED, PAPER
 
 CLOCKS = "monotonic", "perf_counter", "process_time", "thread_time"
-LONG = pytest.mark.long
 
 
 def faster(clock: Callable[[], float]) -> float:
@@ -36,18 +36,15 @@ MAJORITY = replace(PAPER, quorum="majority")
     "question",
     [
         asking("agreement termination", 3, 1, readings=MAJORITY, network="rounds", views=1),
-        pytest.param(asking("view-consistency termination", 4, 1), marks=LONG),
-        pytest.param(asking("total-order unanimity", 4, 1, samples=2), marks=LONG),
-        pytest.param(
+        *in_soak(
+            asking("view-consistency termination", 4, 1),
+            asking("total-order unanimity", 4, 1, samples=2),
             asking("decided-validity", 4, 1, readings=replace(HARDENED, support=1), ballots=1),
-            marks=LONG,
-        ),
-        pytest.param(
-            asking("agreement", 2, 0, readings=HARDENED, samples=2, ballots=1), marks=LONG
+            asking("agreement", 2, 0, readings=HARDENED, samples=2, ballots=1),
         ),
     ],
 )
-@pytest.mark.parametrize("work", [20_000, pytest.param(1_000_000, marks=LONG)])
+@pytest.mark.parametrize("work", [20_000, *in_soak(1_000_000)])
 def test_a_slow_machine_with_more_workers_gets_the_same_answer(
     question: Question, work: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -84,14 +81,16 @@ def checked(options: str, folder: Path, seed: int, setup: str) -> object:
     return {**json.loads(ran.stdout), "seconds": None}, states
 
 
-@LONG
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     [
         "-n 4 -f 1 --network rounds --predictions A?AB --views 1 --property view-consistency",
-        "-n 7 -f 1 --samples 2 --property total-order",
-        "-n 7 -f 2 --samples 2 --network rounds --property validity",
-        "-n 6 -f 1",
+        *in_soak(
+            "-n 7 -f 1 --samples 2 --property total-order",
+            "-n 7 -f 2 --samples 2 --network rounds --property validity",
+            "-n 6 -f 1",
+        ),
     ],
 )
 def test_other_hash_seeds_and_no_numba_give_the_same_output(options: str, tmp_path: Path) -> None:

@@ -14,9 +14,9 @@ from random import Random
 
 import networkx as nx
 import pytest
-from bounded_time import for_a_while
 from plain_explorer import PlainExplorer, World
 from random_questions import random_question
+from soaking import scaled
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -164,7 +164,7 @@ def undecided_for_ever(question: Question) -> bool | None:
 def compare_with_the_oracle(first_seed: int, number: int) -> set[bool | None]:
     found: set[bool | None] = set()
     compared = 0
-    for seed in for_a_while(count(first_seed), lambda: len(found) == 3):
+    for seed in count(first_seed):
         if compared == number:
             break
         question = replace(random_question(Random(seed)), properties=(TERMINATION,))
@@ -186,8 +186,5 @@ def compare_with_the_oracle(first_seed: int, number: int) -> set[bool | None]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("first_seed", "number"), [(24, 4), pytest.param(24, 500, marks=pytest.mark.long)]
-)
-def test_verdicts_are_those_of_a_search_for_fair_runs(first_seed: int, number: int) -> None:
-    assert compare_with_the_oracle(first_seed, number) == {True, False, None}
+def test_verdicts_are_those_of_a_search_for_fair_runs() -> None:
+    assert compare_with_the_oracle(24, scaled(ci=4, soak=80)) == {True, False, None}

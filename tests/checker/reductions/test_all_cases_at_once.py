@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 from edited_functions import edit
+from soaking import in_soak
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
@@ -17,7 +18,7 @@ from poqi_checker.verdict import Verdict
 from poqi_core.protocols import outcome_from_evidence, plurality, published
 from poqi_core.readings import EXPERIMENTS, HARDENED, PAPER, REGISTER, SYNCHRONOUS
 
-slow, long = pytest.mark.slow, pytest.mark.long
+slow = pytest.mark.slow
 ABOUT_DECISIONS = properties_named(
     ["agreement", "integrity", "total-order", "decided-validity", "unanimity", "acceptance"]
 )
@@ -57,11 +58,11 @@ def other_readings():
         pytest.param(Question(4, 1, byzantine=(), labels=3), marks=slow),
         pytest.param(Question(4, 1, adversary_labels=1, start_view=2), marks=slow),
         *(
-            pytest.param(Question(nodes, faults, readings), marks=long)
+            pytest.param(Question(nodes, faults, readings), marks=slow)
             for readings in (PAPER, *other_readings())
-            for nodes, faults in ((2, 1), (3, 1), (4, 1), (5, 1), (5, 2), (6, 1))
+            for nodes, faults in ((3, 1), *in_soak((2, 1), (4, 1), (5, 1), (5, 2), (6, 1)))
         ),
-        pytest.param(Question(7, 2), marks=long),
+        *in_soak(Question(7, 2)),
     ],
 )
 def test_single_views_settle_only_what_holds_in_each_case(question: Question) -> None:
@@ -114,19 +115,21 @@ def repaired(nodes: int, faults: int, readings=HARDENED, **options) -> Question:
         repaired(4, 1, samples=2, byzantine=(1,)),
         pytest.param(repaired(3, 1, SYNCHRONOUS, samples=2), marks=slow),
         repaired(3, 1, SYNCHRONOUS, abstentions=True),
-        pytest.param(repaired(4, 1, samples=2, byzantine=(1,), abstentions=True), marks=long),
         *(
-            pytest.param(repaired(*size, replace(readings, outcome=outcome), **more), marks=long)
+            pytest.param(repaired(*size, replace(readings, outcome=outcome), **more), marks=slow)
             for readings, sizes in (
-                (HARDENED, ((1, 0), (3, 0), (4, 1), (5, 1))),
-                (SYNCHRONOUS, ((2, 0), (3, 1), (4, 1), (5, 2))),
+                (HARDENED, ((3, 0), *in_soak((1, 0), (4, 1), (5, 1)))),
+                (SYNCHRONOUS, ((2, 0), *in_soak((3, 1), (4, 1), (5, 2)))),
             )
             for size in sizes
             for outcome in ("plurality", "median")
             for more in ({"labels": 3}, {"samples": 2}, {"abstentions": True})
         ),
-        pytest.param(repaired(4, 1, samples=3), marks=long),
-        pytest.param(repaired(7, 2), marks=long),
+        *in_soak(
+            repaired(4, 1, samples=2, byzantine=(1,), abstentions=True),
+            repaired(4, 1, samples=3),
+            repaired(7, 2),
+        ),
     ],
 )
 def test_counting_votes_gives_the_verdicts_of_all_evidence(question: Question) -> None:
@@ -189,8 +192,7 @@ def test_a_question_is_refused_only_for_cases_that_it_would_have_to_search(monke
     ("predictions", "name"),
     [
         pytest.param((0, None, 0, 1), "view-consistency", marks=slow),
-        pytest.param((None, 0, 0, 1, 1), "agreement", marks=long),
-        pytest.param((0, None, 0, 1, 1), "reward-consistency", marks=long),
+        *in_soak(((None, 0, 0, 1, 1), "agreement"), ((0, None, 0, 1, 1), "reward-consistency")),
     ],
 )
 def test_a_run_from_the_asynchronous_network_is_called_shortest_only_if_it_is(predictions, name):

@@ -9,6 +9,7 @@ from check_command import refusal
 from random_questions import questions_in_small_rounds
 from random_questions_for_views import composable_questions
 from replayed_counterexamples import assert_replays
+from soaking import in_soak
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -34,7 +35,7 @@ def composed(nodes: int, faults: int, pattern: str | None = None) -> Question:
         # Two quorums of five share honest nodes, but a node can reject what others decide.
         (7, 2, "??AAABB", UNSAFE),
         (10, 3, "???AAAAABB", UNSAFE),
-        pytest.param(13, 4, "????AAAAABBBB", UNSAFE, marks=pytest.mark.long),
+        *in_soak((13, 4, "????AAAAABBBB", UNSAFE)),
         # A quorum needs all nodes, so nobody rejects what another node decides.
         (7, 3, "?A?AA?B", {"termination"}),
         # Without faults, four nodes are too few to commit, and three too few to reject.
@@ -70,7 +71,7 @@ def test_agreement_breaks(nodes: int, patterns: str) -> None:
     assert_replays(answered)
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_shortest_run_replaces_the_run_of_composed_views() -> None:
     question = replace(composed(5, 1, "?AABB"), views=1, properties=(property_named("agreement"),))
     (first,) = answer(question).results

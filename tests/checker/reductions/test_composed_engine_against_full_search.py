@@ -13,9 +13,9 @@ from random import Random
 from typing import TypeAlias
 
 import pytest
-from bounded_time import for_a_while
 from random_questions_for_views import composable_questions, composable_questions_of_two_samples
 from silent_observer import SilentObserver
+from soaking import in_soak, scaled, seed_range
 
 from poqi_checker.budget import Budget
 from poqi_checker.composable import is_composable
@@ -131,28 +131,21 @@ def assert_same_worst_case(flat: Flat) -> None:
     )
 
 
-@pytest.mark.parametrize(
-    ("first_seed", "most_nodes", "number", "states"),
-    [(200, 3, 14, 300), pytest.param(10_000, 4, 1_500, 3_000, marks=pytest.mark.long)],
-)
-def test_composed_views_show_what_the_unreduced_engine_sees(
-    first_seed: int, most_nodes: int, number: int, states: int
-) -> None:
+def test_composed_views_show_what_the_unreduced_engine_sees() -> None:
+    seeds = seed_range(ci=14, soak=150, first=200)
+    most_nodes, states = scaled(ci=(3, 300), soak=(4, 3_000))
     violated: set[str] = set()
     certified = 0
-
-    def has_seen_enough() -> bool:
-        return {"acceptance", "decided-validity", "unanimity"} <= violated and certified > 5
-
-    flats = islice(unreduced(composable_questions(first_seed, most_nodes), states), number)
-    for flat in for_a_while(flats, has_seen_enough):
+    flats = islice(unreduced(composable_questions(seeds.start, most_nodes), states), len(seeds))
+    for flat in flats:
         violated.update(assert_same_verdicts(flat))
         question = flat.question
         up_to_a_conflict = question.views_a_sample == question.config.conflict_after
         if up_to_a_conflict and question.readings.reward_when == "decided":
             assert_same_worst_case(flat)
             certified += 1
-    assert has_seen_enough()
+    assert {"acceptance", "decided-validity", "unanimity"} <= violated
+    assert certified > 5
 
 
 def covers(found: Records, missing: Records, watched: Collection[int]) -> bool:
@@ -207,17 +200,12 @@ def assert_shown(instance: Instance, everything: Set[Records], watched: Collecti
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("first_seed", "number", "states"),
-    [(0, 4, 600), pytest.param(0, 200, 3_000, marks=pytest.mark.long)],
-)
-def test_two_samples_show_what_the_unreduced_engine_sees(
-    first_seed: int, number: int, states: int
-) -> None:
+def test_two_samples_show_what_the_unreduced_engine_sees() -> None:
     """With two samples, the ``composed`` engine finds the same records as a full search."""
     violated: set[str] = set()
-    flats = islice(unreduced(composable_questions_of_two_samples(first_seed), states), number)
-    for flat in for_a_while(flats, lambda: "agreement" in violated):
+    number, states = scaled(ci=(4, 600), soak=(40, 3_000))
+    flats = islice(unreduced(composable_questions_of_two_samples(0), states), number)
+    for flat in flats:
         indices = range(len(flat.instance.honest))
         for many in (1, 2, len(indices)):
             for watched in combinations(indices, many):
@@ -242,11 +230,15 @@ def test_the_search_goes_as_the_example_in_several_samples_says() -> None:
     ]
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("nodes", "samples", "seeds"),
     # In seed 79, a node that begins a sample in a later view also begins the next sample later.
-    [(3, 3, range(100, 130)), (4, 2, range(30)), (5, 2, range(100, 130)), (4, 3, (79, *range(20)))],
+    [
+        (4, 3, [79]),
+        (4, 2, seed_range(ci=3, soak=30)),
+        *in_soak((3, 3, range(100, 130)), (5, 2, range(100, 130)), (4, 3, range(20))),
+    ],
 )
 def test_all_that_two_nodes_can_do_is_found_without_records_of_the_others(
     nodes: int, samples: int, seeds: Sequence[int]

@@ -18,6 +18,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from random_questions_for_views import VARIED, random_values
+from soaking import scaled
 
 from poqi_core.config import Config, ConfigError
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut
@@ -109,8 +110,8 @@ def uncounted(state: NodeState) -> NodeState:
     )
 
 
-@pytest.mark.long
-@settings(max_examples=800)
+@pytest.mark.slow
+@settings(max_examples=scaled(ci=100, soak=800))
 @given(SEEDS)
 def test_a_counted_delivery_can_wait_for_any_other_event_of_the_view(seed: int) -> None:
     here = Situation(Random(seed))

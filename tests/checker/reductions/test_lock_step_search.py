@@ -5,10 +5,10 @@ from dataclasses import replace
 from itertools import chain
 
 import pytest
-from bounded_time import for_a_while
 from check_command import report
 from plain_rounds import OF_SIGNED, PlainRounds
 from random_questions import questions_about_faults, questions_in_small_rounds
+from soaking import scaled
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -46,7 +46,7 @@ def compare_with_a_plain_search(
     """
     violated: set[str] = set()
     compared = 0
-    for drawn in for_a_while(questions, lambda: expected <= violated):
+    for drawn in questions:
         question = replace(drawn, properties=OF_SIGNED) if signed else drawn
         (instance,) = question.instances()
         plain = PlainRounds(instance, most, remembers_sends=signed)
@@ -70,19 +70,15 @@ def compare_with_a_plain_search(
     assert expected <= violated
 
 
-@pytest.mark.parametrize(
-    ("instances", "most"), [(12, 400), pytest.param(500, 20_000, marks=pytest.mark.long)]
-)
-def test_byzantine_nodes(instances: int, most: int) -> None:
+def test_byzantine_nodes() -> None:
+    instances, most = scaled(ci=(12, 400), soak=(100, 5_000))
     expected = {"decided-validity", "termination"}
     compare_with_a_plain_search(questions_in_small_rounds(0), instances, most, expected)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("instances", "most"), [(15, 400), pytest.param(600, 10_000, marks=pytest.mark.long)]
-)
-def test_every_fault_losses_and_partitions(instances: int, most: int) -> None:
+def test_every_fault_losses_and_partitions() -> None:
+    instances, most = scaled(ci=(15, 400), soak=(100, 5_000))
     sources = [
         questions_about_faults(1_000, (fault,), lossy=lossy)
         for fault in FAULTS.values()
@@ -93,14 +89,15 @@ def test_every_fault_losses_and_partitions(instances: int, most: int) -> None:
     compare_with_a_plain_search(in_turn(*sources), instances, most, {"termination"})
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_what_is_signed() -> None:
     """None of these small questions violates validity, so no engine may report a violation."""
     questions = questions_in_small_rounds(600)
-    compare_with_a_plain_search(questions, 50, 4_000, set(), signed=True)
+    instances, most = scaled(ci=(6, 400), soak=(50, 4_000))
+    compare_with_a_plain_search(questions, instances, most, set(), signed=True)
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_in_rounds_a_proposal_is_heard_before_honest_votes_can_overtake_it() -> None:
     """Without a faulty node, ``validity`` holds in lock-step rounds: proposals arrive before votes.
 

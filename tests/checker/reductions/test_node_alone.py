@@ -4,6 +4,7 @@ from dataclasses import replace
 from fractions import Fraction
 
 import pytest
+from soaking import in_soak
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
@@ -44,15 +45,12 @@ TIMERS = replace(PAPER, timeout="vote")
             question_of("AA?,AB?", network="rounds", fault=CRASH, readings=TIMERS, views=2),
             marks=pytest.mark.slow,
         ),
-        *(
-            pytest.param(question, marks=pytest.mark.long)
-            for question in (
-                question_of("AAA,ABB,AAA"),
-                question_of("A?A,A?B", views=1, adversary_labels=1),
-                question_of("AAA,ABB", readings=replace(PAPER, decide="obey")),
-                question_of("AAA,ABB", readings=replace(PAPER, reward_when="not_rejected")),
-                question_of("AAA,ABB", readings=replace(PAPER, conflict_rule="group")),
-            )
+        *in_soak(
+            question_of("AAA,ABB,AAA"),
+            question_of("A?A,A?B", views=1, adversary_labels=1),
+            question_of("AAA,ABB", readings=replace(PAPER, decide="obey")),
+            question_of("AAA,ABB", readings=replace(PAPER, reward_when="not_rejected")),
+            question_of("AAA,ABB", readings=replace(PAPER, conflict_rule="group")),
         ),
     ],
 )
@@ -80,9 +78,9 @@ def test_liars_decide_nothing_for_honest_nodes_that_disagree() -> None:
     assert not holds_alone(question_of("AB?,AB?"))
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_three_samples_and_seven_nodes_need_no_search_of_all_nodes() -> None:
-    for nodes, faults, samples in (4, 1, 3), (7, 2, 2):
+    for nodes, faults, samples in (4, 1, 3), *in_soak((7, 2, 2)):
         found = answer(Question(nodes, faults, samples=samples, properties=(INTEGRITY,)))
         (result,) = found.results
         assert (result.verdict.value, result.vacuous, found.states) == ("holds", False, 0)

@@ -5,21 +5,18 @@
 
 from random import Random
 
-import pytest
 from random_questions_for_views import VARIED, random_values
+from soaking import scaled, seed_range
 
 from poqi_checker.poqi_protocol.compositional.premises import broken_premise
 from poqi_core.config import Config
 from poqi_core.readings import PAPER, with_changes
 
 
-@pytest.mark.parametrize(
-    ("seeds", "most_nodes"), [(range(4), 3), pytest.param(range(4, 64), 6, marks=pytest.mark.long)]
-)
-def test_no_reading_breaks_a_premise(seeds: range, most_nodes: int) -> None:
-    for random in map(Random, seeds):
+def test_no_reading_breaks_a_premise() -> None:
+    for random in map(Random, seed_range(ci=4, soak=60)):
         changes = random_values(random, random.sample(VARIED, random.randrange(len(VARIED))))
-        nodes = random.randint(2, most_nodes)
+        nodes = random.randint(2, scaled(ci=3, soak=6))
         readings = with_changes(PAPER, changes)
         config = Config(nodes, random.randrange(1, nodes), readings, samples=random.randint(1, 3))
         assert broken_premise(config) is None, config

@@ -7,6 +7,7 @@ from dataclasses import replace
 from itertools import product
 
 import pytest
+from soaking import scaled
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -48,6 +49,7 @@ QUESTIONS = {
     "evidence": replace(REPAIRED, adversary_labels=1),
     "broadcast": BROADCAST,
 }
+IN_CI = "one label", "two of three labels", "composed views", "two samples", "broadcast"
 
 
 def shortest(question: Question) -> dict[str, int | None]:
@@ -56,24 +58,22 @@ def shortest(question: Question) -> dict[str, int | None]:
     return {result.name: result.steps for result in answer(question, limits).results}
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize(
-    "question",
-    [
-        pytest.param(question, id=name, marks=pytest.mark.long if name == "evidence" else ())
-        for name, question in QUESTIONS.items()
-    ],
+    "name",
+    scaled(ci=IN_CI, soak=QUESTIONS),
 )
-def test_a_sweep_finds_the_same_as_checking_every_pattern(question: Question) -> None:
+def test_a_sweep_finds_the_same_as_checking_every_pattern(name: str) -> None:
+    question = QUESTIONS[name]
     honest = [node for node in range(question.nodes) if node != 0]
     alone: dict[str, int | None] = dict.fromkeys(entry.name for entry in question.properties)
     for labels in product(range(question.labels), repeat=len(honest) * question.samples):
         rows = zip(*[iter(labels)] * len(honest), strict=True)
         predictions = tuple((None, *row) for row in rows)
-        for name, steps in shortest(replace(question, predictions=predictions)).items():
-            known = alone[name]
+        for wanted, steps in shortest(replace(question, predictions=predictions)).items():
+            known = alone[wanted]
             if steps is not None and (known is None or steps < known):
-                alone[name] = steps
+                alone[wanted] = steps
     assert shortest(question) == alone
 
 

@@ -9,6 +9,7 @@ from typing import TypeVar
 
 import pytest
 from core_strategies import RandomEvents
+from soaking import scaled, seed_range
 
 from poqi_core import PROFILES, Config, Softmax, initial, step
 from poqi_core.messages.events import Event, NextSample, Received, Sample
@@ -80,13 +81,8 @@ def fuzz(profile: str, seed: int, events: int) -> None:
 
 @pytest.mark.parametrize("profile", PROFILES)
 def test_no_event_makes_a_step_fail(profile: str) -> None:
-    fuzz(profile, 1, 5_000)
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("profile", PROFILES)
-def test_none_of_a_million_events_makes_a_step_fail(profile: str) -> None:
-    fuzz(profile, 2, 250_000)
+    (seed,) = seed_range(ci=1, soak=1, first=1)
+    fuzz(profile, seed, scaled(ci=5_000, soak=250_000))
 
 
 def _received(message: PrePrepare | NodePrediction | Prepare | Commit | Decision) -> Received:

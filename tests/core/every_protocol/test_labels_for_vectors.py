@@ -17,6 +17,7 @@ import pytest
 from core_strategies import RandomEvents, configs
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from soaking import scaled
 
 from poqi_core import Config, NodeState, Softmax, initial, label_of, step
 from poqi_core.messages.events import Event, Received, Sample
@@ -72,8 +73,8 @@ def abstract(state: NodeState) -> NodeState:
     )
 
 
-@pytest.mark.long
-@settings(max_examples=300)
+@pytest.mark.slow
+@settings(max_examples=scaled(ci=50, soak=300))
 @given(config=configs(), seed=st.integers(0, 2**32 - 1), length=st.integers(1, 60))
 def test_law_labels_before_a_step_or_after_it(config: Config, seed: int, length: int) -> None:
     random = Random(seed)

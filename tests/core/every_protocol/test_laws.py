@@ -15,6 +15,7 @@ from core_strategies import RandomEvents, configs
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from simulated_nodes import SimulatedNodes
+from soaking import scaled
 
 from poqi_core import Config, Label, NodeState, finished, initial, step
 from poqi_core.messages.events import Event, Received
@@ -246,8 +247,8 @@ def whereabouts(state: NodeState) -> tuple[object, ...]:
     return state.view, state.sample, state.prediction, state.ballots.ballot
 
 
-@pytest.mark.long
-@settings(max_examples=100)
+@pytest.mark.slow
+@settings(max_examples=scaled(ci=20, soak=100))
 @given(config=configs(), seed=SEEDS)
 def test_law_a_reason_that_lasts_holds_as_long_as_the_node_is_in_that_view(
     config: Config, seed: int

@@ -11,6 +11,7 @@ from random import Random
 
 import pytest
 from simulated_nodes import SimulatedNodes, evidence
+from soaking import in_soak, seed_range
 
 from poqi_core import HARDENED, Config, NodeState, finished, initial, step
 from poqi_core.messages.events import BallotTimeOut, Event, Received, Sample
@@ -98,12 +99,12 @@ def test_one_early_time_out_delays_a_decision_and_no_more() -> None:
     assert timed.decided == {node: {0: 0} for node in range(3)}
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("nodes", [4, 7])
+@pytest.mark.slow
+@pytest.mark.parametrize("nodes", [4, *in_soak(7)])
 @pytest.mark.parametrize("loses", [False, True])
 def test_after_any_start_all_samples_are_decided(nodes: int, loses: bool) -> None:
     faults = (nodes - 1) // 3
-    for seed in range(40 if nodes == 4 else 12):
+    for seed in seed_range(ci=6, soak=40 if nodes == 4 else 12):
         random = Random(seed)
         calm = random.uniform(0, 100)
 

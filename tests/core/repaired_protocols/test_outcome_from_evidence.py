@@ -170,7 +170,7 @@ def test_law_the_label_of_unanimous_honest_nodes_is_accepted(case: Case) -> None
         assert outcome.rewards[node] >= case.rewards[node]
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @given(cases())
 def test_law_an_accepted_label_has_more_than_n_halves_minus_2f_honest_supporters(
     case: Case,
@@ -205,7 +205,7 @@ def test_law_a_reward_is_halved_or_grows_and_only_a_primarys(case: Case) -> None
     assert outcome.rewards == tuple(expected)
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @given(cases())
 def test_law_each_view_is_left_once_and_the_next_sample_begins_after_the_last(case: Case) -> None:
     outcome = case.outcome()

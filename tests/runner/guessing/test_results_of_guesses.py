@@ -8,19 +8,13 @@ from random import Random
 import pandas as pd
 import pytest
 from read_files import models_in, offered_for, refusal_of, report_on, vote_and_warnings, vote_on
+from soaking import seed_range
 
 Columns = dict[str, list[object]]
 
 LABELS = (["cat", "dog", "fox"], [0, 1], [0, 1, 2, 3], [*"ABCD"])
 
-SEEDS = pytest.mark.parametrize(
-    "seed",
-    [
-        0,
-        pytest.param(1, marks=pytest.mark.slow),
-        *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 16)),
-    ],
-)
+SEEDS = pytest.mark.parametrize("seed", seed_range(ci=1, soak=16))
 
 
 def word(random: Random) -> str:

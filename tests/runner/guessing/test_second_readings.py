@@ -7,12 +7,11 @@ from random import Random
 import pandas as pd
 import pytest
 from read_files import offered_for, refusal_of, report_on, vote_and_warnings, vote_on
+from soaking import seed_range
 
 Row = dict[str, object]
 
-SEEDS = pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 12))]
-)
+SEEDS = pytest.mark.parametrize("seed", seed_range(ci=1, soak=12))
 
 
 def word(random: Random) -> str:

@@ -253,7 +253,7 @@ def test_a_copy_of_the_folder_follows_its_own_files(
     assert arrays_of(poqi.ask(["zoo:length"], TEXTS))["scores"].max() == 2
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_killed_run_goes_on() -> None:
     texts = [f"t{number}" for number in range(24)]
     program = f"import poqi; poqi.ask(['zoo:dies'], {texts}, batch_size=16)"

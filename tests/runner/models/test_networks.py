@@ -147,7 +147,6 @@ def test_a_node_matches_the_classes_of_its_model_by_name() -> None:
     assert asyncio.run(classify()) == tuple(1 - best)
 
 
-@pytest.mark.long
 def test_from_four_real_models_to_the_page(capsys: pytest.CaptureFixture[str]) -> None:
     pytest.importorskip("timm")
     from huggingface_hub import hf_hub_download

@@ -15,6 +15,7 @@ import pytest
 from chat_servers import Asked, chat_server, reply
 from PIL import Image
 from sklearn.linear_model import LinearRegression
+from soaking import scaled
 
 import poqi
 
@@ -110,10 +111,7 @@ FOR_ALL = [
 ]
 
 
-@pytest.mark.parametrize(
-    "kind",
-    [pytest.param(one, marks=[pytest.mark.long] if one in SLOW else []) for one in KINDS],
-)
+@pytest.mark.parametrize("kind", scaled(ci=[one for one in KINDS if one not in SLOW], soak=KINDS))
 def test_each_option_has_an_effect_on_each_kind_of_model_or_a_message(
     kind: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -213,7 +211,6 @@ def test_a_model_of_timm_gets_timm_s_own_transform(mode: str) -> None:
         np.testing.assert_allclose(scores_of(network, IMAGES * np.uint16(257)), wanted, atol=1e-2)
 
 
-@pytest.mark.long
 @pytest.mark.filterwarnings("ignore:.*torch.jit")
 def test_a_wrapper_changes_nothing_or_is_warned_of() -> None:
     network = torchvision.models.squeezenet1_1(num_classes=4).eval()

@@ -235,7 +235,7 @@ def test_a_deadline_counts_from_the_last_reply(monkeypatch: pytest.MonkeyPatch) 
         assert deadline.left() == left
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_server_that_queues_requests_loses_none() -> None:
     slot = Lock()
 

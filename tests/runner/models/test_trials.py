@@ -5,6 +5,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from soaking import scaled
 
 from poqi.main import main
 
@@ -68,7 +69,7 @@ ALL = [
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("functions", "labels", "place"),
-    [one if one in QUICK else pytest.param(*one, marks=pytest.mark.long) for one in ALL],
+    scaled(ci=[one for one in ALL if one in QUICK], soak=ALL),
 )
 def test_a_trial_is_as_accurate_as_the_full_run(
     functions: str, labels: str, place: str, capsys: pytest.CaptureFixture[str]

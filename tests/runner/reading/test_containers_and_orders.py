@@ -11,6 +11,7 @@ import pandas as pd
 import polars as pl
 import pytest
 from read_files import refusal_of, report_on, vote_on
+from soaking import seed_range
 
 import poqi
 
@@ -25,9 +26,8 @@ MODELS = (
 WORDS = ("rain", "late", "bus", "again", "lovely", "great", "queue", "monday", "coffee", "cold")
 
 
-def seeds(quick: int, every: int) -> pytest.MarkDecorator:
-    more = (pytest.param(seed, marks=pytest.mark.long) for seed in range(quick, every))
-    return pytest.mark.parametrize("seed", [*range(quick), *more])
+def seeds(ci: int, soak: int) -> pytest.MarkDecorator:
+    return pytest.mark.parametrize("seed", seed_range(ci, soak))
 
 
 def drawn_votes(random: Random) -> tuple[Columns, list[object]]:

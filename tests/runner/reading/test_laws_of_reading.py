@@ -10,6 +10,7 @@ import numpy as np
 import pandas as pd
 import pytest
 from read_files import vote_on
+from soaking import seed_range
 
 import poqi
 from poqi.main import main
@@ -23,10 +24,8 @@ Said = dict[str, dict[str, object]]
 Vote = poqi.Agreement | poqi.AgreedNumbers
 
 
-def seeds(quick: int, every: int) -> pytest.MarkDecorator:
-    """Run a test with the first seeds, and with the others only among the long tests."""
-    more = (pytest.param(seed, marks=pytest.mark.long) for seed in range(quick, every))
-    return pytest.mark.parametrize("seed", [*range(quick), *more])
+def seeds(ci: int, soak: int) -> pytest.MarkDecorator:
+    return pytest.mark.parametrize("seed", seed_range(ci, soak))
 
 
 class World:

@@ -8,6 +8,7 @@ from fractions import Fraction
 import numpy as np
 import pytest
 from made_up_outputs import vectors_of
+from soaking import in_soak
 
 import poqi
 from poqi.main import main
@@ -76,9 +77,7 @@ def simulation(readings: Readings, seed: int) -> Simulation:
 
 
 @pytest.mark.parametrize("name", EDITS)
-@pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 6))]
-)
+@pytest.mark.parametrize("seed", [0, *in_soak(1, 2, 3, 4, 5)])
 def test_an_edited_rule_is_followed(name: str, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     unedited = simulation(PAPER, seed).run()
     monkeypatch.setattr(*EDITS[name])

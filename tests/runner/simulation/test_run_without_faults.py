@@ -1,9 +1,10 @@
 """Simulated runs without faults decide what a simple count of the votes says."""
 
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 from made_up_outputs import expected_without_faults, simulate, vectors_of
+from soaking import scaled
 
 from poqi_core import Config
 from poqi_core.node.step_outputs import DecisionRule
@@ -34,7 +35,8 @@ def _with_delays(rows: list[list[int]], faults: int, seed: int) -> SimulatedRun:
     return Simulation(config, vectors_of(_by_node(rows)), NOBODY, RandomOrder(seed)).run()
 
 
-@pytest.mark.long
+@pytest.mark.slow
+@settings(max_examples=scaled(ci=25, soak=100))
 @given(_small_data_sets())
 def test_in_rounds_every_node_holds_what_counting_heads_gives(
     data: tuple[int, list[list[int]]],
@@ -52,7 +54,8 @@ def test_in_rounds_every_node_holds_what_counting_heads_gives(
         assert node.history == run.honest[0].history
 
 
-@pytest.mark.long
+@pytest.mark.slow
+@settings(max_examples=scaled(ci=25, soak=100))
 @given(_small_data_sets(), st.integers(0, 9))
 def test_delays_do_not_change_what_consensus_decides(
     data: tuple[int, list[list[int]]], seed: int

@@ -6,6 +6,7 @@ from itertools import combinations
 
 import numpy as np
 import pytest
+from soaking import scaled
 
 from poqi_checker.poqi_protocol.analyses.worst_case import PublishedProtocol, RepairedProtocol
 from poqi_core import Config
@@ -65,11 +66,12 @@ def attacked(
     return held
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize("attack", list(ATTACKS))
 @pytest.mark.parametrize("profile", ["paper", "hardened"])
 def test_decisions_under_attack_stay_within_their_certificates(attack: str, profile: str) -> None:
+    samples = scaled(ci=25, soak=250)
     if profile == "paper":
-        assert attacked(PAPER, PublishedProtocol(NODES, FAULTS), attack, 250) > 1000
+        assert attacked(PAPER, PublishedProtocol(NODES, FAULTS), attack, samples) > 4 * samples
     else:
-        assert attacked(HARDENED, RepairedProtocol(NODES, FAULTS), attack, 250) > 1000
+        assert attacked(HARDENED, RepairedProtocol(NODES, FAULTS), attack, samples) > 4 * samples
