@@ -8,11 +8,12 @@ import time
 from collections.abc import Callable
 from dataclasses import replace
 
-from poqi_checker.budget import Limits
+from poqi_checker.budget import Limits, Resource
+from poqi_checker.poqi_protocol.planner.delivery import answer_by_network
 from poqi_checker.poqi_protocol.planner.stages import Stages
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.declared_parts import UndeclaredPartError
-from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import QuestionResult, unanswered
 from poqi_checker.progress import Progress
 from poqi_checker.question import Question
 
@@ -35,9 +36,36 @@ def answer(
     """
     limits, started = limits or Limits(), time.monotonic()
     notice_edits()
+    of_network = tuple(entry for entry in question.properties if entry.of_lost is not None)
+    of_protocol = tuple(entry for entry in question.properties if entry.of_lost is None)
+    if not of_network:
+        found = _by_stages(question, limits, report, started)
+    else:
+        found = answer_by_network(replace(question, properties=of_network), limits)
+        if of_protocol and found.exhausted is not Resource.CTRL_C:
+            searched = _by_stages(
+                replace(question, properties=of_protocol), limits, report, started
+            )
+            found = _merged(searched, found)
+        known = {one.name: one for one in (*unanswered(question, None).results, *found.results)}
+        found = replace(found, results=tuple(known[entry.name] for entry in question.properties))
+    return replace(found, seconds=time.monotonic() - started)
+
+
+def _by_stages(
+    question: Question, limits: Limits, report: Callable[[Progress], None] | None, started: float
+) -> QuestionResult:
     try:
-        found = Stages(question, limits, report, started).answer()
+        return Stages(question, limits, report, started).answer()
     except UndeclaredPartError as error:
         declared = tuple(map(error.declared_in, question.properties))
-        found = answer(replace(question, properties=declared), limits.since(started), report)
-    return replace(found, seconds=time.monotonic() - started)
+        return _by_stages(replace(question, properties=declared), limits, report, started)
+
+
+def _merged(searched: QuestionResult, of_network: QuestionResult) -> QuestionResult:
+    """Return the answer ``searched``, with the verdicts that the network has settled."""
+    found = replace(searched, results=(*searched.results, *of_network.results))
+    is_complete = searched.exhausted in (None, Resource.PROPERTIES)
+    if is_complete and of_network.exhausted not in (None, Resource.PROPERTIES):
+        return replace(found, exhausted=of_network.exhausted, finished=0)
+    return found

@@ -17,7 +17,7 @@ from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError, parse_patterns
 from poqi_checker.poqi_protocol.planner.notes import failure_notes
-from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
 from poqi_checker.progress import Progress, SearchProgress
 from poqi_checker.question import MOST_INSTANCES, Question, TooManyInstancesError
 from poqi_checker.verdict import Verdict
@@ -37,12 +37,13 @@ _PROFILES = {"published": "paper", "repaired": "synchronous"}
 """Heading of a column -> its profile.  Both are made for the network that the paper assumes."""
 
 _MEANINGS = {
-    "validity": "honest nodes act on what an honest node broadcasts",
+    "validity": "honest nodes receive what an honest node broadcasts",
     "agreement": "honest nodes decide the same label for a sample",
     "integrity": "an honest node decides a sample at most once",
     "total-order": "honest nodes decide the same, in the same order",
+    "participation": "honest nodes act on what an honest node broadcasts",
 }
-"""The properties in words that fit both protocols."""
+"""The paper's properties and a stronger one, in words that fit both protocols."""
 
 _NODES, _FAULTS = 4, 1
 """The smallest system with a liar for which the paper's quorum of 2f+1 is meant."""
@@ -116,7 +117,11 @@ def _with_named_samples(published: _Column, limits: Limits) -> list[_Column]:
     """
     started, question = time.monotonic(), published.question
     results = zip(question.properties, published.answer.results, strict=True)
-    violated = tuple(entry for entry, result in results if result.verdict is Verdict.VIOLATED)
+    violated = tuple(
+        entry
+        for entry, result in results
+        if result.verdict is Verdict.VIOLATED and entry.name in OF_THE_PAPER
+    )
     readings = replace(question.readings, name_sample="yes")
 
     def column(nodes: int) -> _Column:
@@ -158,7 +163,7 @@ def _question(arguments: argparse.Namespace, profile: str) -> Question:
         "profile": profile,
         "network": "rounds",
         "samples": _SAMPLES,
-        "property": OF_THE_PAPER,
+        "property": tuple(_MEANINGS),
     }
     try:
         return question_of(argparse.Namespace(**options))
@@ -204,13 +209,23 @@ def _as_text(columns: Mapping[str, _Column], named: Sequence[_Column]) -> Iterat
         f"{counted(question.nodes, 'node')}, in the lock-step rounds that it assumes:"
     )
     rows = [["", *columns, ""], ["--profile", *_PROFILES.values(), ""]]
-    for place, name in enumerate(OF_THE_PAPER):
+    for place, name in enumerate(_MEANINGS):
         verdicts = [_verdict(column.answer.results[place]) for column in columns.values()]
         rows.append([name.replace("-", " "), *verdicts, _MEANINGS[name]])
-    yield from ("", *table(rows).splitlines(), "")
+    *of_the_paper, stronger = table(rows).splitlines()
+    yield from (
+        "",
+        *of_the_paper,
+        "",
+        "Stronger than validity, and not in the paper:",
+        stronger,
+        "",
+    )
     for heading, column in columns.items():
         for result in column.answer.results:
-            if result.predictions is not None:
+            if result.method is CheckMethod.ASSUMED:
+                yield f"{result.name}: holds {result.reason}."
+            elif result.predictions is not None:
                 where = "" if heading == "published" else f" ({heading})"
                 yield f"{result.name.replace('-', ' ')}{where}: {_violation(result)}."
                 yield f"  {_command(column, result)}"

@@ -4,6 +4,7 @@ import shlex
 from typing import NamedTuple
 
 from poqi_checker.instance import pattern_text
+from poqi_checker.poqi_protocol.planner.delivery import delivery_assumption
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.question import Question
 from poqi_core.properties import OF_THE_PAPER
@@ -31,12 +32,13 @@ def unchecked(profile: str, question: Question) -> list[Gap]:
         words = f"poqi check {size} --profile synchronous".split()
         words += [*_cases(question, question.samples), *_VALIDITY]
         return [Gap("validity", reason, shlex.join(words))]
-    reason = "it takes a longer search, so it has to be named"
-    if question.network != "rounds":
+    if question.config.has_broadcast:
         reason = "the paper assumes that every message arrives in the next round"
-    # Without a liar, nodes may leave a view only for a second sample.
-    samples = max(question.samples, 1 if question.has_faulty_nodes else 2)
-    words = [*_protocol(profile, question), *_cases(question, samples), *_VALIDITY]
+    elif assumption := delivery_assumption(question):
+        reason = f"it holds {assumption}"
+    else:
+        reason = "lost messages can violate it, and the paper assumes that none is lost"
+    words = [*_protocol(profile, question), *_cases(question, question.samples), *_VALIDITY]
     return [Gap("validity", reason, shlex.join(words))]
 
 

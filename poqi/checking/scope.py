@@ -24,6 +24,7 @@ _REDUCTIONS = "symmetry and other reductions, whose conditions were tested on ra
 """What :data:`_ASSUMED` says, for the row ``trusted`` of a table."""
 
 _SEARCHED = {
+    CheckMethod.ASSUMED: "nothing, as the network's assumption settles it",
     CheckMethod.PROOF: (
         "the outcome of every set of predictions on which nodes can agree, on one node"
     ),
@@ -146,7 +147,11 @@ def _proved_in_a_sentence(question: Question, answer: QuestionResult) -> str:
 
 
 def _has_holds(answer: QuestionResult) -> bool:
-    return any(result.verdict is Verdict.HOLDS for result in answer.results)
+    """Return whether a search or an argument, not an assumption, says that a property holds."""
+    return any(
+        result.verdict is Verdict.HOLDS and result.method is not CheckMethod.ASSUMED
+        for result in answer.results
+    )
 
 
 def subject_of(profile: str, question: Question, answer: QuestionResult | None = None) -> str:

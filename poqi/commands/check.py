@@ -251,6 +251,8 @@ def _verdict(answer: QuestionResult, result: PropertyResult, adjective: str) -> 
         line += (
             f", {node_names(result.byzantine)} {adjective}" if result.byzantine else ", no fault"
         )
+    elif result.reason is not None:
+        line += f" ({result.reason})"
     elif answer.forbidden_step is not None:
         runs = counted(answer.random_runs, "random run")
         line += f" (the proof does not cover these rules; no violation in {runs})"

@@ -21,6 +21,7 @@ from typing import NamedTuple
 
 from poqi_core.interning import Numbering
 from poqi_core.messages.events import Crash, Event, Received, RoundEnded, Sample
+from poqi_core.messages.message_types import Message
 from poqi_core.node.state import NodeState, awaited_sample, initial
 from poqi_core.node.step_outputs import IgnoredEvent, Output, Send
 from poqi_core.protocols.running_timers import (
@@ -191,6 +192,21 @@ class RoundRules:
             pending = [event for event in pending if event not in messages]
         return sorted(pending, key=lambda event: isinstance(self.events.values[event], RoundEnded))
 
+    def lost_in_round(self, here: NodeInRound, number: int) -> Iterator[tuple[int, Received]]:
+        """Yield ``(recipient, event)`` for the messages that are lost if round ``number`` ends now.
+
+        They are those that the node ``here`` has not handled, and its own that a partition blocks.
+        """
+        for event in sorted(self.undelivered(here)):
+            received = self.events.values[event]
+            assert isinstance(received, Received)
+            yield self.states.values[here.state].node, received
+        for packet in sorted(here.sent):
+            sender, send = self.packets.values[packet]
+            for node in send.recipients:
+                if self._run.separates(sender, node, number + 1):
+                    yield node, Received(sender, send.message)
+
     def _is_message(self, event: int) -> bool:
         return isinstance(self.events.values[event], Received)
 
@@ -360,11 +376,29 @@ class Rounds:
         self._honest = run.honest
         self._nodes = self._rules.begin(0, self._rules.start)
         self._losses = run.losses
+        self._is_lossy = run.losses > 0 or run.partition is not None
+        self._lost: tuple[tuple[int, Received], ...] = ()
 
     @property
     def losses(self) -> int:
         """The number of messages that the network may still lose."""
         return self._losses - sum(here.lost for here in self._nodes)
+
+    def lost_messages(self) -> list[tuple[int, Message]]:
+        """Return ``(recipient, message)`` for the lost messages between honest nodes.
+
+        They include those that are lost if no node takes another step.
+        """
+        if not self._is_lossy:
+            return []
+        later = copy(self)
+        while next(later.pending(), None) is None and later._begin_next_round():
+            pass
+        return [
+            (node, event.message)
+            for node, event in later._lost
+            if node in self._honest and event.sender in self._honest
+        ]
 
     def _at(self, node: int) -> NodeInRound:
         return self._nodes[self._running.index(node)]
@@ -461,6 +495,9 @@ class Rounds:
         """Begin the next round.  Return False if no later round can change anything."""
         before, ended = self._nodes, [self._rules.end(here) for here in self._nodes]
         self._losses -= sum(here.lost for here in ended)
+        if self._is_lossy:
+            for here in before:
+                self._lost += tuple(self._rules.lost_in_round(here, self.number))
         self.number += 1
         self._nodes = self._rules.begin(self.number, ended)
         return self._nodes != before or self._rules.waits_for_partition(self.number)

@@ -21,9 +21,9 @@ from poqi_core.node.state import NodeState, awaited_sample, finished, initial
 from poqi_core.node.step_outputs import IgnoredEvent, Output, Send
 from poqi_core.properties import (
     BLAME_SOUNDNESS,
+    PARTICIPATION,
     PROPERTIES,
     RANGE_VALIDITY,
-    VALIDITY,
     Property,
 )
 from poqi_core.protocols.running_timers import collection_timer, round_end, time_out
@@ -69,7 +69,7 @@ class World(NamedTuple):
 Copies: TypeAlias = tuple[tuple[int, Received], ...]
 """Copies of a message, each with the index of its recipient."""
 
-OF_SIGNED = (VALIDITY, BLAME_SOUNDNESS)
+OF_SIGNED = (PARTICIPATION, BLAME_SOUNDNESS)
 
 
 def properties_of(config: Config) -> tuple[Property, ...]:

@@ -14,7 +14,7 @@ from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
 from poqi_checker.question import Question
-from poqi_core.properties import VALIDITY, property_named
+from poqi_core.properties import PARTICIPATION, property_named
 from poqi_core.readings import PAPER, Readings
 from poqi_core.runs.faults_and_networks import CRASH, FAULTS, NONE, SILENCE
 from poqi_core.runs.possible_events import Execution
@@ -91,7 +91,7 @@ def test_every_fault_losses_and_partitions() -> None:
 
 @pytest.mark.slow
 def test_what_is_signed() -> None:
-    """None of these small questions violates validity, so no engine may report a violation."""
+    """None of these small questions violates participation, so no engine may report a violation."""
     questions = questions_in_small_rounds(600)
     instances, most = scaled(ci=(6, 400), soak=(50, 4_000))
     compare_with_a_plain_search(questions, instances, most, set(), signed=True)
@@ -99,10 +99,10 @@ def test_what_is_signed() -> None:
 
 @pytest.mark.slow
 def test_in_rounds_a_proposal_is_heard_before_honest_votes_can_overtake_it() -> None:
-    """Without a faulty node, ``validity`` holds in lock-step rounds: proposals arrive before votes.
+    """Without a faulty node, ``participation`` holds in rounds: proposals arrive before votes.
 
-    In the asynchronous network, the same pattern ``AABB`` violates ``validity``
-    (``test_validity.py``).
+    In the asynchronous network, the same pattern ``AABB`` violates ``participation``
+    (``test_participation.py``).
     """
     for pattern, steps in (("AABB", None), ("ABA?", 13)):
         question = Question(
@@ -111,7 +111,7 @@ def test_in_rounds_a_proposal_is_heard_before_honest_votes_can_overtake_it() -> 
             network="rounds",
             views=2,
             predictions=parse_patterns(pattern),
-            properties=(VALIDITY,),
+            properties=(PARTICIPATION,),
         )
         limits = Limits(shortest_work=10**10)  # A random run may come first, and be longer.
         assert answer(question, limits).results[0].steps == steps

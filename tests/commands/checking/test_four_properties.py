@@ -64,7 +64,7 @@ def test_the_suggested_commands_give_the_missing_verdicts(options, capsys) -> No
         ("decided-validity", "-n 4 -f 1 --predictions AAAB", "every label that occurs"),
         ("acceptance", "-n 4 -f 1 --predictions ?AAA --views 1", "a conflict needs 4 views"),
         ("unanimity", "-n 4 -f 1 --predictions ?AAB", "never all predict one label"),
-        ("validity", "-n 4 -f 1 --predictions ?AAB --views 1", "no honest node leaves"),
+        ("participation", "-n 4 -f 1 --predictions ?AAB --views 1", "no honest node leaves"),
         (
             "validity",
             "-n 4 -f 1 --profile hardened --network rounds --property agreement",
@@ -110,11 +110,11 @@ def test_side_by_side_each_violation_has_a_command_that_shows_it(capsys) -> None
     published, repaired = (report[name]["results"] for name in ("published", "repaired"))
     assert [(result["verdict"], result["vacuous"]) for result in repaired.values()] == [
         ("holds", False)
-    ] * 4
+    ] * 5
     violated = {name: result["command"] for name, result in published.items() if result["command"]}
-    assert list(violated) == ["validity", "agreement", "total-order"]
+    assert list(violated) == ["agreement", "total-order", "participation"]
     named = [[one["verdict"] for one in size["results"].values()] for size in report["if_named"]]
-    assert named == [["violated", "violated", "holds"], ["violated"] * 3]
+    assert named == [["violated", "holds"], ["violated"] * 2]
     for name, command in violated.items():
         ran = subprocess.run(
             [sys.executable, "-m", *shlex.split(command)], capture_output=True, text=True

@@ -96,11 +96,11 @@ def test_a_printed_command_repeats_the_options_that_matter(protocol: str, option
 @pytest.mark.parametrize(
     ("network", "verdict"), [("rounds", "holds"), ("lossy --losses 1", "violated")]
 )
-def test_validity_has_a_verdict_if_a_node_can_crash(network: str, verdict: str) -> None:
+def test_participation_has_a_verdict_if_a_node_can_crash(network: str, verdict: str) -> None:
     question = f"-n 4 -f 1 --network {network} --fault crash --predictions ABB? --views 2"
     for engine in "auto", "full":
         found = report(
-            f"{question} --reading timeout=vote --property validity --first --engine {engine}"
+            f"{question} --reading timeout=vote --property participation --first --engine {engine}"
         )
         assert (found["verdict"], found["results"][0]["vacuous"]) == (verdict, False)
 

@@ -28,7 +28,14 @@ from poqi_core.runs.run import Names, Run
 from poqi_core.version import too_new_error
 from poqi_traces.custom.trace import OWN, OwnTrace, own_from_text
 from poqi_traces.itf.codec import Json, decode, encode, outline, parse, unexpected, written
-from poqi_traces.itf.migrations import NOT_READINGS, OLDEST, SCHEMA, FormerConfig, upgraded
+from poqi_traces.itf.migrations import (
+    NOT_READINGS,
+    OLDEST,
+    SCHEMA,
+    FormerConfig,
+    schema_for,
+    upgraded,
+)
 from poqi_traces.text.run import headline
 from poqi_traces.text.words import parse_pattern, pattern
 from poqi_traces.trace import Breach, Origin, Snapshot, Trace, TraceError
@@ -121,7 +128,7 @@ def _with_json_number(value: dict[str, Json]) -> Json:
 def _header_of(trace: Trace) -> Header:
     run, config, origin = trace.run, trace.run.config, trace.origin
     return Header(
-        schema=SCHEMA,
+        schema=schema_for(trace),
         version=origin.version,
         violated=trace.breach,
         profile=origin.profile,

@@ -1,6 +1,6 @@
 """Upgrade trace files from older formats to the current one.
 
-The rest of this package knows only the current format.  Releases have written the formats 2 and 5.
+The rest of this package knows only the current format.  Releases write the formats 2, 5 and 6.
 
 A run that was recorded with an option that no longer exists cannot be replayed, but it can be
 shown.  It is shown with the thresholds that its nodes used, such as the size of a quorum, even if
@@ -169,13 +169,19 @@ def _quorums(trace: Trace) -> Iterator[int]:
             yield senders.bit_count()
 
 
-SCHEMA = 5
+SCHEMA = 6
 """The number of the current format."""
 
 OLDEST = 2
 """The number of the oldest format that PoQI reads.  No release has written an older one."""
 
 _Object = dict[str, Json]
+
+
+def schema_for(trace: Trace) -> int:
+    """Return the oldest format that says what ``trace`` means, so that older releases read it."""
+    is_validity = trace.breach is not None and trace.breach.property == "validity"
+    return 6 if is_validity and not trace.run.config.uses_evidence else 5
 
 
 def upgraded(document: _Object, schema: int) -> _Object:
@@ -310,7 +316,23 @@ def _whole_change(change: Json, ballot: str, known: Mapping[tuple[str, str], Jso
     return {**whole, "lock": []} if isinstance(whole, dict) and not has_lock else whole
 
 
-_STEPS: Mapping[int, Callable[[_Object], _Object]] = {2: _to_3, 3: _to_4, 4: _to_5}
+def _to_6(document: _Object) -> _Object:
+    """Convert format 5 to 6: the published protocol's ``validity`` was ``participation``."""
+    header = _header(document)
+    violated, readings = header.get("violated"), header.get("readings")
+    if isinstance(readings, dict) and readings.get("agree_on", "label") != "label":
+        return document
+
+    def renamed(value: _Object) -> _Object:
+        is_validity = value.get("property") == "validity"
+        return {**value, "property": "participation"} if is_validity else value
+
+    if violated is None:
+        return document
+    return _with_header(document, {**header, "violated": _each(violated, renamed)})
+
+
+_STEPS: Mapping[int, Callable[[_Object], _Object]] = {2: _to_3, 3: _to_4, 4: _to_5, 5: _to_6}
 
 
 def _each(value: Json, change: Callable[[_Object], _Object]) -> Json:

@@ -28,7 +28,7 @@ class Vacuity(NamedTuple):
 _ORDERS = "total-order", "total-order-strict"
 
 _NEVER_OCCURS = {
-    "validity": "no honest node leaves a view in which an honest primary has proposed",
+    "participation": "no honest node leaves a view in which an honest primary has proposed",
     "agreement": "no two honest nodes finish a sample",
     **dict.fromkeys(_ORDERS, "no two honest nodes decide two samples between them"),
     **dict.fromkeys(("integrity", "decided-validity", "range-validity"), "no honest node decides"),
@@ -89,7 +89,7 @@ def by_bounds(instance: Instance, entry: Property) -> Vacuity | None:
             return Vacuity("with one sample a node ends at its first decision", needs_samples=True)
         if name == "same-label":
             return Vacuity("one sample leaves nothing to compare", needs_samples=True)
-    if name == "validity" and config.has_ballots:
+    if name in ("validity", "participation") and config.has_ballots:
         return Vacuity("no node broadcasts its prediction; it goes to the leader alone")
     if name == "acceptance" and not config.uses_evidence and instance.views < config.conflict_after:
         return Vacuity(f"a conflict needs {config.conflict_after} views")

@@ -35,6 +35,7 @@ class ForbiddenStep(NamedTuple):
 class CheckMethod(Enum):
     """How a verdict was reached; the stage that decides a property names it."""
 
+    ASSUMED = "the network is assumed to deliver every message"
     RANDOM_RUN = "a random run violates it"
     RUN_AFTER_SEARCH = "a random run violates it, though a search or an argument said that it holds"
     PROOF = "agreement on evidence is proved, and the outcome of all evidence was computed"
@@ -49,6 +50,7 @@ class CheckMethod(Enum):
 
 
 _ENGINES = {
+    CheckMethod.ASSUMED: "assumed",
     CheckMethod.RANDOM_RUN: "directed",
     CheckMethod.RUN_AFTER_SEARCH: "random",
     CheckMethod.PROOF: "proof",
@@ -75,7 +77,7 @@ class PropertyResult:
         run: a run that violates the property; None if none is known.
         shortest: True if no shorter run violates the property.
         method: how the verdict was reached, or sought; None if no search has begun.
-        reason: why the property is vacuous; None if it is not.
+        reason: why the property is vacuous, or what its verdict assumes or lacks; else None.
         needs_samples: True if it is vacuous for lack of a second sample.
         omits_abstentions: True if the method left out the cases in which an honest node abstains.
     """

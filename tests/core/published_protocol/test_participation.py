@@ -1,4 +1,4 @@
-"""Tests of ``validity``: honest nodes answer an honest primary before they leave its view.
+"""Tests of ``participation``: honest nodes answer an honest primary before they leave its view.
 
 To answer, a node sends its own prediction to the primary, or votes against the primary.
 """
@@ -12,7 +12,7 @@ from poqi_checker.instance import parse_patterns
 from poqi_checker.question import Question
 from poqi_core.config import Config
 from poqi_core.messages.message_types import Commit, Message, NodePrediction, PrePrepare, ViewChange
-from poqi_core.properties import VALIDITY
+from poqi_core.properties import PARTICIPATION
 
 ONE = Fraction(1)
 PROPOSAL = PrePrepare(0, 0, 0, ONE)
@@ -34,22 +34,22 @@ PROPOSAL = PrePrepare(0, 0, 0, ONE)
 def test_a_node_that_leaves_a_view_must_have_acted_on_the_proposal(
     own: list[Message], heedless: bool
 ) -> None:
-    assert VALIDITY.of_signed is not None
-    found = VALIDITY.of_signed(Config(4, 1), {0: [PROPOSAL], 1: own})
+    assert PARTICIPATION.of_signed is not None
+    found = PARTICIPATION.of_signed(Config(4, 1), {0: [PROPOSAL], 1: own})
     assert (found is not None) == heedless
     assert found is None or found.nodes == (1,)
 
 
-def test_votes_that_overtake_the_proposal_break_validity() -> None:
+def test_votes_that_overtake_the_proposal_break_participation() -> None:
     """Two votes against the primary reach a node before the primary's proposal does.
 
     So the node rejects the primary without having seen the proposal.  All nodes are honest.
     """
-    asked = Question(4, 1, predictions=parse_patterns("AABB"), properties=(VALIDITY,))
+    asked = Question(4, 1, predictions=parse_patterns("AABB"), properties=(PARTICIPATION,))
     (result,) = answer(asked).results
     assert (result.verdict.value, result.steps) == ("violated", 8)
 
 
-def test_validity_holds_where_all_nodes_agree() -> None:
-    asked = Question(4, 1, predictions=parse_patterns("AAAA"), properties=(VALIDITY,))
+def test_participation_holds_where_all_nodes_agree() -> None:
+    asked = Question(4, 1, predictions=parse_patterns("AAAA"), properties=(PARTICIPATION,))
     assert answer(asked).results[0].verdict.value == "holds"

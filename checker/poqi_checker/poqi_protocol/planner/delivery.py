@@ -1,0 +1,79 @@
+"""Settle a property that depends on the network alone: the published protocol's validity.
+
+It holds by assumption where no message between honest nodes can be lost.  Elsewhere random runs
+look for a loss that violates it.  No search covers it, as none keeps the lost messages.
+"""
+
+import time
+from dataclasses import replace
+from itertools import combinations
+
+from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_for
+from poqi_checker.poqi_protocol.planner.shortest import shortened
+from poqi_checker.poqi_protocol.results.verdicts import (
+    CheckMethod,
+    PropertyResult,
+    QuestionResult,
+    unanswered,
+    violated,
+)
+from poqi_checker.question import Question
+from poqi_checker.verdict import Verdict
+from poqi_common.words import counted
+
+
+def answer_by_network(question: Question, limits: Limits) -> QuestionResult:
+    """Answer ``question``, all of whose properties are about lost messages."""
+    assumption = delivery_assumption(question)
+    if assumption is None:
+        found = _by_random_runs(question, limits)
+        return shortened(question, found, replace(limits, shortest_work=0), None)
+    results = tuple(
+        PropertyResult(entry.name, Verdict.HOLDS, method=CheckMethod.ASSUMED, reason=assumption)
+        for entry in question.properties
+    )
+    return replace(unanswered(question, None), results=results, finished=question.instances_count)
+
+
+def delivery_assumption(question: Question) -> str | None:
+    """Say why every message between honest nodes arrives; None if the network can lose one."""
+    if question.network == "asynchronous":
+        return "by the network's assumption that every message arrives in a fair run"
+    if question.network == "rounds" or not (question.losses or _separates_honest(question)):
+        return "by the network's assumption that every message arrives in the next round"
+    return None
+
+
+def _separates_honest(question: Question) -> bool:
+    if question.partition is None:
+        return False
+    faulty = set() if question.sweeps_placements else set(question.placements[0])
+    pairs = combinations(question.partition.groups, 2)
+    return any({*one} - faulty and {*other} - faulty for one, other in pairs)
+
+
+def _by_random_runs(question: Question, limits: Limits) -> QuestionResult:
+    started, budget = time.monotonic(), Budget(seconds=limits.seconds)
+    runs = RandomRuns(question, question.properties)
+    try:
+        with bounded_by(budget):
+            runs.play(runs_for(question), lambda: len(runs.violations) == len(question.properties))
+    except ExhaustedError:
+        pass
+    except KeyboardInterrupt:
+        budget.stop(Resource.CTRL_C)
+    if runs.error is not None:
+        raise runs.error
+    method, results = CheckMethod.RANDOM_RUN, []
+    for name in (entry.name for entry in question.properties):
+        if name in runs.violations:
+            instance, run = runs.violations[name]
+            results.append(violated(question, name, instance, run, method, shortest=False))
+        else:
+            reason = f"no loss violates it in {counted(runs.runs, 'random run')}"
+            results.append(PropertyResult(name, Verdict.UNDETERMINED, method=method, reason=reason))
+    stop = Resource.PROPERTIES if len(runs.violations) == len(results) else Resource.TURN
+    found = unanswered(question, budget.exhausted or stop)
+    seconds = time.monotonic() - started
+    return replace(found, results=tuple(results), random_runs=runs.runs, seconds=seconds)
