@@ -117,7 +117,7 @@ def violation_now(entry: Property, execution: Execution) -> Violation | None:
     Properties with ``when_stuck`` are violated only if no honest node can take another step.
     """
     violation = execution.violation(entry)
-    if violation is not None and entry.when_stuck:
+    if violation is not None and entry.for_protocol(execution.run.config).when_stuck:
         if next(execution.honest_steps(), None) is not None:
             return None
     return violation

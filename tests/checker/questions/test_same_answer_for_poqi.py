@@ -88,7 +88,7 @@ def checked(options: str, folder: Path, seed: int, setup: str) -> object:
         "-n 4 -f 1 --network rounds --predictions A?AB --views 1 --property view-consistency",
         *in_soak(
             "-n 7 -f 1 --samples 2 --property total-order",
-            "-n 7 -f 2 --samples 2 --network rounds --property validity",
+            "-n 7 -f 2 --samples 2 --network rounds --property participation",
             "-n 6 -f 1",
         ),
     ],

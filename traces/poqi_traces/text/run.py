@@ -64,7 +64,7 @@ def violation_summary(trace: Trace, executed: Sequence[ExecutedStep], steps: Seq
     :func:`.blame` proves.  It is empty if the trace shows no violation.
     """
     liars = _liars(trace)
-    if trace.breach is None or not liars:
+    if trace.breach is None or not liars or _is_about_losses(trace):
         return short_summary(trace)
     if len(liars) <= 2 and not (_is_long(steps) or trace.run.config.uses_evidence):
         told = filter(None, (_lies_in_words(node, trace, steps) for node in liars))
@@ -80,6 +80,8 @@ def short_summary(trace: Trace) -> str:
     run, liars = trace.run, _liars(trace)
     if trace.breach is None:
         return ""
+    if _is_about_losses(trace):
+        return f"The network lost a message, so {reason(trace)}."
     if not run.faulty:
         return f"No node lied, yet {reason(trace)}."
     were = "was" if len(run.faulty) == 1 else "were"
@@ -87,6 +89,14 @@ def short_summary(trace: Trace) -> str:
         "lied" if liars else "sent nothing" if run.fault.forges else f"{were} {run.fault.adjective}"
     )
     return f"{node_names(liars or run.faulty).capitalize()} {did}, so {reason(trace)}."
+
+
+def _is_about_losses(trace: Trace) -> bool:
+    """Return whether the violated property is one that only the network can break."""
+    if "property" in trace.unknown_settings:
+        return False
+    entry = property_named(trace.violation.property).for_protocol(trace.run.config)
+    return entry.of_lost is not None
 
 
 def _liars(trace: Trace) -> list[int]:
