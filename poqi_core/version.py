@@ -9,7 +9,7 @@ from collections.abc import Mapping
 
 __version__ = "0.9.0"
 
-BEHAVIOUR = 2
+BEHAVIOUR = 3
 """The version of the protocol's rules, counted from 1.
 
 Increment it whenever :func:`poqi_core.step.step` changes its result for any event.  A real node

@@ -110,6 +110,8 @@ ShowsEvidence(m) ==
 (* With ballots a node keeps the latest message of each kind and sender,   *)
 (* and one proof for each sample.  Otherwise it keeps one message of each  *)
 (* kind, sender and view (or sample), up to N ahead.                       *)
+(* In the core, a prediction about other inputs also replaces the kept one *)
+(* of its sample.  Here, all predictions of a sample have the same inputs. *)
 (***************************************************************************)
 WithEarlyMessage(s, e) ==
   LET m      == e.message

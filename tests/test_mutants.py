@@ -212,7 +212,7 @@ MUTANTS = (
         "of the early messages of a kind the oldest is kept",
         "node/early_messages.py",
         "def _others_if_latest_of_its_kind",
-        "_sort_key(known) >= _sort_key(message)",
+        "not _is_newer(message, known)",
         "True",
         "test_hardened.py::test_the_early_message_from_the_highest_ballot_is_kept",
     ),

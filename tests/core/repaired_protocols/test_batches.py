@@ -41,6 +41,20 @@ def test_a_batch_is_decided_input_by_input_and_the_next_leader_follows() -> None
     assert nodes.pending[0].recipient == 1
 
 
+def test_a_newer_vote_of_a_peer_replaces_its_older_one_in_the_buffer() -> None:
+    """Nodes 1 and 2 vote on their own batch and then on the leader's, before the leader votes."""
+    nodes = SimulatedNodes(CONFIG, faulty=[1, 2, 3])
+    for peer in 1, 2:
+        for batch in Batch(7, (A,)), Batch(8, (B,)):
+            assert nodes.receive(peer, 0, SignedPrediction(peer, 0, batch)).ignored is None
+        other_label = SignedPrediction(peer, 0, Batch(8, (C,)))
+        assert nodes.receive(peer, 0, other_label).ignored is Reason.DUPLICATE
+    assert len(nodes.states[0].early) == 2
+    nodes.happen(0, Sample(0, Batch(8, (B,))))
+    proposal = nodes.happen(0, BallotCollectionClosed(0, 0)).sent[0]
+    assert [vote.label for vote in proposal.evidence] == [Batch(8, (B,))] * 3
+
+
 def test_law_a_batch_has_the_outcome_of_its_inputs_one_after_another() -> None:
     for seed in range(300):
         random = Random(seed)
