@@ -16,7 +16,7 @@ concurrency:
 jobs:
   tests:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 90
     env:
       PIP_NO_CACHE_DIR: "1" # The disk is small, and torch takes gigabytes.
     steps:

@@ -26,7 +26,9 @@ CONTRASTS = """
   for (const element of document.querySelectorAll("text, p, li, dt, dd, h1, h2, h3, summary")) {
     const style = getComputedStyle(element);
     const one = luminance(element.matches("text") ? style.fill : style.color);
-    const other = element.closest("[aria-current]") ? chosen : behind;
+    const badge = element.closest(".slide g")?.querySelector(":scope > rect");
+    let other = element.closest("[aria-current]") ? chosen : behind;
+    if (badge) other = luminance(getComputedStyle(badge).fill);
     found.push((Math.max(one, other) + 0.05) / (Math.min(one, other) + 0.05));
   }
   return found;

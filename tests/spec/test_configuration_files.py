@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 import pytest
 import tlc
+from soaking import scaled
 from translation import constants
 
 from poqi_checker.answer import answer
@@ -19,7 +20,7 @@ from poqi_core.readings import HARDENED, LITERAL, PAPER, REGISTER, Readings
 needs_tlc = pytest.mark.skipif(bool(tlc.missing()), reason=tlc.missing())
 
 FILES = sorted(tlc.SPEC.glob("*.cfg"))
-QUICK = {"LiteralBreaks"}
+IN_CI = {"LiteralBreaks", "LiteralTerminates"}
 
 
 def promised(file: Path) -> str | None:
@@ -34,10 +35,8 @@ def promised(file: Path) -> str | None:
 @needs_tlc
 @pytest.mark.parametrize(
     "file",
-    [
-        pytest.param(file, id=file.stem, marks=[] if file.stem in QUICK else [pytest.mark.long])
-        for file in FILES
-    ],
+    scaled(ci=[file for file in FILES if file.stem in IN_CI], soak=FILES),
+    ids=lambda file: file.stem,
 )
 def test_tlc_finds_what_the_file_says(file: Path, tmp_path: Path) -> None:
     module = "MCMembers.tla" if file.stem.startswith("Members") else "MCPoQI.tla"

@@ -2,7 +2,7 @@
 
 TLC counts the states of the published model, which is not part of this project.  The environment
 variable ``POQI_TLA_EXAMPLES`` names a copy of https://github.com/tlaplus/Examples.  If it is not
-set, the test is skipped.
+set, the test is skipped.  Only a soak runs it, as CI has no such copy.
 """
 
 import os
@@ -10,6 +10,7 @@ import re
 from pathlib import Path
 
 import pytest
+from soaking import in_soak
 from tlc import check, missing
 
 from poqi_checker.examples import pbft
@@ -17,7 +18,6 @@ from poqi_checker.examples import pbft
 PUBLISHED = Path(os.environ.get("POQI_TLA_EXAMPLES", "")) / "specifications"
 
 pytestmark = [
-    pytest.mark.long,
     pytest.mark.skipif(bool(missing()), reason=missing() or "TLC is there"),
     pytest.mark.skipif(
         "POQI_TLA_EXAMPLES" not in os.environ,
@@ -76,7 +76,7 @@ NEXT Next
 """
 
 
-@pytest.mark.parametrize(("views", "states"), [(1, 125), (2, 35_588)])
+@pytest.mark.parametrize(("views", "states"), in_soak((1, 125), (2, 35_588)))
 def test_pbft(views: int, states: int, tmp_path: Path) -> None:
     published = (PUBLISHED / "byzpaxos" / "BPConProof.tla").read_text(encoding="utf-8")
     # TLC's parser cannot read the proofs, which begin with the first lemma about Next.

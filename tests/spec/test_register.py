@@ -209,7 +209,7 @@ class Exercised:
             sys.setprofile(None)
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_the_tests_named_for_a_rule_apply_that_rule() -> None:
     """The tests that ``spec/README.md`` names for a rule of the protocol use this rule.
 
@@ -219,7 +219,7 @@ def test_the_tests_named_for_a_rule_apply_that_rule() -> None:
     exercised = Exercised()
     names = {name for rule in RULES for name in rule.shown_by if not name.endswith(".txt")}
     chosen = " or ".join(["test_the_core_answers_as_in_the_scenario", *sorted(names)])
-    options = ["-q", "-p", "no:xdist", "-m", "", "-k", chosen]  # Some of them are long.
+    options = ["-q", "-p", "no:xdist", "-m", "", "-k", chosen]  # Some of them are slow.
     assert pytest.main([*options, str(TESTS)], [exercised]) == 0
     for rule in RULES:
         assert rule.shown_by, rule.sentence
@@ -231,7 +231,7 @@ def test_the_tests_named_for_a_rule_apply_that_rule() -> None:
         assert functions.union(rule.clauses) - shown == set(), rule.sentence
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_the_state_graphs_that_are_compared_exercise_every_clause() -> None:
     """The comparison with TLC covers every rule of the protocol, except those in ``NOT_IN_GRAPHS``.
 

@@ -1,21 +1,19 @@
 """TLC draws random runs of the TLA+ specification; the protocol's code must take the same steps.
 
 Most of the instances are too large to explore completely: they have up to seven nodes, several
-samples and several faulty nodes.  Each test run draws new runs, and prints their seed at the end.
-To reproduce them, set the environment variable ``TLC_SEED`` to this seed.
+samples and several faulty nodes.  A soak draws more runs, with a fresh seed.
 """
 
-import os
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
-from random import SystemRandom
 
 import pytest
 import tlc
 from configurations import Configuration, parsed
 from replayed_core import Core
+from soaking import scaled, seed_range
 from tla_value import Function, Reader, Value, entries, field
 from translation import environment
 
@@ -60,8 +58,7 @@ Each configuration comes with the number of inputs in a batch, or 0 if inputs ar
 """
 
 
-def seed() -> int:
-    return int(os.environ.get("TLC_SEED", SystemRandom().randrange(1, 2**31)))
+(SEED,) = seed_range(ci=1, soak=1, first=1)
 
 
 def behaviour(path: Path) -> Iterator[dict[str, Value]]:
@@ -94,50 +91,35 @@ def replay(instance: Instance, inputs: int, states: Iterator[Mapping[str, Value]
     return taken
 
 
-def simulate(
-    instance: Instance, folder: Path, number: int, runs: int, depth: int, inputs: int = 0
-) -> list[int]:
+def simulate(instance: Instance, folder: Path, runs: int, depth: int, inputs: int = 0) -> list[int]:
     statements = ["INIT InitAndLast", "NEXT NextAndLast"]
     model = tlc.Model("Simulation", environment(instance, inputs), statements)
-    options = ("-simulate", f"file=run,num={runs}", "-depth", str(depth), "-seed", str(number))
+    options = ("-simulate", f"file=run,num={runs}", "-depth", str(depth), "-seed", str(SEED))
     tlc.run(model, folder, *options)
     return [replay(instance, inputs, behaviour(path)) for path in sorted(folder.glob("run_*"))]
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @needs_tlc
-@pytest.mark.parametrize("row", LARGE[1::3], ids=str)
-def test_the_core_takes_every_step_of_simulated_runs(
-    row: Configuration, tmp_path: Path, record_property: Callable[[str, object], None]
-) -> None:
-    number = seed()
-    record_property("seed of TLC", f"{number} for {row}")
-    steps = simulate(row.instance, tmp_path, number, runs=3, depth=50)
-    assert len(steps) == 3
-    assert sum(steps) > 10, f"seed {number}"
+@pytest.mark.parametrize("row", scaled(ci=LARGE[1::3], soak=LARGE), ids=str)
+def test_the_core_takes_every_step_of_simulated_runs(row: Configuration, tmp_path: Path) -> None:
+    runs, depth = scaled(ci=(3, 50), soak=(100, 200))
+    steps = simulate(row.instance, tmp_path, runs, depth)
+    assert len(steps) == runs
+    assert sum(steps) > 10
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @needs_tlc
-@pytest.mark.parametrize("row", LARGE, ids=str)
-def test_the_core_takes_every_step_of_many_simulated_runs(
-    row: Configuration, tmp_path: Path, record_property: Callable[[str, object], None]
-) -> None:
-    number = seed()
-    record_property("seed of TLC", f"{number} for {row}")
-    assert len(simulate(row.instance, tmp_path, number, runs=100, depth=200)) == 100
-
-
-@pytest.mark.long
-@needs_tlc
-@pytest.mark.parametrize(("row", "inputs"), AS_REAL_NODES, ids=str)
+@pytest.mark.parametrize(
+    ("row", "inputs"), scaled(ci=AS_REAL_NODES[2:], soak=AS_REAL_NODES), ids=str
+)
 def test_the_core_keeps_early_messages_and_takes_batches_as_specified(
-    row: Configuration, inputs: int, tmp_path: Path, record_property: Callable[[str, object], None]
+    row: Configuration, inputs: int, tmp_path: Path
 ) -> None:
-    number = seed()
-    record_property("seed of TLC", f"{number} for {row}")
     instance = row.instance
     keeping = replace(instance, config=replace(instance.config, keep_early=True))
-    steps = simulate(keeping, tmp_path, number, runs=20, depth=120, inputs=inputs)
-    assert len(steps) == 20
-    assert sum(steps) > 100, f"seed {number}"
+    runs = scaled(ci=3, soak=20)
+    steps = simulate(keeping, tmp_path, runs, depth=120, inputs=inputs)
+    assert len(steps) == runs
+    assert sum(steps) > 5 * runs

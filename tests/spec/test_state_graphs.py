@@ -1,23 +1,26 @@
 """The TLA+ specification and the protocol's code have the same state graphs.
 
 TLC explores the specification, and the checker explores the code without its usual reductions.
-Both must find the same states, transitions, actions and violated properties.
+Both must find the same states, transitions, actions and violated properties.  For most
+configurations, a stored digest stands for TLC's side, as long as neither side has changed.
 """
 
+from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from functools import cache
 from itertools import count, islice
 from pathlib import Path
 from random import Random
-from shutil import rmtree
+from shutil import copytree, rmtree
 from typing import NamedTuple
 
 import pytest
 import tlc
+from compared_graphs import digest_of, has_passed, note_pass
 from configurations import LARGER, REAL_NODES, Configuration, model_of, table
 from explored_core import VARIABLES, Explored, explored
 from random_questions import random_question
+from soaking import scaled
 from state_graph import differences
 
 from poqi_checker.instance import Instance
@@ -26,20 +29,14 @@ from poqi_core.runs.faults_and_networks import Partition
 Recorder = Callable[[str, object], None]
 
 ROWS = list(table())
-OTHERS = [*table(REAL_NODES), *table(LARGER)]
+EVERY_ROW = [*ROWS, *table(REAL_NODES), *table(LARGER)]
 MOST = 100_000
-QUICK = {"P31", "RP02", "RH04", "B03"}
-"""Configurations that take seconds.  Together they use every module of the specification."""
+ALWAYS_BY_TLC = {"P31", "L01", "H05", "RP02", "RH04", "RS01", "NP01", "B03"}
+"""Configurations that TLC explores in every run.  Together they use every module."""
 CHEAPEST = "P31"
 """The configuration of the default run."""
-SMALL = {row.name for row in ROWS} - {"H29"}
-"""Configurations that CI compares with every commit.  That of H29 takes minutes."""
-
-
-def marks_of(row: Configuration) -> list[pytest.MarkDecorator]:
-    if row.name in QUICK:
-        return [] if row.name == CHEAPEST else [pytest.mark.slow]
-    return [pytest.mark.long, pytest.mark.small_tlc] if row.name in SMALL else [pytest.mark.long]
+IN_CI = {row.name for row in ROWS} - {"H29"} | {"K01", "K04", "K07", "B01", "B03", "B05"}
+"""The names of the small configurations.  A soak compares all, and always runs TLC."""
 
 
 def assert_same(
@@ -72,44 +69,71 @@ def assert_same(
     record("state graph", (expected.states, expected.graph.transitions.total()))
 
 
-@cache
-def of(name: str) -> Explored | None:
-    """Explore the configuration ``name``, such as ``P01``; the result is cached."""
-    row = next(row for row in ROWS if row.name == name)
-    return found(row)
-
-
 def found(row: Configuration) -> Explored | None:
     """Explore a configuration with the protocol's code; return None if it has too many states."""
     return explored(row.instance, row.network, MOST, row.inputs)
 
 
 @pytest.mark.parametrize(
-    "row", [pytest.param(row, id=str(row), marks=marks_of(row)) for row in (*ROWS, *OTHERS)]
+    "row",
+    [
+        pytest.param(row, id=row.name, marks=() if row.name == CHEAPEST else pytest.mark.slow)
+        for row in EVERY_ROW
+        if scaled(ci=row.name in IN_CI, soak=True)
+    ],
 )
 def test_both_have_the_same_state_graph(
     row: Configuration, tmp_path: Path, record_property: Recorder
 ) -> None:
     """TLC explores the TLA+ specification, and the checker explores the protocol's code."""
-    expected = of(row.name) if row in ROWS else found(row)
+    expected = found(row)
     assert expected is not None
     assert expected.shortest == row.breaks, "the core finds something else than the table says"
+    digest = digest_of(row.model, expected)
+    if scaled(ci=row.name not in ALWAYS_BY_TLC, soak=False):
+        if has_passed(row.name, digest):
+            record_property("stored graph", digest)
+            return
+        record_property("outdated graph", row.name)
     folder = tmp_path / "run"
     assert_same(row.instance, row.network, expected, folder, record_property, row.inputs)
+    note_pass(row.name, digest)
+
+
+def test_a_change_of_either_side_changes_the_digest_of_a_comparison(tmp_path: Path) -> None:
+    row = next(row for row in ROWS if row.name == CHEAPEST)
+    whole, spec = found(row), copytree(tlc.SPEC, tmp_path / "spec")
+    digest, graph = digest_of(row.model, whole), whole.graph
+    assert digest_of(row.model, found(row), spec) == digest
+    (start,) = graph.initial
+    step = next(iter(graph.transitions))
+    others = graph.transitions - Counter([step])
+    for changed in (
+        graph._replace(initial=frozenset([step.after]) - graph.initial),
+        graph._replace(broken={**graph.broken, start: frozenset(["agreement"])}),
+        graph._replace(transitions=graph.transitions + Counter([step])),
+        graph._replace(transitions=others + Counter([step._replace(action="Other")])),
+    ):
+        assert digest_of(row.model, whole._replace(graph=changed)) != digest
+    assert digest_of(row.model, whole._replace(states=whole.states + 1)) != digest
+    assert digest_of(row.without("conflict_after").model, whole) != digest
+    with (spec / "Step.tla").open("a", encoding="utf-8") as module:
+        module.write("\n")
+    assert digest_of(row.model, whole, spec) != digest
 
 
 CHANGES = sorted({change for row in ROWS for change in row.changes.items()})
 
 
-@pytest.mark.long
-@pytest.mark.parametrize(("name", "value"), CHANGES)
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "value"), scaled(ci=[("support", "1")], soak=CHANGES))
 def test_each_change_of_a_reading_makes_a_difference(name: str, value: str) -> None:
     """Changing a reading changes the state graph of at least one configuration.
 
     Otherwise the comparison with TLC would not notice a specification that ignores the change.
     """
     differ = (
-        found(row.without(name)) != of(row.name) for row in ROWS if row.changes.get(name) == value
+        found(row.without(name)) != found(row) for row in ROWS if row.changes.get(name) == value
     )
     assert any(differ)
 
@@ -117,7 +141,7 @@ def test_each_change_of_a_reading_makes_a_difference(name: str, value: str) -> N
 # Instances drawn at random
 
 
-PARTS, OF_A_PART = 30, 10
+PARTS, OF_A_PART = scaled(ci=(1, 2), soak=(30, 10))
 
 MOST_DRAWN = {"asynchronous": 4_000, "rounds": 1_000, "lossy": 3_000}
 """The maximum number of states that a random instance may have, for each network."""
@@ -163,14 +187,14 @@ def random_partition(random: Random, nodes: int) -> Partition | None:
     return random.choice((Partition(groups), Partition(groups, 1, random.randint(1, 3))))
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize("part", range(PARTS))
 def test_both_have_the_same_state_graph_of_instances_drawn_at_random(
     part: int, tmp_path: Path, record_property: Recorder
 ) -> None:
     """TLC explores the TLA+ specification, and the checker explores the protocol's code.
 
-    Each ``part`` has ten instances, so that a slow machine can run the parts one by one.
+    In a soak, each ``part`` has ten instances, so that workers can share the parts.
     """
     for place, (network, instance, expected) in enumerate(islice(drawn(part), OF_A_PART)):
         assert_same(instance, network, expected, tmp_path / str(place), record_property)

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 import pytest
+from soaking import scaled
 from tlc import SPEC
 
 from poqi_checker.answer import answer
@@ -156,12 +157,8 @@ def test_every_value_of_every_published_reading_has_its_finding() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("finding", A_SAMPLE, ids=lambda one: f"{one.profile} {one.change}")
-def test_some_findings_come_out_again(finding: Finding) -> None:
-    assert_found(finding, only_what_changes=True)
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("finding", FINDINGS, ids=lambda one: f"{one.profile} {one.change}")
-def test_every_finding_comes_out_again(finding: Finding) -> None:
-    assert_found(finding, only_what_changes=False)
+@pytest.mark.parametrize(
+    "finding", scaled(ci=A_SAMPLE, soak=FINDINGS), ids=lambda one: f"{one.profile} {one.change}"
+)
+def test_a_finding_comes_out_again(finding: Finding) -> None:
+    assert_found(finding, only_what_changes=scaled(ci=True, soak=False))

@@ -1,0 +1,64 @@
+"""Digests of the comparisons with TLC that have passed, so that a test need not run TLC again.
+
+A digest covers both sides of a comparison: the TLA+ modules and the model that TLC has explored,
+and all that the checker has found with the protocol's code.  After a change of either side the
+digest is not in the file, and the test runs TLC.  With ``POQI_REWRITE_GRAPHS=1``, a test stores the
+digest of a comparison that has passed.
+"""
+
+import fcntl
+import os
+from functools import cache
+from hashlib import sha256
+from pathlib import Path
+
+from explored_core import Explored
+from tlc import SPEC, Model
+
+FILE = Path(__file__).parents[1] / "compared_graphs.txt"
+
+
+def digest_of(model: Model, explored: Explored, spec: Path = SPEC) -> str:
+    """Return the digest of a comparison of ``model`` with what the checker has ``explored``."""
+
+    @cache
+    def digest(value: object) -> bytes:
+        """Hash nested tuples and sets, whatever the order of a set and the hash seed are."""
+        if isinstance(value, frozenset):
+            content = b"set" + b"".join(sorted(map(digest, value)))
+        elif isinstance(value, tuple):
+            content = b"tuple" + b"".join(map(digest, value))
+        elif isinstance(value, bool):
+            content = repr(int(value)).encode()  # The cache takes True for 1, as the comparison does.
+        else:
+            assert isinstance(value, int | str | None), value
+            content = repr(value).encode()
+        return sha256(content).digest()
+
+    modules = frozenset(file.read_text(encoding="utf-8") for file in spec.glob("*.tla"))
+    graph = explored.graph
+    for_tlc = modules, model.module(), model.configuration()
+    of_the_core = (
+        graph.initial,
+        frozenset(graph.broken.items()),
+        frozenset(graph.transitions.items()),
+        frozenset(explored.shortest.items()),
+        (explored.states, explored.transitions, explored.depth),
+    )
+    return digest((for_tlc, of_the_core)).hex()[:32]
+
+
+def has_passed(name: str, digest: str) -> bool:
+    """Return whether the file has this digest for the configuration ``name``."""
+    return f"{name} {digest}" in FILE.read_text(encoding="utf-8").splitlines()
+
+
+def note_pass(name: str, digest: str) -> None:
+    """Store the digest of a comparison that has passed, if ``POQI_REWRITE_GRAPHS`` asks for it."""
+    if not os.environ.get("POQI_REWRITE_GRAPHS"):
+        return
+    with FILE.open("r+", encoding="utf-8") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)  # The workers of a run share the file.
+        digests = dict(line.split() for line in file) | {name: digest}
+        file.seek(0)
+        file.writelines(f"{one} {digests[one]}\n" for one in sorted(digests))
