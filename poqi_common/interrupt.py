@@ -3,8 +3,10 @@
 import signal
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from types import FrameType
+
+from poqi_common.errors import IN_COMMAND
 
 _pressed = threading.Event()
 
@@ -27,6 +29,11 @@ def ctrl_c_ends_searches() -> Iterator[None]:
     finally:
         signal.signal(signal.SIGINT, signal.SIG_IGN if interrupted() else before)
         _pressed.clear()
+
+
+def ctrl_c_of_a_command() -> AbstractContextManager[None]:
+    """Return :func:`ctrl_c_ends_searches` in a command; a user's program keeps its own signals."""
+    return ctrl_c_ends_searches() if IN_COMMAND.get() else nullcontext()
 
 
 def remember_ctrl_c(number: int, frame: FrameType | None) -> None:

@@ -1,6 +1,6 @@
 """The verdict on one property or on several: holds, violated or undetermined."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from enum import Enum
 
 
@@ -19,3 +19,16 @@ class Verdict(Enum):
             if verdict in found:
                 return verdict
         return Verdict.HOLDS
+
+
+def in_one_line(result: object, verdicts: Mapping[str, Verdict]) -> str:
+    """Return the ``repr`` of a result with these verdicts, by the names of their properties.
+
+    Pytest shows it for a failed ``assert``, and cuts a long one short.  So the worst come first.
+    """
+    groups = []
+    for verdict in (Verdict.VIOLATED, Verdict.UNDETERMINED, Verdict.HOLDS):
+        names = [name for name, found in verdicts.items() if found is verdict]
+        if names:
+            groups.append(f"{verdict.value}: {', '.join(names)}")
+    return f"<{type(result).__name__} {'; '.join(groups) or 'without a property'}>"

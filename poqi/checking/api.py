@@ -1,28 +1,30 @@
-""":func:`poqi.check`: its arguments, and how its result is printed, drawn and saved."""
+"""Functions :func:`poqi.check` and :func:`poqi.simulate`, and their results."""
 
-import re
-import time
+import argparse
+import warnings
 from base64 import b64encode
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from html import escape
 from pathlib import Path
+from typing import TypeAlias, cast
 
 import poqi_traces
-from poqi.checking.scope import scope_of, table_of_scope
-from poqi_checker.answer import answer
-from poqi_checker.budget import Limits, Resource
-from poqi_checker.instance import QuestionError, parse_patterns
-from poqi_checker.poqi_protocol.planner.notes import failure_notes
-from poqi_checker.poqi_protocol.planner.shortest import work_for_shortest
-from poqi_checker.question import Question, properties_named
-from poqi_checker.verdict import Verdict
+from poqi.checking.printing import CheckReport
+from poqi.checking.search import add_search_options, search
+from poqi.checking.simulation import add_simulation_options, try_random_runs
+from poqi.command_line.calls import CommandCall, GivenReadings
+from poqi_checker.budget import Resource
+from poqi_checker.verdict import Verdict, in_one_line
 from poqi_common.fileio import write_file
 from poqi_common.png import png
-from poqi_common.resources import affordable_mebibytes
-from poqi_common.terminal import table
+from poqi_core.properties import EVERY_PROPERTY, Property
 from poqi_core.readings import profile_named
+from poqi_traces import OwnTrace, Trace
 from poqi_traces.text.run import PLAIN
+
+GivenProperties: TypeAlias = str | Property | Iterable[str | Property]
+"""One property or several, each by its name or as an object."""
 
 
 @dataclass(frozen=True, repr=False)
@@ -31,9 +33,10 @@ class Counterexample:
 
     Attributes:
         trace: the run with all messages and states, for the functions of :mod:`poqi_traces`.
+            For a membership change it is an ``OwnTrace``.
     """
 
-    trace: poqi_traces.Trace
+    trace: Trace | OwnTrace
 
     def show(self, *, everything: bool = False) -> None:
         """Print who did what, what broke, and why.
@@ -41,10 +44,15 @@ class Counterexample:
         Args:
             everything: whether to print all steps, including those irrelevant to the violation.
         """
-        print(poqi_traces.show(self.trace, everything=everything), end="")
+        if isinstance(self.trace, OwnTrace):
+            print(self.trace)
+        else:
+            print(poqi_traces.show(self.trace, everything=everything), end="")
 
     def svg(self) -> str:
         """Draw the run as a sequence diagram, and return it as SVG."""
+        if isinstance(self.trace, OwnTrace):
+            return poqi_traces.own_svg(self.trace)
         return poqi_traces.svg(self.trace)
 
     def save(self, path: str | Path) -> None:
@@ -60,30 +68,47 @@ class Counterexample:
             ValueError: the extension is not supported.
             OSError: the file cannot be written.
         """
-        writers = {".json": poqi_traces.write, ".svg": poqi_traces.svg, ".html": poqi_traces.html}
+        writers = {".json": self._as_json, ".svg": self.svg, ".html": self._as_page}
         path = Path(path)
         if path.suffix == ".png":
             write_file(path, png(self.svg()))
         elif path.suffix in writers:
-            write_file(path, writers[path.suffix](self.trace))
+            write_file(path, writers[path.suffix]())
         else:
             raise ValueError(
                 f"cannot write {path}: its name must end in {', '.join(writers)}, .png"
             )
 
+    def _as_json(self) -> str:
+        if isinstance(self.trace, OwnTrace):
+            return poqi_traces.write_own(self.trace)
+        return poqi_traces.write(self.trace)
+
+    def _as_page(self) -> str:
+        if isinstance(self.trace, OwnTrace):
+            return poqi_traces.own_html(self.trace)
+        return poqi_traces.html(self.trace)
+
+    def _headline(self) -> str:
+        if isinstance(self.trace, OwnTrace):
+            return self.trace.headline
+        return poqi_traces.headline(self.trace)
+
     def __repr__(self) -> str:
-        return f"<Counterexample: {poqi_traces.headline(self.trace)}; see show()>"
+        return f"<Counterexample: {self._headline()}; see show()>"
 
     def _repr_html_(self) -> str:
         # An <img> keeps the drawing's styles from leaking into the notebook.
         picture = b64encode(self.svg().encode()).decode()
-        words = escape(poqi_traces.headline(self.trace))
+        words = escape(self._headline())
         return f'<img alt="{words}" src="data:image/svg+xml;base64,{picture}">'
 
 
 @dataclass(frozen=True, repr=False)
 class CheckResult:
-    """Result of :func:`poqi.check`: a verdict for each property, and counterexamples.
+    """Result of :func:`poqi.check` or :func:`poqi.simulate`: verdicts and counterexamples.
+
+    It is true only if every property holds.  ``print`` shows the verdicts with their scope.
 
     Attributes:
         verdicts: property name -> ``holds``, ``violated`` or ``undetermined``.
@@ -92,6 +117,9 @@ class CheckResult:
         scope: which runs were searched, in one sentence.
         notes: how the search was adapted to the user's edits of the protocol's code, if any.
         scope_table: the scope as a table.
+        descriptions: property name -> its verdict as the command words it; also for those of the
+            paper's properties that were not checked.
+        seed: the seed of the runs of :func:`poqi.simulate`; None after a search.
     """
 
     verdicts: Mapping[str, str]
@@ -100,6 +128,8 @@ class CheckResult:
     scope: str
     notes: tuple[str, ...] = ()
     scope_table: str = ""
+    descriptions: Mapping[str, str] | None = None
+    seed: int | None = None
 
     @property
     def holds(self) -> bool | None:
@@ -113,53 +143,101 @@ class CheckResult:
         """Counterexample to the first violated property; None if no property is violated."""
         return next(iter(self.counterexamples.values()), None)
 
+    def __bool__(self) -> bool:
+        return self.holds is True
+
     def __repr__(self) -> str:
-        rows = [["property", "verdict"]]
-        for name, verdict in self.verdicts.items():
-            rows.append([name, f"{verdict} (vacuously)" if name in self.vacuous else verdict])
+        return in_one_line(self, {name: Verdict(one) for name, one in self.verdicts.items()})
+
+    def __str__(self) -> str:
+        # A result that an earlier release has pickled has only the verdicts.
+        words = self.descriptions or {
+            name: f"{verdict} (vacuously)" if name in self.vacuous else verdict
+            for name, verdict in self.verdicts.items()
+        }
+        width = max(map(len, ["property", *words]))
+        rows = [
+            line
+            for name, verdict in {"property": "verdict", **words}.items()
+            for line in PLAIN.wrapped(f"{name:<{width}}  ", " " * (width + 2), verdict)
+        ]
         notes = [line for note in self.notes for line in PLAIN.wrapped("", "", f"Note: {note}.")]
         # A result that an earlier release has pickled has only the sentence.
         scope = [self.scope_table] if self.scope_table else PLAIN.wrapped("", "", self.scope)
-        return "\n".join([table(rows), *notes, *scope])
+        return "\n".join([*rows, *notes, *scope])
 
     def _repr_html_(self) -> str:
         picture = "" if self.counterexample is None else self.counterexample._repr_html_()
         # Without this style notebooks break lines in the middle of words.
-        return f'<pre style="word-break: normal">{escape(repr(self))}</pre>{picture}'
+        return f'<pre style="word-break: normal">{escape(str(self))}</pre>{picture}'
 
 
 def check(
     nodes: int,
     faults: int,
-    properties: str | Iterable[str] = (),
+    properties: GivenProperties = (),
     *,
     profile: str = "paper",
+    readings: GivenReadings = (),
     network: str = "asynchronous",
-    predictions: str | None = None,
+    predictions: str | Iterable[str] | None = None,
+    labels: int | None = None,
+    faulty_nodes: str | Iterable[int] | None = None,
+    fault: str = "byzantine",
+    losses: int = 0,
+    partition: str | None = None,
+    samples: int | None = None,
     views: int | None = None,
+    ballots: int | None = None,
+    adversary_labels: int | None = None,
+    adversary_evidence: int | None = None,
+    members: str | Iterable[int | str] | None = None,
+    stolen: str | Iterable[int] | None = None,
+    first: bool = False,
     max_seconds: float | None = None,
+    max_states: int | None = None,
+    max_memory: int | None = None,
+    workers: int | None = 1,
+    engine: str = "auto",
 ) -> CheckResult:
     """Search all runs of the protocol, within bounds, for a violation of a property.
 
     A run is one order of message arrivals, with one choice of what faulty nodes send.  The command
-    ``poqi check`` does the same, but has more options and uses all cores.
+    ``poqi check`` does the same, with the same warnings; each argument is one of its options.
 
     Args:
         nodes: N, the number of nodes.
-        faults: f, the number of faulty nodes.  They can send anything, but cannot forge the
-            signatures of other nodes.
-        properties: the names of properties, such as ``agreement`` or ``termination``.  The default
-            is every property that the protocol promises.
+        faults: f, the number of faulty nodes.
+        properties: names, such as ``agreement`` or ``termination``, or your own
+            :class:`~poqi_core.properties.Property`.  The default is every property that the
+            protocol promises.
         profile: the protocol: the published one (``paper``, ``literal`` or ``experiments``) or a
             repaired one (``hardened`` or ``synchronous``).
-        network: ``asynchronous`` if messages can take any time, or ``rounds`` if all messages of a
-            round arrive before the next one begins.
+        readings: changes to the protocol's rules, such as ``{"name_sample": "yes"}``.
+        network: how messages arrive, such as ``asynchronous`` if they can take any time, or
+            ``rounds`` if all messages of a round arrive before the next one begins.
         predictions: the label that each node predicts, such as ``?AAB``: one letter per node, ``?``
-            for a faulty node, and commas between samples.  By default every pattern for one sample
-            is searched.
+            for a faulty node, and commas between samples.  By default every pattern is searched.
+        labels: the number of labels, without ``predictions``; 2 by default.
+        faulty_nodes: the numbers of the faulty nodes.  By default every choice is searched.
+        fault: what faulty nodes do.  As ``byzantine``, they can send anything, but cannot forge
+            the signatures of other nodes.
+        losses: how many messages the network ``lossy`` may lose.
+        partition: nodes that are cut off from others for some rounds: ``0,1/2,3@rounds=2-4``.
+        samples: the number of samples; by default one, or as many as ``predictions`` has.
         views: the maximum number of views (attempts to vote) per sample.  The default is enough
             views for the nodes to reject every primary.
+        ballots: the number of ballots per sample, for ``hardened``.
+        adversary_labels: the number of labels that faulty nodes send.
+        adversary_evidence: how many sets of predictions faulty nodes propose; all by default.
+        members: the new members, such as ``[0, 1, 2, "new"]``, to check a membership change.
+        stolen: with ``members``, honest members whose old keys are stolen after the change.
+        first: whether to keep the first counterexample, and look for no shorter one.
         max_seconds: the time limit.  Properties without a result by then are ``undetermined``.
+        max_states: the limit on the number of distinct states.
+        max_memory: the memory limit in MiB; by default 3/4 of the free memory.
+        workers: the number of processes; None for one on each core.
+        engine: the search algorithm.
 
     Raises:
         ValueError: the arguments are invalid or contradict each other.
@@ -167,61 +245,130 @@ def check(
     Example:
         >>> import poqi
         >>> result = poqi.check(nodes=4, faults=1, properties=["agreement", "termination"])
-        >>> result.holds
+        >>> result
+        <CheckResult violated: termination; holds: agreement>
+        >>> bool(result)
         False
-        >>> result.verdicts
-        {'agreement': 'holds', 'termination': 'violated'}
         >>> result.counterexample
         <Counterexample: termination is violated after 3 steps; see show()>
     """
-    started = time.monotonic()
-    readings = profile_named(profile)
-    chosen = properties_named([properties] if isinstance(properties, str) else properties)
-    patterns = None if predictions is None else parse_patterns(predictions)
-    try:
-        question = Question(
-            nodes=nodes,
-            faults=faults,
-            readings=readings,
-            network=network,
-            predictions=patterns,
-            samples=1 if patterns is None else len(patterns),
-            views=views,
-            properties=chosen,
-        )
-    except QuestionError as error:
-        raise ValueError(_with_arguments(str(error))) from None
-    limits = Limits(
-        seconds=max_seconds,
-        mebibytes=affordable_mebibytes(),
-        shortest_work=work_for_shortest(nodes),
-    )
-    try:
-        found = answer(question, limits.since(started))
-    except QuestionError as error:
-        raise ValueError(_with_arguments(str(error))) from None
-    if found.exhausted is Resource.CTRL_C:
+    given = dict(locals())
+    # The command refuses these two, but earlier releases of this function took them.
+    if views is not None and not readings and profile_named(profile).agree_on != "label":
+        warnings.warn("views applies only to the published protocol; it is ignored", stacklevel=2)
+        given["views"] = None
+    if network == "lossy" and not losses and partition is None:
+        warnings.warn("without losses, no message is lost; add losses=1", stacklevel=2)
+        given["network"] = "rounds"
+    call = CommandCall("check", add_search_options)
+    with call.in_python():
+        report = search(_arguments(call, given), call.warn, keeps_runs=True)
+    if report.fields["exhausted"] == Resource.CTRL_C.value:
         raise KeyboardInterrupt
-    scope = scope_of(profile, question, found)
-    return CheckResult(
-        verdicts={result.name: result.verdict.value for result in found.results},
-        counterexamples={
-            result.name: Counterexample(
-                poqi_traces.record(result.run, result.name, profile=profile, scope=scope)
-            )
-            for result in found.results
-            if result.run is not None
-        },
-        vacuous=tuple(result.name for result in found.results if result.vacuous),
-        scope=scope,
-        scope_table=table_of_scope(profile, question, found),
-        notes=tuple(failure_notes(question, found)),
-    )
+    return _result(report, call)
 
 
-def _with_arguments(message: str) -> str:
-    """Rewrite ``poqi check`` options in an error message as ``poqi.check`` arguments.
+def simulate(
+    nodes: int,
+    faults: int,
+    properties: GivenProperties = (),
+    *,
+    runs: int | None = None,
+    seed: int | None = None,
+    first_run: int = 0,
+    profile: str = "paper",
+    readings: GivenReadings = (),
+    network: str = "asynchronous",
+    predictions: str | Iterable[str] | None = None,
+    labels: int | None = None,
+    faulty_nodes: str | Iterable[int] | None = None,
+    fault: str = "byzantine",
+    losses: int = 0,
+    partition: str | None = None,
+    samples: int | None = None,
+    views: int | None = None,
+    ballots: int | None = None,
+    adversary_labels: int | None = None,
+    adversary_evidence: int | None = None,
+    max_seconds: float | None = None,
+    workers: int | None = 1,
+) -> CheckResult:
+    """Try random runs of the protocol, if there are too many for :func:`poqi.check`.
 
-    For example, ``--network rounds`` becomes ``network='rounds'``.
+    The command ``poqi simulate`` does the same.  Random runs never show that a property holds, so
+    the result is never true: assert that its ``holds`` is not False.  A run that is too long for a
+    trace file is not among the counterexamples.  Ctrl-C ends the runs, and keeps what they found.
+
+    ``runs`` is the number of runs: by default 1,000, or as many as fit into ``max_seconds``.
+    ``seed`` repeats them; by default it is a new one, which the result has.  ``first_run`` is the
+    number of the first run.  The other arguments are those of :func:`poqi.check`.
+
+    Raises:
+        ValueError: the arguments are invalid or contradict each other.
+
+    Example:
+        >>> import poqi
+        >>> poqi.simulate(4, 1, "termination", runs=20, seed=0)
+        <CheckResult violated: termination>
     """
-    return re.sub(r"--([a-z]+) ([a-z]+)", r"\1='\2'", message)
+    given = dict(locals())
+    call = CommandCall("simulate", add_simulation_options)
+    with call.in_python():
+        report = try_random_runs(_arguments(call, given), keeps_runs=True)
+    return _result(report, call)
+
+
+def _arguments(call: CommandCall, given: Mapping[str, object]) -> argparse.Namespace:
+    """Return the options of the command for the arguments of its function."""
+    asked = _properties(given["properties"])
+    names = [one if isinstance(one, str) else one.name for one in asked]
+    # Unlike the command, the function has always taken a limit of no time at all.
+    seconds = given["max_seconds"]
+    has_no_time = isinstance(seconds, int | float) and seconds <= 0
+    limit = {"max_seconds": None} if has_no_time else {}
+    arguments = call.parse({**given, "properties": names, **limit})
+    arguments.property = asked
+    if any(isinstance(one, Property) and one not in EVERY_PROPERTY for one in asked):
+        call.command = ""  # No command can ask for a user's property.
+    if has_no_time:
+        arguments.max_seconds = 0.0
+    return arguments
+
+
+def _properties(given: object) -> list[str | Property]:
+    """Return the argument ``properties`` as a list.
+
+    Raises:
+        ValueError: it has something else than names and properties.
+    """
+    is_several = isinstance(given, Iterable) and not isinstance(given, str | Property)
+    asked: list[str | Property] = []
+    for one in cast("Iterable[object]", given) if is_several else [given]:
+        if not isinstance(one, str | Property):
+            raise ValueError(
+                f"properties must be names or objects of poqi_core.properties.Property, not {one!r}"
+            )
+        asked.append(one)
+    return asked
+
+
+def _result(report: CheckReport, call: CommandCall) -> CheckResult:
+    """Return what Python shows of the report of a command."""
+    rows = cast("list[dict[str, object]]", report.fields["results"])
+    counterexamples = {}
+    for name, trace in report.counterexamples.items():
+        if isinstance(trace, OwnTrace):
+            counterexamples[name] = Counterexample(replace(trace, command=call.command))
+        else:
+            origin = trace.origin._replace(command=call.command)
+            counterexamples[name] = Counterexample(replace(trace, origin=origin))
+    return CheckResult(
+        verdicts={str(row["property"]): str(row["verdict"]) for row in rows},
+        counterexamples=counterexamples,
+        vacuous=tuple(str(row["property"]) for row in rows if row.get("vacuous")),
+        scope=report.scope,
+        notes=tuple(cast("Iterable[str]", report.fields.get("notes", ()))),
+        scope_table=report.scope_table,
+        descriptions=report.verdicts,
+        seed=cast("int | None", report.fields.get("seed")),
+    )

@@ -28,7 +28,7 @@ from poqi_checker.progress import Progress, SearchProgress
 from poqi_checker.random_runs import Series
 from poqi_checker.verdict import Verdict
 from poqi_common.errors import CommandError
-from poqi_common.interrupt import ctrl_c_ends_searches
+from poqi_common.interrupt import ctrl_c_of_a_command
 from poqi_common.output import STANDARD_STREAM, check_writable, write_result
 from poqi_common.progress import StepProgress, progress_times
 from poqi_common.resources import affordable_mebibytes, cores, occupied_kibibytes
@@ -136,7 +136,9 @@ def _report(findings: Findings, seconds: float, name: str, engine: str) -> Check
         counterexample=trace,
     )
     shows_run = trace is not None and trace.violated is not None
-    return replace(report, scope_table=_table_of_scope(findings), shows_run=shows_run)
+    violating = {one.violated: one for one in traces if one.violated is not None}
+    table = _table_of_scope(findings)
+    return replace(report, scope_table=table, shows_run=shows_run, counterexamples=violating)
 
 
 def _trace(result: ModelResult, run: ToldRun, file: str, scope: str = "") -> OwnTrace:
@@ -246,7 +248,7 @@ def _search(
     if arguments.engine not in ("auto", *ENGINES):
         raise CommandError(f"the engine {arguments.engine} can check only PoQI's own protocol")
     memory, workers = arguments.max_memory, arguments.workers
-    with ctrl_c_ends_searches(), SearchProgress() as progress:
+    with ctrl_c_of_a_command(), SearchProgress() as progress:
         early = EarlyViolations(name, trace, progress)
 
         def report(states: int, depth: int, frontier: int) -> None:

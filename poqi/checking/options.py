@@ -1,7 +1,7 @@
 """Options of ``check``, ``simulate`` and ``explore``, and warnings about what they ask for."""
 
 import argparse
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 
 from poqi.command_line.options import add_readings_options, readings_of
 from poqi_checker.instance import QuestionError, parse_patterns
@@ -9,6 +9,7 @@ from poqi_checker.question import Question, properties_named
 from poqi_common.errors import CommandError
 from poqi_common.words import counted
 from poqi_core.config import ConfigError
+from poqi_core.properties import IN_TRACES, Property
 from poqi_core.runs.faults_and_networks import FAULTS, NETWORKS, Partition, parse_partition
 
 _SPELLINGS = {"faulty": "-f", "byzantine": "--faulty-nodes"}
@@ -136,7 +137,7 @@ def question_of(arguments: argparse.Namespace) -> Question:
             ballots=arguments.ballots,
             adversary_labels=arguments.adversary_labels,
             adversary_evidence=arguments.adversary_evidence,
-            properties=properties_named(arguments.property or ()),
+            properties=_properties(arguments.property or ()),
             drawn=arguments.drawn,
             fault=FAULTS[arguments.fault],
             losses=arguments.losses,
@@ -144,6 +145,24 @@ def question_of(arguments: argparse.Namespace) -> Question:
         )
     except (QuestionError, ConfigError) as error:
         raise CommandError(str(error)) from error
+
+
+def _properties(asked: Iterable[str | Property]) -> tuple[Property, ...]:
+    """Return the properties that were asked for by name, or, in Python, as objects.
+
+    Raises:
+        QuestionError: a name is unknown, or a user's property has the name of one of PoQI's.
+    """
+    built_in = {entry.name: entry for entry in IN_TRACES}
+    chosen: list[Property] = []
+    for one in asked:
+        if isinstance(one, str):
+            chosen += properties_named([one])
+        elif built_in.get(one.name, one) == one:
+            chosen.append(one)
+        else:
+            raise QuestionError(f"PoQI has a property called {one.name!r}; rename yours")
+    return tuple(dict.fromkeys(chosen))
 
 
 def _partition(text: str | None) -> Partition | None:

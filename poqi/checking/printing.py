@@ -47,6 +47,7 @@ class CheckReport:
         shows_run: whether the text begins with the counterexample.
         hint: the line that says where the run was written, if not the usual one; may be empty.
         scope_table: what the text shows in place of ``scope``; empty to show the sentence.
+        counterexamples: violated property -> its run, for Python's results.
     """
 
     verdict: Verdict
@@ -60,6 +61,7 @@ class CheckReport:
     shows_run: bool = True
     hint: str | None = None
     scope_table: str = ""
+    counterexamples: Mapping[str, Trace | OwnTrace] = field(default_factory=dict)
 
 
 def report_of_search(

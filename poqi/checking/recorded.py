@@ -171,7 +171,10 @@ class RecordedPoqiRun(RecordedRun):
 
     def violation(self) -> str:
         """Say which property the run violates, and why."""
-        return f"{super().violation()}: {poqi_traces.reason(self.trace)}"
+        words = f"{super().violation()}: {poqi_traces.reason(self.trace)}"
+        if self.trace.lacks_function:
+            words += " (as recorded: the file lacks the function of this property)"
+        return words
 
 
 class RecordedOwnRun(RecordedRun):

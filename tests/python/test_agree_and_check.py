@@ -330,7 +330,7 @@ def test_a_counterexample_is_shown_and_saved(
         shown.save(tmp_path / "run.pdf")
     assert Image.open(tmp_path / "run.png").width > 1000
     assert 'src="data:image/svg+xml;base64,' in shown._repr_html_()
-    lines = repr(result).splitlines()
+    lines = str(result).splitlines()
     assert max(map(len, lines)) <= 96, "a notebook would break longer lines in the middle of a word"
     assert "word-break: normal" in result._repr_html_()
 

@@ -11,7 +11,6 @@ from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import Message
 from poqi_core.messages.quoted_signatures import Statement, quoted, statements
 from poqi_core.node.step_outputs import Send
-from poqi_core.properties import property_named
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.trace import Trace
 
@@ -77,12 +76,12 @@ def steps_behind_violation(trace: Trace, executed_steps: Sequence[ExecutedStep])
     steps and, transitively, all causes of those.
 
     For a stuck run, every step that changed a node is returned, since each such step may have
-    helped to block the run.  All steps are returned if the trace has no violation, or has settings
-    unknown to this version of PoQI.
+    helped to block the run.  All steps are returned if the trace has no violation, has settings
+    unknown to this version of PoQI, or lacks the function of its property.
     """
-    if trace.breach is None or trace.unknown_settings:
+    if trace.breach is None or trace.unknown_settings or trace.lacks_function:
         return range(len(executed_steps))
-    entry = property_named(trace.breach.property).for_protocol(trace.run.config)
+    entry = trace.violated_property
     if entry.when_stuck:
         return {index for index, step in enumerate(executed_steps) if step.after != step.before}
     # For each node, the last step that changed anything on which the property depends.

@@ -1,7 +1,7 @@
 """Record a run as a trace, replay it, and report where the replay differs."""
 
 from poqi_common.words import counted
-from poqi_core.properties import property_named
+from poqi_core.properties import IN_TRACES, Property, property_named
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep
 from poqi_core.runs.run import Run
 from poqi_core.version import __version__
@@ -13,7 +13,7 @@ from poqi_traces.trace import Breach, Origin, Trace, TraceError
 
 def record(
     run: Run,
-    property_name: str | None,
+    property_name: str | Property | None,
     *,
     profile: str = "paper",
     scope: str = "",
@@ -21,14 +21,17 @@ def record(
 ) -> Trace:
     """Record ``run`` as a trace.
 
-    ``property_name`` is the property that is violated after the last step; None if the trace only
-    shows a run.  ``scope`` says what the search covered, as a sentence.
+    ``property_name`` is the property that is violated after the last step, or its name; None if the
+    trace only shows a run.  ``scope`` says what the search covered, as a sentence.
 
     Raises:
         TraceError: the property is not violated at the end, or is violated before the end.
         DepartureError: an event was not possible.
     """
-    ongoing = PoqiRun(run, [] if property_name is None else [property_named(property_name)])
+    entry = property_named(property_name) if isinstance(property_name, str) else property_name
+    property_name = None if entry is None else entry.name
+    own = None if property_name in [known.name for known in IN_TRACES] else entry
+    ongoing = PoqiRun(run, [] if entry is None else [entry])
     snapshots = [ongoing.snapshot()]
     for delivery in run.deliveries:
         if ongoing.violated():
@@ -43,11 +46,13 @@ def record(
             raise TraceError(f"the run does not violate {property_name}")
         breach = Breach(property_name, *violation)
     origin = Origin(__version__, profile, _one_line(scope), _one_line(command))
-    return Trace(run, breach, origin, tuple(snapshots))
+    return Trace(run, breach, origin, tuple(snapshots), own_property=own)
 
 
 def replay(trace: Trace) -> tuple[ExecutedStep, ...]:
     """Rerun the protocol on the events of ``trace``, and return the steps.
+
+    A file lacks the function of a user's property, so only the states of such a run are compared.
 
     Raises:
         DepartureError: a state differs from the file, the recorded violation is not reproduced, or
@@ -55,8 +60,8 @@ def replay(trace: Trace) -> tuple[ExecutedStep, ...]:
     """
     if trace.unknown_settings:
         raise DepartureError(0, unknown_settings_error(trace.unknown_settings))
-    name = None if trace.breach is None else trace.breach.property
-    ongoing = PoqiRun(trace.run, [] if name is None else [property_named(name)])
+    name = None if trace.breach is None or trace.lacks_function else trace.breach.property
+    ongoing = PoqiRun(trace.run, [] if name is None else [trace.violated_property])
     breaches = [*[None] * trace.steps, trace.breach]
     ongoing.compare(trace.snapshots[0], breaches[0])
     recorded = [

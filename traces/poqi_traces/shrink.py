@@ -17,7 +17,7 @@ from typing import Generic, NamedTuple, Protocol, Self, TypeVar
 
 from poqi_common.interrupt import interrupted
 from poqi_core.messages.prediction import ABSTAINS, Label
-from poqi_core.properties import Property, property_named
+from poqi_core.properties import Property
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.ongoing import Step
 from poqi_traces.poqi_run import PoqiRun
@@ -137,10 +137,12 @@ def shrink(trace: Trace) -> Trace:
     """
     if "property" in trace.unknown_settings:
         raise TraceError("it violates a property of another version of PoQI")
-    entry, origin = (
-        property_named(trace.violation.property).for_protocol(trace.run.config),
-        trace.origin,
-    )
+    if trace.lacks_function:
+        raise TraceError(
+            f"it lacks the function of your property {trace.violation.property}; call "
+            "poqi_traces.shrink on the trace of the counterexample before you save it"
+        )
+    entry, origin = trace.violated_property, trace.origin
     replay(trace)
 
     def stop_at_ctrl_c() -> None:
@@ -151,9 +153,7 @@ def shrink(trace: Trace) -> Trace:
     with suppress(KeyboardInterrupt):
         shrinker.shrink()
     run = shrinker.in_readable_order()
-    return record(
-        run, entry.name, profile=origin.profile, scope=origin.scope, command=origin.command
-    )
+    return record(run, entry, profile=origin.profile, scope=origin.scope, command=origin.command)
 
 
 class _Size(NamedTuple):

@@ -27,7 +27,7 @@ from poqi_core.runs.faults_and_networks import (
 from poqi_core.runs.run import Names, Run
 from poqi_core.version import too_new_error
 from poqi_traces.custom.trace import OWN, OwnTrace, own_from_text
-from poqi_traces.itf.codec import Json, decode, encode, outline, parse, unexpected, written
+from poqi_traces.itf.codec import Json, as_line, decode, encode, outline, parse, unexpected, written
 from poqi_traces.itf.migrations import (
     NOT_READINGS,
     OLDEST,
@@ -38,7 +38,7 @@ from poqi_traces.itf.migrations import (
 )
 from poqi_traces.text.run import headline
 from poqi_traces.text.words import parse_pattern, pattern
-from poqi_traces.trace import Breach, Origin, Snapshot, Trace, TraceError
+from poqi_traces.trace import Breach, Origin, Snapshot, Trace, TraceError, stored_property
 
 AnyTrace = TypeVar("AnyTrace", bound=Trace | OwnTrace)
 
@@ -89,6 +89,7 @@ class Header(NamedTuple):
     proofs: int
     truth: tuple[tuple[int, Label], ...] = ()
     names: Names | None = None
+    promise: str | None = None
 
 
 def is_too_large(run: Run) -> bool:
@@ -127,10 +128,13 @@ def _with_json_number(value: dict[str, Json]) -> Json:
 
 def _header_of(trace: Trace) -> Header:
     run, config, origin = trace.run, trace.run.config, trace.origin
+    breach = trace.breach
+    if breach is not None:  # The words of a user's property can be any text.
+        breach = Breach(as_line(breach.property), as_line(breach.conjunct), breach.nodes)
     return Header(
         schema=schema_for(trace),
         version=origin.version,
-        violated=trace.breach,
+        violated=breach,
         profile=origin.profile,
         readings={
             **{
@@ -164,6 +168,7 @@ def _header_of(trace: Trace) -> Header:
         proofs=config.proofs,
         truth=run.truth,
         names=run.names,
+        promise=None if trace.own_property is None else as_line(trace.own_property.meaning),
     )
 
 
@@ -250,7 +255,11 @@ def from_text(text: str) -> Trace:
     if snapshots[0].delivery is not None or len(deliveries) < len(snapshots) - 1:
         raise TraceError("states: every state but the initial one must have a delivery")
     origin = Origin(header.version, header.profile, header.scope, header.command)
-    return Trace(replace(run, deliveries=deliveries), header.violated, origin, snapshots, unknown)
+    own = None
+    if header.violated is not None and header.promise is not None:
+        own = stored_property(header.violated.property, header.promise)
+    run = replace(run, deliveries=deliveries)
+    return Trace(run, header.violated, origin, snapshots, unknown, own)
 
 
 def _check(snapshot: Snapshot, first: Snapshot, nodes: int, place: str) -> None:
@@ -326,7 +335,7 @@ def _run_without_deliveries(header: Header) -> tuple[Run, dict[str, str]]:
     ):
         if value not in known:
             unknown[name] = value
-    if header.violated is not None:
+    if header.violated is not None and header.promise is None:
         if header.violated.property not in [entry.name for entry in IN_TRACES]:
             unknown["property"] = header.violated.property
     for name, value in unknown.items():

@@ -14,7 +14,6 @@ from poqi_core.history import Record
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import Commit, Message, Prepare
 from poqi_core.messages.prediction import ABSTAINS, label_of
-from poqi_core.properties import property_named
 from poqi_core.readings import PAPER, PROFILES
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
@@ -95,7 +94,7 @@ def _is_about_losses(trace: Trace) -> bool:
     """Return whether the violated property is one that only the network can break."""
     if "property" in trace.unknown_settings:
         return False
-    entry = property_named(trace.violation.property).for_protocol(trace.run.config)
+    entry = trace.violated_property
     return entry.of_lost is not None
 
 
@@ -147,7 +146,7 @@ def meaning(trace: Trace) -> str:
     """Return what the violated property promises."""
     if "property" in trace.unknown_settings:
         return "a property of another version of PoQI"
-    return property_named(trace.violation.property).for_protocol(trace.run.config).meaning
+    return trace.violated_property.meaning
 
 
 def reason(trace: Trace) -> str:

@@ -194,7 +194,7 @@ class Sweep(RacingMethod, Generic[Kind]):
     def _doubtful_remarks(self) -> set[str]:
         """Return the remarks, such as on an idle timer, that some choice without liars lacks."""
         honest = [self._parts.get(runs) for runs in self.choices if not runs.faults.lying]
-        remarks = [set(part.remarks if part else ()) for part in honest]
+        remarks = [set(() if part is None else part.remarks) for part in honest]
         return set().union(*remarks) - set.intersection(*remarks)
 
     def doubts(self) -> Iterator[str]:

@@ -10,7 +10,7 @@ from poqi_checker.actors.processes.errors import NO_ERROR
 from poqi_checker.actors.processes.lint import VACUOUS
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.system import Event, Exploration
-from poqi_checker.verdict import Verdict
+from poqi_checker.verdict import Verdict, in_one_line
 from poqi_common.words import joined
 from poqi_traces.custom.trace import ToldRun
 
@@ -35,7 +35,7 @@ _BUILT = "a certificate that is empty or built from single signatures"
 
 @dataclass(frozen=True)
 class ModelResult:
-    """The verdict on one property of a custom protocol.
+    """The verdict on one property of a custom protocol; true only if the property holds.
 
     Attributes:
         run: a shortest counterexample; None if none is known.  For a ``sometimes`` property that
@@ -85,10 +85,42 @@ class ModelResult:
         """The number of steps in ``run``; 0 if there is none."""
         return 0 if self.run is None else len(self.run.steps)
 
+    def __bool__(self) -> bool:
+        return self.verdict is Verdict.HOLDS
 
-@dataclass(frozen=True)
+
+class FoundRun(ModelResult):
+    """What random runs have found.  It is always true, since None stands for no find."""
+
+    def __bool__(self) -> bool:
+        return True
+
+
+class SimulatedFindings(NamedTuple):
+    """The result of random runs; true only if they reached the one ``sometimes`` that was asked.
+
+    Attributes:
+        violation: the first violation, or the run that reaches that property; None if neither.
+        runs: the number of runs.
+    """
+
+    violation: ModelResult | None
+    runs: int
+
+    def __bool__(self) -> bool:
+        return self.violation is not None and self.violation.verdict is Verdict.HOLDS
+
+    def __repr__(self) -> str:
+        if self.violation is None:
+            return in_one_line(self, {f"no find in {self.runs:,} runs": Verdict.UNDETERMINED})
+        return in_one_line(self, {self.violation.name: self.violation.verdict})
+
+
+@dataclass(frozen=True, repr=False)
 class Findings:
     """The verdicts on all properties of a custom protocol, and the size of the search.
+
+    It is true only if every property holds.
 
     Attributes:
         states: the number of distinct states visited.  The ``reduced`` engine visits fewer.
@@ -170,6 +202,12 @@ class Findings:
             for one in self.results
         ]
         return replace(self, results=tuple(results), complete=False)
+
+    def __bool__(self) -> bool:
+        return self.verdict is Verdict.HOLDS
+
+    def __repr__(self) -> str:
+        return in_one_line(self, {result.name: result.verdict for result in self.results})
 
     def __str__(self) -> str:
         lines = []

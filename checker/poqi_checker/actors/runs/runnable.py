@@ -9,7 +9,7 @@ from typing import TypeAlias, TypeVar
 
 from poqi_checker.actors.processes.errors import method_timeout
 from poqi_checker.actors.runs.replay import first_that_fits, replayed, shorten_told_run
-from poqi_checker.actors.runs.result import ModelResult
+from poqi_checker.actors.runs.result import FoundRun, ModelResult, SimulatedFindings
 from poqi_checker.actors.runs.run import RunSetup, repeat_while_learning
 from poqi_checker.actors.runs.simulation import STEPS, CustomRunSource
 from poqi_checker.random_runs import Note, RunSource, Series, draw_runs
@@ -50,12 +50,13 @@ class Runnable(ABC):
         workers: int = 1,
         handled: Counter[str] | None = None,
         notes: list[str] | None = None,
-    ) -> tuple[ModelResult | None, int]:
+    ) -> SimulatedFindings:
         """Simulate random runs, for a protocol that is too large for an exhaustive search.
 
         Return ``(violation, number of runs)``.  The violation is the first one found, with a shrunk
         counterexample, or None.  If the only property is a ``sometimes``, a run that reaches it
-        takes the place of the violation, with the verdict that it holds.
+        takes the place of the violation, with the verdict that it holds.  Only then is the pair
+        true.
 
         Args:
             runs: the maximum number of runs.
@@ -81,7 +82,9 @@ class Runnable(ABC):
             result = answer(next(found, None))
         if handled is not None:
             handled.update({it: n for it, n in drawn.counts.items() if not isinstance(it, Note)})
-        return result, drawn.runs
+        if result is not None:
+            result = FoundRun(result.name, result.verdict, result.run, result.reason)
+        return SimulatedFindings(result, drawn.runs)
 
     @contextmanager
     def _simulation(self, notes: list[str]) -> Iterator[Answering]:

@@ -8,7 +8,7 @@ from typing import NamedTuple, TypeAlias
 from poqi_checker.budget import Resource
 from poqi_checker.instance import Instance, pattern_text
 from poqi_checker.question import Question
-from poqi_checker.verdict import Verdict
+from poqi_checker.verdict import Verdict, in_one_line
 from poqi_core.config import Config
 from poqi_core.messages.events import Event
 from poqi_core.node.state import NodeState
@@ -65,7 +65,7 @@ _ENGINES = {
 
 @dataclass(frozen=True)
 class PropertyResult:
-    """The verdict on one property.
+    """The verdict on one property; true only if the property holds.
 
     Attributes:
         verdict: holds, violated or undetermined, for all instances together.
@@ -80,6 +80,7 @@ class PropertyResult:
         reason: why the property is vacuous, or what its verdict assumes or lacks; else None.
         needs_samples: True if it is vacuous for lack of a second sample.
         omits_abstentions: True if the method left out the cases in which an honest node abstains.
+        stored_engine: the engine in a result that release 0.8.0 or an earlier one has pickled.
     """
 
     name: str
@@ -94,11 +95,18 @@ class PropertyResult:
     reason: str | None = None
     needs_samples: bool = False
     omits_abstentions: bool = False
+    stored_engine: str = ""
+
+    def __setstate__(self, stored: dict[str, object]) -> None:
+        vars(self).update({"stored_engine": stored.pop("engine", "")}, **stored)
+
+    def __bool__(self) -> bool:
+        return self.verdict is Verdict.HOLDS
 
     @property
     def engine(self) -> str:
         """The released name for :attr:`method`; empty if there is none."""
-        return "" if self.method is None else _ENGINES[self.method]
+        return self.stored_engine if self.method is None else _ENGINES[self.method]
 
     @property
     def steps(self) -> int | None:
@@ -106,9 +114,11 @@ class PropertyResult:
         return None if self.run is None else len(self.run.deliveries)
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, repr=False)
 class QuestionResult:
     """The verdicts on all properties of a question, and how much was explored.
+
+    It is true only if every property holds.
 
     Attributes:
         results: the verdict on each property, in the order of the question.
@@ -154,6 +164,12 @@ class QuestionResult:
     def verdict(self) -> Verdict:
         """The overall verdict: the worst over all properties (violated, undetermined, holds)."""
         return Verdict.of_all(result.verdict for result in self.results)
+
+    def __bool__(self) -> bool:
+        return self.verdict is Verdict.HOLDS
+
+    def __repr__(self) -> str:
+        return in_one_line(self, {result.name: result.verdict for result in self.results})
 
 
 class Status(Enum):

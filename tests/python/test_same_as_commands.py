@@ -1,0 +1,231 @@
+"""Tests that a function asks, warns and answers as its command does."""
+
+import argparse
+import inspect
+import json
+import shlex
+import signal
+import warnings
+
+import pytest
+
+import poqi
+import poqi_traces
+from poqi.command_line.calls import option_of
+from poqi.commands import module_of
+from poqi.main import main
+from poqi_checker.answer import answer
+from poqi_checker.budget import Budget
+from poqi_checker.instance import parse_patterns
+from poqi_checker.question import Question
+from poqi_core.history import Facet
+from poqi_core.properties import Property, Violation
+
+NOT_OF_THE_QUESTION = {
+    # The result has what these write; a custom protocol has its own methods; Ray needs a cluster.
+    "check": {"--json", "--trace", "--save", "--ray"},
+    "simulate": {"--json", "--trace"},
+}
+
+
+@pytest.mark.parametrize("command", NOT_OF_THE_QUESTION)
+def test_a_function_has_every_option_of_its_question(command):
+    parser = argparse.ArgumentParser(add_help=False)
+    module_of(command).configure(parser)
+    arguments = inspect.signature(getattr(poqi, command)).parameters
+    known = {*map(option_of, arguments), *NOT_OF_THE_QUESTION[command]}
+    options = [action.option_strings for action in parser._actions if action.option_strings]
+    assert [names for names in options if not known & {*names}] == []
+
+
+def called(function, *arguments, **named):
+    """Return the result of a function, and its warnings."""
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        result = function(*arguments, **named)
+    assert all(one.filename == __file__ for one in caught), "a warning points at the user's line"
+    return result, [str(one.message) for one in caught]
+
+
+QUESTIONS = [
+    pytest.param(
+        "check",
+        "--predictions ?AAB --views 1",
+        {"predictions": "?AAB", "views": 1},
+        marks=pytest.mark.slow,
+    ),
+    (
+        "check",
+        "--predictions ??AB --faulty-nodes 0,1 --views 1 --property agreement --first",
+        {
+            "predictions": ["??AB"],
+            "faulty_nodes": [0, 1],
+            "views": 1,
+            "properties": "agreement",
+            "first": True,
+        },
+    ),
+    (
+        "check",
+        "--predictions AAAB --fault none --network lossy --losses 1 --views 1 "
+        "--reading check_final=no --property integrity",
+        {
+            "predictions": "AAAB",
+            "fault": "none",
+            "network": "lossy",
+            "losses": 1,
+            "views": 1,
+            "readings": {"check_final": False},
+            "properties": ["integrity"],
+        },
+    ),
+    pytest.param(
+        "check",
+        "--profile hardened --members 0,1,2,new --faulty-nodes 0 --stolen 1 --first",
+        {
+            "profile": "hardened",
+            "members": [0, 1, 2, "new"],
+            "faulty_nodes": [0],
+            "stolen": [1],
+            "first": True,
+        },
+        marks=pytest.mark.slow,
+    ),
+    (
+        "simulate",
+        "--runs 3 --seed 3 --first-run 2 --samples 2 --labels 3 --network rounds",
+        {"runs": 3, "seed": 3, "first_run": 2, "samples": 2, "labels": 3, "network": "rounds"},
+    ),
+]
+
+
+@pytest.mark.parametrize(("command", "options", "named"), QUESTIONS)
+def test_a_check_has_the_verdicts_and_warnings_of_its_command(
+    command, options, named, capsys, tmp_path
+):
+    file = tmp_path / "run.json"
+    words = f"{command} -n 4 -f 1 --workers 1 --json {options}".split()
+    status = main([*words, "--trace", str(file)])
+    out, err = capsys.readouterr()
+    report, before = json.loads(out), signal.getsignal(signal.SIGINT)
+    result, said = called(getattr(poqi, command), 4, 1, **named)
+    assert signal.getsignal(signal.SIGINT) is before
+    assert result.verdicts == {row["property"]: row["verdict"] for row in report["results"]}
+    assert result.scope == report["scope"]
+    assert bool(result) == (status == 0)
+    assert "".join(f"poqi {command}: {one} " for one in said).split() == err.split()
+    assert file.exists() == (result.counterexample is not None)
+    if file.exists():
+        result.counterexample.save(tmp_path / "mine.json")
+        mine = json.loads((tmp_path / "mine.json").read_text())
+        assert mine["states"] == json.loads(file.read_text())["states"]
+
+
+def test_the_command_in_a_counterexample_asks_the_same(capsys):
+    result = poqi.check(4, 1, "termination", predictions="?AAB", views=1, readings="check_final=no")
+    assert main([*shlex.split(result.counterexample.trace.origin.command)[1:], "--json"]) == 1
+    assert json.loads(capsys.readouterr().out)["scope"] == result.scope
+
+
+@pytest.mark.parametrize(
+    ("named", "message"),
+    [
+        (
+            {"ballots": 2},
+            "ballots applies only to profile='hardened'; for this protocol, use views",
+        ),
+        ({"labels": 3, "predictions": "?AAB"}, "predictions already fixes the labels; leave out"),
+        ({"fault": "lazy"}, "fault: invalid choice: 'lazy'"),
+        ({"workers": 0}, "workers: must be at least 1, not 0"),
+        ({"faulty_nodes": [1, 1]}, "faulty_nodes names a node twice"),
+        ({"readings": {"colour": "red"}}, ".*colour"),
+        ({"properties": [len]}, "properties must be names or objects of"),
+    ],
+)
+def test_an_error_names_arguments_and_not_options(named, message):
+    with pytest.raises(ValueError, match=f"^{message}"):
+        poqi.check(4, 1, **named)
+
+
+@pytest.mark.parametrize(
+    "named", [{"profile": "hardened", "views": 1}, {"network": "lossy", "views": 1}]
+)
+def test_what_only_the_function_took_still_gets_an_answer(named):
+    result, said = called(poqi.check, 4, 1, "agreement", max_seconds=0, **named)
+    assert result.verdicts == {"agreement": "undetermined"}
+    assert len(said) == 1
+
+
+class Light(poqi.Process):
+    def start(self):
+        self.on = False
+
+    @poqi.timer
+    def switches(self):
+        self.on = True
+
+
+def test_a_result_is_true_only_if_all_holds():
+    small = {"predictions": "?AAB", "views": 1}
+    lit = poqi.Protocol([Light], never={"dark": lambda all: all[0].on})
+    fine = poqi.Protocol([Light], never={"gone": lambda all: all[0].on is None})
+    reached = poqi.Protocol([Light], sometimes={"lit": lambda all: all[0].on})
+    asked = answer(Question(4, 1, predictions=parse_patterns("?AAB"), views=1))
+    for result in (poqi.check(4, 1, "agreement", **small), fine.check(), reached.simulate(9)):
+        assert result
+    for result, shown in (
+        (poqi.check(4, 1, **small), "violated: termination"),
+        (asked, "violated: termination"),
+        (poqi.check(4, 1, "agreement", max_seconds=0), "undetermined: agreement"),
+        (poqi.simulate(4, 1, "agreement", runs=2, seed=0), "undetermined: agreement"),
+        (lit.check(), "violated: dark"),
+        (lit.simulate(9), "violated: dark"),
+        (fine.check(budget=Budget(states=1)), "undetermined: gone"),
+        (fine.simulate(9), "undetermined"),
+    ):
+        assert not result
+        assert shown in repr(result)[:100], "pytest keeps this much of a long one"
+    for one in (*asked.results, *lit.check().results, *fine.check().results):
+        assert bool(one) == (one.verdict.value == "holds")
+
+
+def test_a_program_can_still_ask_whether_random_runs_found_something():
+    violation, _ = poqi.Protocol([Light], never={"dark": lambda all: all[0].on}).simulate(9)
+    assert violation
+
+
+def decides(records, predicted):
+    for node, record in sorted(records.items()):
+        if record.history:
+            return Violation(f"node {node}\nhas decided", (node,))
+    return None
+
+
+IDLE = Property("idle", "no node <ever> decides", Facet.HISTORY, decides)
+
+
+@pytest.mark.parametrize(
+    ("function", "named"), [("check", {}), ("simulate", {"runs": 9, "seed": 0})]
+)
+def test_a_users_property_has_a_counterexample_to_show_and_save(function, named, tmp_path, capsys):
+    result = getattr(poqi, function)(4, 1, IDLE, predictions="AAA?", views=1, **named)
+    found = result.counterexample
+    found.show()
+    assert IDLE.meaning in capsys.readouterr().out
+    assert decides(found.trace.snapshots[-1].records, ()) is not None
+    assert poqi_traces.shrink(found.trace).steps <= found.trace.steps
+    for name in ("run.json", "run.svg", "run.html"):
+        found.save(tmp_path / name)
+    assert "<ever>" not in (tmp_path / "run.html").read_text()
+    file = str(tmp_path / "run.json")
+    assert poqi_traces.read(file).run == found.trace.run
+    assert main(["show", file]) == 0
+    assert IDLE.meaning in capsys.readouterr().out
+    assert main(["trace", "replay", file]) == 0
+    assert "lacks the function" in capsys.readouterr().out
+    assert main(["trace", "shrink", file]) == 2
+
+
+def test_a_users_property_cannot_pass_for_one_of_the_paper():
+    with pytest.raises(ValueError, match="PoQI has a property called 'agreement'; rename yours"):
+        poqi.check(4, 1, IDLE._replace(name="agreement"))
