@@ -11,6 +11,7 @@ import pytest
 from trace_runs import at_random, by_name
 
 import poqi_traces
+from poqi.main import main
 from poqi_checker.poqi_protocol.adversary.player import up_to_violation
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_checker.question import Question
@@ -146,6 +147,16 @@ def test_what_the_command_has_fixed_stays(command: str, keeps_predictions: bool)
     assert shrunk.steps < trace.steps
     assert shrunk.run.faulty == trace.run.faulty
     assert shrunk.run.predicted == trace.run.predicted or not keeps_predictions
+
+
+def test_a_check_shows_a_run_with_the_predictions_that_were_asked(tmp_path: Path) -> None:
+    """Shrinking renames nodes to drop a view, which must not move their predictions."""
+    path = tmp_path / "run.itf.json"
+    question = ["-n", "4", "-f", "1", "--predictions", "BAA?", "--property", "view-consistency"]
+    assert main(["check", *question, "--first", "--trace", str(path)]) == 1
+    trace = poqi_traces.read(path)
+    assert trace.run.predicted == ({0: 1, 1: 0, 2: 0},)
+    assert poqi_traces.shrink(trace).run.predicted == trace.run.predicted
 
 
 @pytest.mark.slow

@@ -153,6 +153,43 @@ def test_a_drawn_class_gets_the_verdicts_of_its_live_objects_or_none(seed: int) 
         assert rebuilt == live
 
 
+class Inbox:
+    def __init__(self):
+        self.taken = []
+
+    def drain(self, letters):
+        while letters:
+            self.taken.append(letters.pop())
+
+    def count(self):
+        return len(self.taken)
+
+
+@pytest.mark.parametrize("by_name", [False, True])
+def test_a_library_that_empties_its_argument_loses_nothing(by_name: bool) -> None:
+    class Reader(Process):
+        def start(self):
+            self.inbox, self.given = Rebuilt(Inbox), 0
+
+        @timer
+        def gets_mail(self):
+            if self.given < 3:
+                self.given += 1
+                if by_name:
+                    self.inbox.drain(letters=[self.given])
+                else:
+                    self.inbox.drain([self.given])
+
+    never = {
+        "lost": lambda all: all[0].inbox.count() != all[0].given,
+        "full": lambda all: all[0].inbox.count() == 3,
+    }
+    assert verdicts(Protocol([Reader], never=never).check()) == {
+        "lost": "holds",
+        "full": "violated",
+    }
+
+
 class Counts:
     def __init__(self):
         self.counts = defaultdict(int)

@@ -10,7 +10,7 @@ from soaking import in_soak
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
-from poqi_checker.poqi_protocol.conformance.check import forbidden_step
+from poqi_checker.poqi_protocol.conformance.check import forbidden_step, wrong_outcome
 from poqi_checker.poqi_protocol.conformance.explanation import proved_of_the_code, step_in_words
 from poqi_checker.poqi_protocol.conformance.steps import Proved, StepKind, Way, check, wrong_start
 from poqi_checker.poqi_protocol.conformance.votes import in_all_votes
@@ -322,6 +322,15 @@ def test_an_unsafe_edit_of_the_outcome_is_refuted(name: str, monkeypatch) -> Non
     assert in_all_votes(config, 3, WORK) is None
     edit(monkeypatch, *change)
     assert "for the evidence" in refutation(in_all_votes(config, 3, WORK))
+
+
+@pytest.mark.parametrize("votes", [3, 4])
+def test_the_outcome_is_proved_for_each_number_of_votes(votes: int, monkeypatch) -> None:
+    """No random vote has so large a label, so only the proof for that many votes can find it."""
+    wins = f"count == votes or (label > 1_000_000 and len(labels) == {votes})}}"
+    edit(monkeypatch, plurality, "plurality", "count == votes}", wins)
+    notice_edits()
+    assert "for the evidence" in refutation(wrong_outcome(BALLOTS))
 
 
 def test_python_outside_the_subset_is_named_with_its_line(monkeypatch) -> None:
