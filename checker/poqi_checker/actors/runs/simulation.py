@@ -71,7 +71,7 @@ class _Reached(NamedTuple):
     delivery: ProcessDelivery[int] | None = None
 
 
-class RandomRuns(Generic[State, Event, Message, Shown, Seen]):
+class RunGenerator(Generic[State, Event, Message, Shown, Seen]):
     """A generator of random runs for one protocol.
 
     Attributes:
@@ -243,14 +243,14 @@ class CustomRunSource(RunSource[ToldRun], Generic[State, Event, Message, Shown, 
     ) -> Iterator[Callable[[], Mapping[str, ToldRun]]]:
         """Begin a batch, whose runs can start in states that its earlier runs have reached."""
         random = Random(f"{series.seed} {number}")
-        by_faults: dict[int, RandomRuns[State, Event, Message, Shown, Seen]] = {}
+        by_faults: dict[int, RunGenerator[State, Event, Message, Shown, Seen]] = {}
 
         def draw_run() -> Mapping[str, ToldRun]:
             while time.monotonic() < series.deadline:
                 which, violating = random.randrange(len(self._setups)), None
                 try:
                     if which not in by_faults:
-                        by_faults[which] = RandomRuns(self._setups[which]())
+                        by_faults[which] = RunGenerator(self._setups[which]())
                     violating = by_faults[which].run(random, self._steps)
                     if violating is None:
                         return {}
