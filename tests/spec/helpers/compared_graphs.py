@@ -29,7 +29,7 @@ def digest_of(model: Model, explored: Explored, spec: Path = SPEC) -> str:
         elif isinstance(value, tuple):
             content = b"tuple" + b"".join(map(digest, value))
         elif isinstance(value, bool):
-            content = repr(int(value)).encode()  # The cache takes True for 1, as the comparison does.
+            content = repr(int(value)).encode()  # Python takes True for 1.
         else:
             assert isinstance(value, int | str | None), value
             content = repr(value).encode()
