@@ -24,6 +24,14 @@ _OPTIONS = {"faults": "--faulty", "properties": "--property", "readings": "--rea
 """Argument -> its option, where that is spelled differently."""
 
 
+_NODES = ("byzantine", "stolen")
+"""Destinations of the options that spell an empty list of nodes as ``none``."""
+
+
+_OPTION_AND_WORD = re.compile(r"(?P<option>--[a-z][a-z-]*|(?<!\S)-f\b)(?: (?P<word>\w[\w=-]*))?")
+"""Pattern for an option in a message, and the next word, which may be its value."""
+
+
 def option_of(argument: str) -> str:
     """Return the option of a command that stands for an argument of its function."""
     return _OPTIONS.get(argument, f"--{argument.replace('_', '-')}")
@@ -59,6 +67,7 @@ class CommandCall:
             ValueError: there is no such profile.
         """
         self._arguments = {option_of(name): name for name in given}
+        self._arguments["-f"] = "faults"
         if "profile" in given:
             profile_named(str(given["profile"]))
         words = [word for name, value in given.items() for word in self._words(name, value)]
@@ -81,7 +90,9 @@ class CommandCall:
             items = [str(value)]
         if isinstance(action, argparse._AppendAction):
             return [f"{option}={item}" for item in items]
-        text = ",".join(items) if items else "none"
+        text = ",".join(items)
+        if not items and action.dest in _NODES:
+            text = "none"
         return [] if text == str(action.default) else [f"{option}={text}"]
 
     def warn(self, warning: str) -> None:
@@ -120,7 +131,7 @@ class CommandCall:
                 return f"{name}={word!r}"
             return f"{name} {word}"
 
-        return re.sub(r"(?P<option>--[a-z][a-z-]*)(?: (?P<word>\w[\w=-]*))?", rewritten, message)
+        return _OPTION_AND_WORD.sub(rewritten, message)
 
 
 def _spelled(value: object) -> str:

@@ -19,9 +19,10 @@ import argparse
 import json
 from dataclasses import replace
 
-from poqi.command_line.options import add_reading_option, readings_for_classes
-from poqi.evaluating.asking import add_model_options, ask_models
-from poqi.evaluating.inputs import add_outputs_options, classes_of, how_it_was_read
+from poqi.command_line.options import readings_for_classes
+from poqi.evaluating.asking import ask_models
+from poqi.evaluating.inputs import how_it_was_read
+from poqi.evaluating.measurement import add_robustness_options, measured_robustness
 from poqi.evaluating.report import (
     add_html_option,
     check_html,
@@ -29,8 +30,7 @@ from poqi.evaluating.report import (
     with_class_names,
     write_html,
 )
-from poqi.evaluating.robustness import MOST_LIARS, as_text, robustness
-from poqi.evaluating.votes import all_warnings, warnings_about_first
+from poqi.evaluating.robustness import as_text
 from poqi_checker.instance import QuestionError
 from poqi_common.errors import CommandError, Exit
 from poqi_common.terminal import print_warnings
@@ -43,10 +43,7 @@ from poqi_runner.guessing import guess
 def configure(parser: argparse.ArgumentParser) -> None:
     """Declare the options."""
     parser.usage = "%(prog)s [options]"
-    add_model_options(parser)
-    add_outputs_options(parser)
-    add_reading_option(parser)
-    parser.set_defaults(profile="hardened")
+    add_robustness_options(parser)
     add_html_option(parser)
     parser.add_argument("--json", action="store_true", help="print one JSON object")
 
@@ -57,17 +54,9 @@ def run(arguments: argparse.Namespace) -> int:
     readings = readings_for_classes(arguments)
     ask_models(arguments, "robustness", needs_truth=True)
     try:
-        reading = classes_of(arguments)
-        answer = robustness(reading.labelled_scores(), readings)
+        reading, answer, warnings = measured_robustness(arguments, readings)
     except (DataError, ConfigError, QuestionError) as error:
         raise CommandError(str(error)) from None
-    warnings = [*all_warnings(reading), *warnings_about_first(arguments.samples, reading)]
-    if answer.faults < MOST_LIARS:
-        warnings.append(
-            f"{len(answer.names)} models tolerate {'one liar' if answer.faults else 'no liar'}; "
-            f"if more lie than the quorum assumes (f = {answer.faults}), nothing is guaranteed; "
-            "tolerating one liar needs 4 models, and two liars 7"
-        )
     print_warnings("robustness", warnings)
     if arguments.json:
         print(

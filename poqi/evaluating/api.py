@@ -1,41 +1,61 @@
 """Functions :func:`poqi.certify`, :func:`poqi.witness` and :func:`poqi.robustness`."""
 
-from collections.abc import Hashable, Iterable
+import argparse
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TypeAlias
-from warnings import warn
+from typing import TypeAlias, TypedDict, Unpack
 
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi.evaluating.certification import (
-    CertificationRequest,
-    about_other_f,
-    certified_answer,
-    certify_protocol,
-    certify_published,
+from poqi.command_line.calls import CommandCall, GivenReadings
+from poqi.command_line.options import readings_for_classes
+from poqi.evaluating.certificates import (
+    add_certification_options,
+    certification_request,
+    of_profile,
 )
-from poqi.evaluating.report import honest_vote
+from poqi.evaluating.certification import CertificationRequest, about_other_f, certified_answer
+from poqi.evaluating.inputs import labelled_answers
+from poqi.evaluating.measurement import add_robustness_options, measured_robustness
+from poqi.evaluating.report import class_names as bundled_classes
+from poqi.evaluating.report import honest_vote, with_class_names
 from poqi.evaluating.robustness import Robustness
-from poqi.evaluating.robustness import robustness as robustness_of
-from poqi.evaluating.witness import SampleWitness, Witnesses, broken_by_the_sample_before
+from poqi.evaluating.witness import SampleWitness, Witnesses
 from poqi_checker.poqi_protocol.analyses.attacks import DAMAGES
-from poqi_common.resources import cores
-from poqi_common.words import percent
-from poqi_core.readings import profile_named
+from poqi_common.words import joined, percent
 from poqi_runner.agreement.export import Results, save
-from poqi_runner.kinds.classes.numbering import GivenClasses
+from poqi_runner.kinds.classes.numbering import GivenClasses, class_names
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.load import Networks, python_request, read
+from poqi_runner.load import Networks
 from poqi_runner.reading.containers import as_cells
-from poqi_runner.reading.schema import GivenSchema
+from poqi_runner.reading.schema import GivenSchema, schemas_of
 from poqi_runner.report.page import Report, ShortAnswer
 from poqi_runner.report.vote import vote_report
 from poqi_runner.voting.findings import VoteFindings
 
 Truth: TypeAlias = Iterable[Hashable] | str | Path | None
 """True labels: one for each sample, the name of their column, or the path of their file."""
+
+
+class AnswerOptions(TypedDict, total=False):
+    """The options of the commands that select and describe answers, such as ``--samples``."""
+
+    samples: int | None
+    nodes: str | Sequence[str] | None
+    exclude: str | Sequence[str] | None
+    data_set: str | None
+    sample_names: str | Path | Sequence[Hashable] | None
+    text_type: str | None
+    header: int | str | None
+    index_col: str | None
+    label_col: str | None
+    usecols: str | Sequence[str] | None
+    models_in: str | None
+    sep: str | None
+    decimal: str | None
+    encoding: str | None
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -55,6 +75,7 @@ class Certification:
         certified_if_named: for the published protocol, ``certified`` if messages name their sample
             (the reading ``name_sample=yes``); otherwise None.
         known_to_break: those of these samples that a run has broken from the sample before.
+        faulty_nodes: the names of the models that lie; None if any ``faults`` of them may.
     """
 
     certified: NDArray[np.bool_]
@@ -65,6 +86,7 @@ class Certification:
     vote: VoteFindings | None = None
     certified_if_named: NDArray[np.bool_] | None = None
     known_to_break: NDArray[np.bool_] | None = None
+    faulty_nodes: tuple[str, ...] | None = None
 
     def save(self, path: str | Path) -> None:
         """Write the report to an ``.html`` file.
@@ -82,7 +104,9 @@ class Certification:
         return vote_report(self.vote).with_analysis(self._answer())
 
     def _answer(self) -> ShortAnswer:
-        who = f"any {self.faults} of {self.nodes} models"
+        liars, who = self.faults, f"any {self.faults} of {self.nodes} models"
+        if self.faulty_nodes is not None:
+            liars, who = len(self.faulty_nodes), joined(self.faulty_nodes) or "no models"
         remark = about_other_f(self.faults, self.nodes)
         if self.certified_if_named is not None and self.known_to_break is not None:
             share, known = float(self.certified_if_named.mean()), self.known_to_break.sum()
@@ -90,9 +114,7 @@ class Certification:
                 f" If messages named their sample, {percent(share)}% would be certified; an attack "
                 f"from the sample before is known to break {known:,} of these.{remark}"
             )
-        return certified_answer(
-            self.faults, who, self.profile, self.certified, self.breakable, remark
-        )
+        return certified_answer(liars, who, self.profile, self.certified, self.breakable, remark)
 
     def _repr_html_(self) -> str | None:
         return None if self.vote is None else self.report().fragment()
@@ -102,30 +124,38 @@ class Certification:
 
 
 def certify(
-    answers: Networks,
+    answers: Networks | None = None,
     truth: Truth = None,
     faults: int = 1,
     *,
     profile: str = "hardened",
+    faulty_nodes: str | Iterable[int | str] | None = None,
+    workers: int | None = None,
     kind: str | None = None,
     classes: GivenClasses = (),
     schema: GivenSchema | None = None,
+    **options: Unpack[AnswerOptions],
 ) -> Certification:
     """Determine for each sample whether lying models can cause a wrong label.
 
     Liars can send anything, equivocate, and delay the messages of other models.  The samples are
-    decided one after the other.  The command ``poqi certify`` does the same computation.
+    decided one after the other.  The command ``poqi certify`` does the same, and gives the same
+    warnings.
 
     Args:
-        answers: the answers of each model, as for :func:`poqi.agree`.
+        answers: the answers of each model, as for :func:`poqi.agree`; None for the bundled ones.
         truth: the true label of each sample, the name of their column, or the path of their file.
             By default they are looked for beside the answers.
         faults: f, the number of models that lie, and that the vote tolerates.  The result covers
             every choice of f models.
         profile: the protocol, ``hardened`` or ``paper``.
+        faulty_nodes: the models that lie, by name or number from 0, in place of every choice.
+        workers: the number of processes; by default one for each core.
         kind: ``votes``, ``probabilities``, ``logits``, or None to infer it.
         classes: the names of the classes; empty if the answers contain them.
         schema: where things are in tables, as for :func:`poqi.agree`.
+        **options: the command's other options about the answers, such as ``samples=100``,
+            ``exclude=["vgg*"]`` or ``data_set="svhn"``.
 
     Raises:
         ValueError: the answers or labels are invalid, or there are too few models for f liars.
@@ -137,32 +167,42 @@ def certify(
         >>> certified.certified
         array([ True, False, False])
     """
-    reading = _reading_of(answers, truth, kind, classes, schema)
-    request, readings = _request_of(reading, faults), profile_named(profile)
-    faults, if_named, known = request.faults, None, None
-    if readings.agree_on == "evidence":
-        harm = certify_protocol(request, readings, request.placements)(faults)
-    else:
-        harm, named = (
-            one(faults) for one in certify_published(request, readings, request.placements)
-        )
-        if_named = named.certified
-        known = broken_by_the_sample_before(request, readings, if_named & ~harm.certified)
-    about = faults, request.outputs.nodes, profile, honest_vote(reading, faults)
-    return Certification(harm.certified, harm.breakable, *about, if_named, known)
+    call = CommandCall("certify", add_certification_options)
+    with call.in_python():
+        given = {"faults": faults, "faulty_nodes": faulty_nodes, "workers": workers, "kind": kind}
+        arguments = _arguments(call, given, options, answers, truth, classes, schema)
+        reading, request = _answers_to_certify(call, arguments)
+        figures = of_profile(request, profile)
+    liars = None
+    if not isinstance(request.liars, int):
+        liars = tuple(request.outputs.names[node] for node in request.liars)
+    return Certification(
+        figures.harm.certified,
+        figures.harm.breakable,
+        request.faults,
+        request.outputs.nodes,
+        profile,
+        with_class_names(honest_vote(reading, request.faults), arguments),
+        certified_if_named=None if figures.if_named is None else figures.if_named.harm.certified,
+        known_to_break=figures.known_to_break,
+        faulty_nodes=liars,
+    )
 
 
 def witness(
-    answers: Networks,
+    answers: Networks | None = None,
     truth: Truth = None,
     faults: int = 1,
     *,
     sample: Hashable,
     damage: str = "breakable",
     profile: str = "hardened",
+    faulty_nodes: str | Iterable[int | str] | None = None,
+    workers: int | None = None,
     kind: str | None = None,
     classes: GivenClasses = (),
     schema: GivenSchema | None = None,
+    **options: Unpack[AnswerOptions],
 ) -> SampleWitness:
     """Run the protocol on the models' answers, with liars that attack one sample.
 
@@ -176,9 +216,13 @@ def witness(
         damage: ``breakable`` for a wrong label, ``differ`` for honest nodes with different labels,
             or ``blocked`` for one that waits forever.
         profile: the protocol, ``hardened`` or ``paper``.
+        faulty_nodes: the models that lie, by name or number from 0, in place of every choice.
+        workers: the number of processes; by default one for each core.
         kind: ``votes``, ``probabilities``, ``logits``, or None to infer it.
         classes: the names of the classes; empty if the answers contain them.
         schema: where things are in tables, as for :func:`poqi.agree`.
+        **options: the command's other options about the answers, such as ``samples=100``,
+            ``exclude=["vgg*"]`` or ``data_set="svhn"``.
 
     Raises:
         ValueError: the answers or labels are invalid, or there is no such sample or damage.
@@ -191,70 +235,101 @@ def witness(
     """
     if damage not in DAMAGES:
         raise ValueError(f"damage must be one of {', '.join(DAMAGES)}, not {damage!r}")
-    reading = _reading_of(answers, truth, kind, classes, schema)
-    witnesses = Witnesses(_request_of(reading, faults), reading, profile)
-    return witnesses.of(witnesses.number_of(sample), damage)
+    call = CommandCall("certify", add_certification_options)
+    with call.in_python():
+        given = {"faults": faults, "faulty_nodes": faulty_nodes, "workers": workers, "kind": kind}
+        arguments = _arguments(call, given, options, answers, truth, classes, schema)
+        reading, request = _answers_to_certify(call, arguments)
+        witnesses = Witnesses(request, reading, profile, bundled_classes(arguments))
+        return witnesses.of(witnesses.number_of(sample), damage)
 
 
-def _request_of(reading: LoadedAnswers, faults: int) -> CertificationRequest:
-    outputs = reading.labelled_scores()
-    if faults not in range(outputs.nodes):
-        raise ValueError(f"faults must be from 0 to {outputs.nodes - 1}, not {faults}")
-    return CertificationRequest(outputs, int(faults), int(faults), cores())
+def _answers_to_certify(
+    call: CommandCall, arguments: argparse.Namespace
+) -> tuple[LoadedAnswers, CertificationRequest]:
+    reading, warnings = labelled_answers(arguments)
+    request = certification_request(arguments, reading)
+    for warning in warnings:
+        call.warn(warning)
+    return reading, request
 
 
 def robustness(
-    answers: Networks,
+    answers: Networks | None = None,
     truth: Truth = None,
     *,
+    readings: GivenReadings = (),
     kind: str | None = None,
     classes: GivenClasses = (),
     schema: GivenSchema | None = None,
+    **options: Unpack[AnswerOptions],
 ) -> Robustness:
     """Compute how many samples still get the right label if one or two of the models lie.
 
-    The command ``poqi robustness`` does the same.
+    The command ``poqi robustness`` does the same, and gives the same warnings.
 
     Args:
         answers: the answers of each model, as for :func:`poqi.agree`; at least three models.
         truth: the true label of each sample, the name of their column, or the path of their file.
             By default they are looked for beside the answers.
+        readings: changes to the rules of ``hardened``, such as ``{"outcome": "vote"}``.
         kind: ``votes``, ``probabilities``, ``logits``, or None to infer it.
         classes: the names of the classes; empty if the answers contain them.
         schema: where things are in tables, as for :func:`poqi.agree`.
+        **options: the command's other options about the answers, such as ``samples=100``,
+            ``exclude=["vgg*"]`` or ``data_set="svhn"``.
 
     Raises:
         ValueError: the answers or labels are invalid, or there are fewer than three models.
     """
-    reading = _reading_of(answers, truth, kind, classes, schema)
-    result = robustness_of(reading.labelled_scores())
-    return replace(result, vote=honest_vote(reading, result.faults))
+    call = CommandCall("robustness", add_robustness_options)
+    with call.in_python():
+        given = {"readings": readings, "kind": kind}
+        arguments = _arguments(call, given, options, answers, truth, classes, schema)
+        reading, result, warnings = measured_robustness(arguments, readings_for_classes(arguments))
+    for warning in warnings:
+        call.warn(warning)
+    return replace(result, vote=with_class_names(honest_vote(reading, result.faults), arguments))
 
 
-def _reading_of(
-    answers: Networks,
+def _arguments(
+    call: CommandCall,
+    given: Mapping[str, object],
+    options: AnswerOptions,
+    answers: Networks | None,
     truth: Truth,
-    kind: str | None,
     classes: GivenClasses,
     schema: GivenSchema | None,
-) -> LoadedAnswers:
-    """Read the answers to the samples that have a true label.
+) -> argparse.Namespace:
+    """Return the options of a command, with Python's objects where the command has files.
 
     Raises:
-        ValueError: the answers are invalid, or the true labels do not fit them.
+        TypeError: one of ``options`` is unknown.
+        CommandError, ValueError: an argument is invalid.
     """
+    if unknown := sorted(options.keys() - AnswerOptions.__optional_keys__):
+        raise TypeError(f"got an unexpected keyword argument {unknown[0]!r}")
+    if answers is not None and options.get("data_set") is not None:
+        raise ValueError("data_set chooses answers that come with PoQI; leave out your own")
+    words = {**given, **options}
+    if isinstance(faults := words.get("faults"), float) and faults.is_integer():
+        words["faults"] = int(faults)
+    names = options.get("sample_names")
+    if not isinstance(names, str | Path):
+        words["sample_names"] = None
     if isinstance(truth, str) and Path(truth).suffix and Path(truth).is_file():
         truth = Path(truth)
-    request = python_request(
-        schema, {"kind": kind, "truth": truth if isinstance(truth, str) else None}, classes
-    )
-    if truth is not None and not isinstance(truth, str):
-        request = request._replace(
-            truth=truth
-            if isinstance(truth, Path)
-            else [*as_cells(truth if hasattr(truth, "__len__") else [*truth]).tolist()]
-        )
-    reading = read(answers, request._replace(needs_table=True)).labelled()
-    for warning in reading.answers.warnings:
-        warn(warning, stacklevel=3)
-    return reading
+    if isinstance(truth, str):
+        words["label_col"] = truth
+    arguments = call.parse(words)
+    if answers is not None:
+        arguments.asked, arguments.outputs = answers, ()
+    if not isinstance(names, str | Path | None):
+        arguments.sample_names = [*as_cells(names).tolist()]
+    if isinstance(truth, Path):
+        arguments.labels = truth
+    elif not isinstance(truth, str | None):
+        arguments.labels = [*as_cells(truth if hasattr(truth, "__len__") else [*truth]).tolist()]
+    arguments.class_names = class_names(classes)
+    arguments.schemas = () if schema is None else schemas_of(schema)
+    return arguments

@@ -50,7 +50,7 @@ def add_model_options(parser: argparse.ArgumentParser) -> None:
         action="append",
         help="module:function, hf:NAME, torchvision:NAME, chat:NAME@URL, a file or URL",
     )
-    parser.set_defaults(asked=None)
+    parser.set_defaults(asked=None, previews=None)
     models = parser.add_argument_group("running models")
     models.add_argument(
         "--prompt",

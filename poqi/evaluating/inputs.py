@@ -5,8 +5,9 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
+from poqi.evaluating.votes import all_warnings, warnings_about_first
 from poqi_common.errors import CommandError
-from poqi_common.progress import StepProgress
+from poqi_common.progress import StepProgress, TaskProgress
 from poqi_runner.errors import DataError, NoFilesError
 from poqi_runner.formats.csv import lines_in
 from poqi_runner.formats.table import NO_HEADER
@@ -114,6 +115,8 @@ def add_outputs_options(parser: argparse.ArgumentParser) -> None:
         ("--encoding", "NAME", "encoding of text, such as cp1252"),
     ):
         tables.add_argument(option, metavar=metavar, help=meaning)
+    # Python gives these as objects, in place of the texts of --schema and --classes.
+    parser.set_defaults(schemas=(), class_names=())
 
 
 def _header(text: str) -> int:
@@ -144,13 +147,13 @@ def request_of(arguments: argparse.Namespace) -> ReadRequest:
     except DataError as error:
         raise CommandError(str(error)) from None
     return ReadRequest(
-        schemas or ((OUTPUTS_SCHEMA,) if arguments.outputs is None else ()),
+        schemas or arguments.schemas or ((OUTPUTS_SCHEMA,) if arguments.outputs is None else ()),
         Schema(kind=arguments.kind, header=arguments.header).over(settings),
         usecols=tuple(_names(arguments.usecols) or ()),
         models_in=arguments.models_in,
         wanted=_names(arguments.nodes),
         unwanted=_names(arguments.exclude),
-        classes=_classes(arguments),
+        classes=_classes(arguments) or arguments.class_names,
         finds_classes=True,
         samples=arguments.sample_names or (),
         first=arguments.samples,
@@ -230,8 +233,8 @@ def reading_of(arguments: argparse.Namespace, *, needs_table: bool = False) -> L
         raise
 
 
-def classes_of(arguments: argparse.Namespace) -> LoadedAnswers:
-    """Read answers for a command that takes only votes and scores, each with a true label.
+def labelled_answers(arguments: argparse.Namespace) -> tuple[LoadedAnswers, list[str]]:
+    """Read votes or scores, each with a true label, and return them with the warnings about them.
 
     Raises:
         CommandError: ``--kind`` names other answers.
@@ -239,7 +242,11 @@ def classes_of(arguments: argparse.Namespace) -> LoadedAnswers:
     """
     if arguments.kind in ONLY_FOR_EVALUATE:
         raise CommandError(f"--kind {arguments.kind} is supported only by poqi evaluate")
-    return reading_of(arguments, needs_table=True).labelled()
+    reading = reading_of(arguments, needs_table=True).labelled()
+    if not reading.has_classes:  # The caller refuses these.
+        return reading, []
+    with TaskProgress("comparing the models with the true labels"):
+        return reading, [*all_warnings(reading), *warnings_about_first(arguments.samples, reading)]
 
 
 def how_it_was_read(arguments: argparse.Namespace, reading: LoadedAnswers) -> str:

@@ -22,7 +22,6 @@ def add_html_option(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--html", metavar="FILE", type=Path, help="write the report as a page, such as report.html"
     )
-    parser.set_defaults(previews=None)
 
 
 def check_html(path: Path | None, other: Path | None = None) -> None:

@@ -59,6 +59,8 @@ _LETTERS = 26
 class SampleWitness:
     """Result of :func:`poqi.witness`: a run of the protocol in which liars attack one sample.
 
+    It is true only if the verdict is ``holds``.
+
     Attributes:
         sample: the name of the sample, or its number.
         truth: the name of its true label.
@@ -100,6 +102,9 @@ class SampleWitness:
         if self.trace is None:
             raise ValueError(f"there is no run. {self.sentence}")
         return Counterexample(self.trace)
+
+    def __bool__(self) -> bool:
+        return self.verdict == "holds"
 
     def __repr__(self) -> str:
         return self.sentence

@@ -7,12 +7,14 @@ import shlex
 import signal
 import warnings
 
+import numpy as np
 import pytest
 
 import poqi
 import poqi_traces
 from poqi.command_line.calls import option_of
 from poqi.commands import module_of
+from poqi.evaluating.api import AnswerOptions
 from poqi.main import main
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget
@@ -21,10 +23,18 @@ from poqi_checker.question import Question
 from poqi_core.history import Facet
 from poqi_core.properties import Property, Violation
 
+OF_POQI_ASK = {
+    *("--inputs", "--model", "--prompt", "--system", "--prepare", "--device", "--fresh"),
+    *("--cache", "--batch-size"),
+}
+ANSWERS_AND_TRUTH = {"--outputs", "--labels"}
+OF_POQI_WITNESS = {"--witness", "--damage", "--trace"}
 NOT_OF_THE_QUESTION = {
     # The result has what these write; a custom protocol has its own methods; Ray needs a cluster.
     "check": {"--json", "--trace", "--save", "--ray"},
     "simulate": {"--json", "--trace"},
+    "certify": {"--json", "--html", *ANSWERS_AND_TRUTH, *OF_POQI_ASK, *OF_POQI_WITNESS},
+    "robustness": {"--json", "--html", *ANSWERS_AND_TRUTH, *OF_POQI_ASK},
 }
 
 
@@ -32,7 +42,8 @@ NOT_OF_THE_QUESTION = {
 def test_a_function_has_every_option_of_its_question(command):
     parser = argparse.ArgumentParser(add_help=False)
     module_of(command).configure(parser)
-    arguments = inspect.signature(getattr(poqi, command)).parameters
+    arguments = [*inspect.signature(getattr(poqi, command)).parameters]
+    arguments += AnswerOptions.__optional_keys__ if "options" in arguments else ()
     known = {*map(option_of, arguments), *NOT_OF_THE_QUESTION[command]}
     options = [action.option_strings for action in parser._actions if action.option_strings]
     assert [names for names in options if not known & {*names}] == []
@@ -119,6 +130,69 @@ def test_a_check_has_the_verdicts_and_warnings_of_its_command(
         result.counterexample.save(tmp_path / "mine.json")
         mine = json.loads((tmp_path / "mine.json").read_text())
         assert mine["states"] == json.loads(file.read_text())["states"]
+
+
+@pytest.fixture
+def table(tmp_path):
+    """Write the votes of five models, of which the last swaps the classes a and b."""
+    random = np.random.default_rng(0)
+    truth = np.repeat([0, 1, 2], 30)
+    votes = np.where(random.random((5, 90)) < 0.2, random.integers(3, size=(5, 90)), truth)
+    votes[4] = np.array([1, 0, 2])[votes[4]]
+    rows = np.array([*"abc"])[np.vstack([truth, votes])].T
+    file = tmp_path / "votes.csv"
+    file.write_text("\n".join(["wanted;m0;m1;m2;m3;m4", *map(";".join, rows)]))
+    return file
+
+
+@pytest.mark.parametrize(
+    ("command", "options", "named"),
+    [
+        ("certify", "-f 1 --profile hardened", {}),
+        (
+            "certify",
+            "-f 1 --profile hardened --samples 60 --exclude m0 --faulty-nodes m4 --sep ;",
+            {"samples": 60, "exclude": ["m0"], "faulty_nodes": ["m4"], "sep": ";"},
+        ),
+        ("robustness", "--nodes m4,m1,m2,m3", {"nodes": ["m4", "m1", "m2", "m3"]}),
+        pytest.param(
+            "robustness",
+            "--exclude m0 --reading outcome=vote",
+            {"exclude": "m0", "readings": {"outcome": "vote"}},
+            marks=pytest.mark.slow,
+        ),
+    ],
+)
+def test_an_analysis_has_the_figures_and_warnings_of_its_command(
+    command, options, named, table, capsys
+):
+    words = [command, "--outputs", str(table), "--label-col", "wanted", "--json"]
+    assert main([*words, *options.split()]) == 0
+    out, err = capsys.readouterr()
+    report = json.loads(out)
+    result, said = called(getattr(poqi, command), table, "wanted", **named)
+    assert any("m4: its classes look permuted" in one for one in said)
+    assert err.splitlines() == [f"poqi {command}: warning: {one}" for one in report["warnings"]]
+    assert said == [one.replace("--samples", "samples") for one in report["warnings"]]
+    if command == "certify":
+        shares = report["methods"][0]["every_placement"]
+        assert result.certified.mean() == shares["certified"]
+        assert result.breakable.mean() == shares["breakable"]
+        assert ("If m4 lies" in repr(result)) == ("faulty_nodes" in named)
+    else:
+        assert json.loads(json.dumps([row._asdict() for row in result.rows])) == report["rows"]
+
+
+def test_an_analysis_names_its_arguments_in_errors(table):
+    with pytest.raises(ValueError, match=r"^faults must be from 0 to 4, not 5"):
+        poqi.certify(table, "wanted", 5)
+    with pytest.raises(TypeError, match="unexpected keyword argument 'sample'"):
+        poqi.robustness(table, "wanted", sample=3)
+
+
+def test_a_witness_is_true_only_if_no_liar_can_do_damage():
+    votes = {"ann": [*"aa"], "bob": [*"aa"], "eve": [*"aa"], "joe": [*"ab"]}
+    assert [bool(poqi.witness(votes, [*"aa"], sample=one)) for one in (0, 1)] == [True, False]
 
 
 def test_the_command_in_a_counterexample_asks_the_same(capsys):

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from poqi_common.errors import IN_COMMAND
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.cells import as_text
@@ -152,7 +153,8 @@ def _count_of_samples(request: ReadRequest, axis: SampleAxis, unread: int) -> in
     total = axis.size + unread
     count = total if request.first is None else request.first
     if not 1 <= count <= axis.size:
-        raise DataError(f"--samples must be from 1 to {total}, not {count}")
+        option = "--samples" if IN_COMMAND.get() else "samples"
+        raise DataError(f"{option} must be from 1 to {total}, not {count}")
     return count
 
 

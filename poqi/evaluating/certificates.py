@@ -1,0 +1,122 @@
+"""The way from the options of ``poqi certify`` to its figures; also for :func:`poqi.certify`."""
+
+import argparse
+from typing import NamedTuple, TypeAlias
+
+from poqi.command_line.options import whole_number_from
+from poqi.evaluating.asking import add_model_options
+from poqi.evaluating.certification import (
+    PROFILES_TO_CERTIFY,
+    CertificationRequest,
+    Method,
+    certify_protocol,
+    certify_published,
+)
+from poqi.evaluating.harm import Flags, Harm, Liars
+from poqi.evaluating.inputs import add_outputs_options
+from poqi.evaluating.witness import broken_by_the_sample_before
+from poqi_common.errors import CommandError
+from poqi_common.progress import StepProgress
+from poqi_common.resources import cores
+from poqi_core.readings import profile_named
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.reading.models import faulty_numbers
+
+Shares: TypeAlias = dict[str, float | None]
+"""Column of the printed table, such as "certified" -> the share of samples to which it applies."""
+
+
+class Certified(NamedTuple):
+    """What liars can do to one method: any of them, and those of each placement that is listed.
+
+    Attributes:
+        if_named: for the published protocol, the same if messages name their sample.
+        known_to_break: the samples that are certified only then, as a run has shown.
+    """
+
+    harm: Harm
+    by_placement: list[Shares]
+    if_named: "Certified | None" = None
+    known_to_break: Flags | None = None
+
+
+def add_certification_options(parser: argparse.ArgumentParser) -> None:
+    """Declare the options that say which answers are certified, and against which liars."""
+    parser.add_argument(
+        "-f",
+        "--faulty",
+        metavar="F",
+        type=int,
+        required=True,
+        help="number of models that lie, and that the protocol must tolerate",
+    )
+    add_model_options(parser)
+    add_outputs_options(parser)
+    parser.add_argument(
+        "--faulty-nodes",
+        metavar="LIST",
+        help="models that lie, by number from 0 or name: 3,resnet20 (default: all choices)",
+    )
+    parser.add_argument(
+        "--profile",
+        choices=PROFILES_TO_CERTIFY,
+        metavar="NAME",
+        help=f"protocol: {' or '.join(PROFILES_TO_CERTIFY)} (default: both, if feasible)",
+    )
+    parser.add_argument(
+        "--workers",
+        metavar="K",
+        type=whole_number_from(1),
+        default=cores(),
+        help="number of processes (default: one for each core)",
+    )
+
+
+def certification_request(
+    arguments: argparse.Namespace, reading: LoadedAnswers
+) -> CertificationRequest:
+    """Build the certification request from the options and the answers."""
+    outputs = reading.labelled_scores()
+    faults: int = arguments.faulty
+    if not 0 <= faults < outputs.nodes:
+        raise CommandError(f"-f must be from 0 to {outputs.nodes - 1}, not {faults}")
+    liars: Liars = faults
+    if arguments.faulty_nodes is not None:
+        liars = faulty_numbers(arguments.faulty_nodes, outputs.names, reading.aliases)
+        if len(liars) == outputs.nodes:
+            raise CommandError("every node is faulty, so there is nothing to certify")
+    return CertificationRequest(outputs, faults, liars, arguments.workers)
+
+
+def of_profile(request: CertificationRequest, profile: str) -> Certified:
+    """Compute what liars can do to the protocol that is called ``profile``.
+
+    Raises:
+        QuestionError: the checker cannot compute the result for these rules, or so many models.
+    """
+    readings = profile_named(profile)
+    if readings.agree_on == "evidence":
+        return figures_of(request, certify_protocol(request, readings, request.placements))
+    as_read, if_named = (
+        figures_of(request, method)
+        for method in certify_published(request, readings, request.placements)
+    )
+    among = if_named.harm.certified & ~as_read.harm.certified
+    known = broken_by_the_sample_before(request, readings, among)
+    return as_read._replace(if_named=if_named, known_to_break=known)
+
+
+def figures_of(request: CertificationRequest, method: Method) -> Certified:
+    """Compute what the liars of ``request`` can do to a way to agree."""
+    by_placement = []
+    with StepProgress(len(request.placements), "choices of liars") as progress:
+        for placement in request.placements:
+            by_placement.append(shares_of(method(placement)))
+            progress(len(by_placement))
+    return Certified(method(request.liars), by_placement)
+
+
+def shares_of(harm: Harm) -> Shares:
+    """Return the share of the samples in each column."""
+    columns = harm._asdict().items()
+    return {name: None if flags is None else float(flags.mean()) for name, flags in columns}
