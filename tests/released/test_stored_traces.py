@@ -40,7 +40,7 @@ TOLD = {
     ),
     "d83d1e6/crash": (
         "termination is violated after 4 steps",
-        "Node 0 was crash-faulty, so no honest step is left",
+        "Node 0 crashed, so no honest step is left",
     ),
     "d83d1e6/lossy": (
         "agreement is violated after 9 steps",

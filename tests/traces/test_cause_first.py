@@ -12,10 +12,11 @@ import poqi_traces
 from poqi_checker.poqi_protocol.adversary.player import up_to_violation
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_checker.question import Question
-from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import ViewChange
 from poqi_core.properties import property_named
 from poqi_core.readings import PROFILES
+from poqi_traces.counterfactuals.needed_faults import cause_of
+from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.text.steps import name_in_words
 
 SVG = "{http://www.w3.org/2000/svg}"
@@ -58,18 +59,18 @@ ATTACKS = [
 
 
 @pytest.mark.parametrize(("profile", "nodes", "name"), ATTACKS)
-def test_the_lie_that_blame_names_is_on_the_slide(profile: str, nodes: int, name: str) -> None:
+def test_the_lies_that_are_named_are_drawn(profile: str, nodes: int, name: str) -> None:
     trace = attack(profile, nodes, name)
     sentences = " ".join(texts(trace, "summary"))
     drawn = " ".join(" ".join(texts(trace, "")).replace(sentences, "").split())
-    lies = poqi_traces.blame(trace)
-    for node in {lie.node for lie in lies}:
-        assert any(lie.misbehaviour.description in sentences for lie in lies if lie.node == node)
-    for one in (one for lie in lies for one in lie.proof):
-        event = trace.run.deliveries[one.step - 1].event
-        if isinstance(event, Received) and event.sender in trace.run.faulty:
-            is_vote = isinstance(event.message, ViewChange)
-            assert ("vote against" if is_vote else name_in_words(type(event.message))) in drawn
+    cause = cause_of(recorded_steps(trace))
+    assert cause.is_tested
+    for lie in (lie for lie in cause.lies if lie.misbehaviour):
+        assert lie.misbehaviour.description in sentences
+    for index in cause.lying_steps:
+        message = trace.run.deliveries[index].event.message
+        is_vote = isinstance(message, ViewChange)
+        assert ("vote against" if is_vote else name_in_words(type(message))) in drawn
 
 
 def test_a_run_of_hardened_begins_with_its_cause_in_two_sentences() -> None:

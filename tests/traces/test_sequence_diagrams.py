@@ -99,7 +99,7 @@ def test_a_slide_has_an_arrow_with_a_label_for_each_message_that_matters(name: s
         x1, x2, y1, y2 = numbers(arrow, "x1", "x2", "y1", "y2")
         assert 0 < x1 < x2 < width, "time goes to the right"
         assert (names[y1], names[y2]) == (f"node {event.sender}", f"node {node}")
-        assert ("lie" in arrow.get("class").split()) == (event.sender in trace.run.faulty)
+        assert ("byzantine" in arrow.get("class").split()) == (event.sender in trace.run.faulty)
     assert sum(" ink" in tag.get("class") for tag in of_class(root, "label")) == len(messages)
     boxes = [numbers(box, "x", "y", "width") for box in root.iterfind(f"{SVG}g/{SVG}rect")]
     assert len(set(boxes)) == len(boxes), "no label hides another"

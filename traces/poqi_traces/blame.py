@@ -126,13 +126,13 @@ def signed_messages(
             if isinstance(output, Send)
         ]
         for author, message in (*received, *sent):
-            for signer, statement in _signed_statements(run, author, message):
+            for signer, statement in signed_statements(run, author, message):
                 if signer in signed:
                     signed[signer].setdefault(statement, step)
     return signed
 
 
-def _signed_statements(run: Run, author: int, message: Message) -> Iterator[tuple[int, Message]]:
+def signed_statements(run: Run, author: int, message: Message) -> Iterator[tuple[int, Message]]:
     """Yield ``(signer, statement)`` for ``message`` and each signed statement in it."""
     yield author, message
     if isinstance(message, Prepare) and message.primary not in (author, *run.honest):

@@ -9,7 +9,7 @@ from itertools import groupby
 from typing import NamedTuple
 
 from poqi_traces.drawings.diagram import svg_file, svg_text
-from poqi_traces.text.names import class_name, legend, model_names
+from poqi_traces.text.names import class_name, model_names
 from poqi_traces.text.run import headline, run_settings
 from poqi_traces.trace import Trace
 
@@ -45,8 +45,6 @@ class Frame:
     ) -> None:
         """Make room for ``sentences``, and for content of this size beside the named ``rows``."""
         self._trace = trace
-        if trace.run.names is not None:
-            sentences = [*sentences, f"Classes: {legend(trace.run)['classes']}."]
         self._lines = [line for sentence in sentences for line in textwrap.wrap(sentence, 115)]
         self.top = 84 + 26 * len(self._lines)
         titles = ((self._title(row), self._role(row)) for row in rows)

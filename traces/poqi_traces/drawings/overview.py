@@ -12,7 +12,7 @@ from itertools import chain
 from typing import NamedTuple, TypeAlias
 
 from poqi_common.words import counted
-from poqi_core.messages.events import Event, Received
+from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import (
     EVIDENCE_MESSAGES,
     LABEL_MESSAGES,
@@ -25,13 +25,21 @@ from poqi_core.messages.message_types import (
     PrePrepare,
     Relay,
     ViewChange,
+    view_of,
 )
 from poqi_core.node.step_outputs import Conflicted, Decided, Output, Rejected
-from poqi_traces.blame import blame
+from poqi_traces.counterfactuals.missing_messages import Absence, Missing
+from poqi_traces.counterfactuals.needed_faults import Cause
 from poqi_traces.drawings.diagram import svg_line, svg_text
 from poqi_traces.drawings.frame import CHARACTER, FOOT, INKS, MARGIN, Frame, Slide, numbers, tag
-from poqi_traces.text.episodes import Episode, evidence_of, message_label
+from poqi_traces.text.episodes import (
+    Episode,
+    evidence_of,
+    is_resolution,
+    message_label,
+)
 from poqi_traces.text.explanation import stuck_nodes
+from poqi_traces.text.names import in_own_names
 from poqi_traces.text.steps import name_in_words
 from poqi_traces.text.words import evidence_in_words, letter
 from poqi_traces.trace import Trace
@@ -61,13 +69,11 @@ class Overview:
         merges: True if some row stands for several nodes that do something.
     """
 
-    def __init__(self, trace: Trace, story: Sequence[Episode]) -> None:
+    def __init__(self, trace: Trace, story: Sequence[Episode], cause: Cause) -> None:
         self._trace, self._story = trace, story
         run = trace.run
-        proofs = [(lie.node, one) for lie in blame(trace) for one in lie.proof]
-        self._proofs: set[Event] = {Received(node, one.message) for node, one in proofs}
-        # A signature of the proof may have come inside another message.
-        self._proofs |= {run.deliveries[one.step - 1].event for _, one in proofs}
+        self._needed = {run.deliveries[index][:2] for index in cause.lying_steps}
+        self._missing = [one for group in cause.missing for one in group]
         liars = sorted({liar for episode in story for liar, _, _ in episode.lies})
         alike: dict[tuple[object, _Row], list[int]] = {}
         for node in range(run.config.nodes):
@@ -86,31 +92,55 @@ class Overview:
 
     def _lies(self, episode: Episode, liars: Sequence[int]) -> Iterator[_Entry]:
         """Yield each message with its receivers; senders are named unless all sent it."""
-        receivers: dict[tuple[str, int], set[int]] = {}
-        proved: set[str] = set()
+        receivers: dict[tuple[str, str, int], set[int]] = {}
         for liar, receiver, message in sorted(episode.lies, key=lambda lie: _place(lie[2])):
-            what = _lie_in_words(message, episode)
-            receivers.setdefault((what, liar), set()).add(receiver)
-            if Received(liar, message) in self._proofs:
-                proved.add(what)
-        senders: dict[tuple[str, str], list[int]] = {}
-        for (what, liar), told in receivers.items():
-            senders.setdefault((what, numbers(told)), []).append(liar)
-        for (what, to), nodes in senders.items():
+            is_needed = (receiver, Received(liar, message)) in self._needed
+            key = "lie needed" if is_needed else "lie", _lie_in_words(message, episode), liar
+            receivers.setdefault(key, set()).add(receiver)
+        senders: dict[tuple[str, str, str], list[int]] = {}
+        for (style, what, liar), told in receivers.items():
+            senders.setdefault((style, what, numbers(told)), []).append(liar)
+        for (style, what, to), nodes in senders.items():
             by = "" if len(nodes) == len(liars) else f" (from {numbers(nodes)})"
-            yield _Entry("lie proved" if what in proved else "lie", f"{what} to {to}{by}")
+            yield _Entry(style, f"{what} to {to}{by}")
+
+    def _missed(self, episode: Episode, node: int) -> Iterator[_Entry]:
+        """Yield the messages whose absence at ``node`` is a cause."""
+        senders: dict[str, set[int]] = {}
+        for one in self._missing:
+            if one.receiver == node and self._episode_of(one) is episode:
+                verb = "misses" if one.absence is Absence.LATE else "never gets"
+                what = f"{verb} the {name_in_words(type(one.message))}"
+                senders.setdefault(what, set()).add(one.sender)
+        for what, nodes in senders.items():
+            yield _Entry("lie needed", f"{what} of {numbers(nodes)}")
+
+    def _episode_of(self, missing: Missing) -> Episode | None:
+        """Return the column of a missing message: that of its view or ballot, and sample."""
+        message = missing.message
+        if isinstance(message, LABEL_MESSAGES):
+            fitting = [one for one in self._story if one.name == f"view {view_of(message)}"]
+            fitting.sort(key=lambda one: missing.receiver not in one.received)
+        else:
+            about = message.prediction if isinstance(message, Relay) else message
+            fitting = [one for one in self._story if one.sample == about.sample]
+            fitting.sort(key=lambda one: one.name != f"ballot {getattr(about, 'ballot', 0)}")
+        return next(iter(fitting), None)
 
     def _honest_cell(self, episode: Episode, node: int) -> Iterator[_Entry]:
         results = episode.results.get(node, [])
+        yield from self._missed(episode, node)
         if self._trace.run.config.uses_evidence:
             yield from self._about_evidence(episode, node)
             # These protocols only compute their views and conflicts from the evidence.
             results = [one for one in results if not isinstance(one, Rejected | Conflicted)]
         else:
             yield from _about_labels(episode, node)
-        yield from map(self._result, results)
+        later = [one for one in results if is_resolution(one, episode)]
+        yield from (self._result(one) for one in results if one not in later)
         if quorum := episode.quorums.get(node):
             yield _Entry("note", f"on commits of {numbers(quorum)}")
+        yield from map(self._result, later)
         if node not in self._trace.run.running and episode is self._story[0]:
             yield _Entry("lie", "sends nothing")
         if node in episode.crashed:
@@ -171,17 +201,24 @@ class Overview:
                 "label", f"{_name_of(evidence, episode) or 'evidence'}: {says[1:-1]}", says
             )
 
+    def _named(self, row: _Row) -> _Row:
+        run = self._trace.run
+        return tuple(
+            tuple(entry._replace(words=in_own_names(entry.words, run)) for entry in cell)
+            for cell in row
+        )
+
     def slide(self, sentences: Sequence[str]) -> Slide:
         """Lay the table out below ``sentences``."""
         heading = tuple(tuple(self._heading(episode)) for episode in self._story)
-        rows = [([], heading), *self._rows]
+        rows = [(nodes, self._named(row)) for nodes, row in [([], heading), *self._rows]]
         tables = (_Table(self._trace, sentences, rows, wrap) for wrap in _WRAPS)
         table = min(tables, key=lambda one: one.frame.zoom)
         legend = "Numbers are nodes."
         if any(episode.lies for episode in self._story):
-            legend += " The first row has the messages of the liars."
-        if any("proved" in entry.style for _, row in rows for cell in row for entry in cell):
-            legend += " Its bold lines prove the lie."
+            legend += " The first row has the messages of the Byzantine nodes."
+        if any("needed" in entry.style for _, row in rows for cell in row for entry in cell):
+            legend += " The violation needs what is bold and red."
         shapes = [*table.shapes(), svg_text("note", MARGIN, table.frame.height - FOOT + 20, legend)]
         summed_up = f"{counted(self._trace.steps, 'step')} are summed up; --all draws each"
         return Slide(table.frame, shapes, summed_up)
@@ -194,8 +231,9 @@ def _name_of(evidence: Evidence, episode: Episode) -> str:
 
 
 def _place(message: Message) -> int:
-    """Return the place of a message in the order of the protocol."""
-    return (BallotChange, *LABEL_MESSAGES, *EVIDENCE_MESSAGES, Relay).index(type(message))
+    """Return the place of a message in the order of the protocol; a view-change ends a view."""
+    kinds = BallotChange, *LABEL_MESSAGES, *EVIDENCE_MESSAGES, Relay
+    return len(kinds) if isinstance(message, ViewChange) else kinds.index(type(message))
 
 
 def _lie_in_words(message: Message, episode: Episode) -> str:

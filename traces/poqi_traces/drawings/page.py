@@ -13,10 +13,10 @@ from html import escape
 from poqi_common.output import MARK
 from poqi_core.history import Record
 from poqi_core.runs.possible_events import ExecutedStep
+from poqi_traces.counterfactuals.needed_faults import cause_of
 from poqi_traces.drawings.diagram import HEAD, Drawing, SequenceDiagram, as_html, asset
 from poqi_traces.drawings.slide import slide_of
 from poqi_traces.itf.legacy_steps import recorded_steps
-from poqi_traces.text.explanation import explanation
 from poqi_traces.text.run import COMMAND, headline, meaning, opening, run_settings
 from poqi_traces.text.steps import Step, learned_in_view, summary
 from poqi_traces.text.words import meanings
@@ -45,11 +45,11 @@ def html(trace: Trace, *, everything: bool = False) -> str:
     trace = executed.trace
     drawn = Drawing(trace, executed.steps, everything=everything)
     promised = "" if trace.breach is None else f"Promised: {meaning(trace)}."
-    outcome, views = opening(trace, executed.steps, drawn.steps)
-    why = explanation(trace, executed.steps, drawn.steps)
+    faults = cause_of(executed)
+    outcome, why, views = opening(trace, executed.steps, drawn.steps, faults)
     cause = [*filter(None, (outcome, why, promised, executed.caveat))]
     above = [
-        slide_of(trace, executed.steps, drawn.steps, ()).in_a_page(),
+        slide_of(trace, executed.steps, drawn.steps, faults, ()).in_a_page(),
         *(f"<p>{as_html(sentence)}</p>" for sentence in cause),
         *_folded("What happens, in words", (f"<p>{as_html(view)}</p>" for view in views)),
         *_folded("What the words mean", _explained(" ".join([*cause, *views]))),

@@ -5,22 +5,24 @@ above each other.  The colour of an arrow stands for what its message says.  A r
 large for arrows is drawn as a table of its views (:mod:`.overview`).
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from poqi_common.words import counted
 from poqi_core.messages.events import Crash, Received, Sample
 from poqi_core.node.step_outputs import Conflicted, Decided, Rejected, Undecided
 from poqi_core.runs.possible_events import ExecutedStep
+from poqi_core.runs.run import Run
 from poqi_traces.causes import causes
+from poqi_traces.counterfactuals.needed_faults import Cause, cause_of
 from poqi_traces.drawings.diagram import Drawing, svg_document, svg_line, svg_text
 from poqi_traces.drawings.frame import CHARACTER, INKS, MARGIN, Frame, Slide, tag
 from poqi_traces.drawings.overview import Overview
 from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.text.episodes import episodes, message_label
-from poqi_traces.text.explanation import explanation, stuck_nodes
-from poqi_traces.text.lies import proved_lies
-from poqi_traces.text.run import describe_steps, headline, violation_summary
+from poqi_traces.text.explanation import stuck_nodes
+from poqi_traces.text.names import in_own_names
+from poqi_traces.text.run import describe_steps, headline, opening
 from poqi_traces.text.steps import Step
 from poqi_traces.text.words import letter
 from poqi_traces.trace import Trace
@@ -47,8 +49,9 @@ class _Mark(NamedTuple):
         label: the message that arrives, or the timer that expires; empty for a sample.
         says: the content of the message, which chooses its colour; empty if it has no label.
         sender: the node that sent the message; None if no message arrives.
-        sending: the index of the step that sent it; None for a lie.
+        sending: the index of the step that sent it; None if its sender is Byzantine.
         facts: what the node concludes, such as "decides A".
+        is_lie: True if the message belongs to a lie that the violation needs.
     """
 
     node: int
@@ -59,9 +62,10 @@ class _Mark(NamedTuple):
     sender: int | None
     sending: int | None
     facts: tuple[_Fact, ...]
+    is_lie: bool
 
     @property
-    def is_lie(self) -> bool:
+    def is_byzantine(self) -> bool:
         return self.sender is not None and self.sending is None
 
 
@@ -74,27 +78,29 @@ def svg(trace: Trace, *, everything: bool = False) -> str:
     executed = recorded_steps(trace)
     trace = executed.trace
     steps = describe_steps(trace, executed.steps)
-    summary = violation_summary(trace, executed.steps, steps)
-    sentences = [summary, explanation(trace, executed.steps, steps), executed.caveat]
+    cause = cause_of(executed)
+    summary, why, _ = opening(trace, executed.steps, steps, cause)
+    sentences = [summary, why, executed.caveat]
     if everything:
         drawn = Drawing(trace, executed.steps, everything=True)
         return svg_document(drawn, headline(trace), sentences)
-    proved = proved_lies(trace, executed.steps)
-    if proved not in summary:
-        sentences.insert(2, f"Proof: {proved[0].lower()}{proved[1:].replace(' lied: it', '')}.")
-    return slide_of(trace, executed.steps, steps, sentences).document()
+    return slide_of(trace, executed.steps, steps, cause, sentences).document()
 
 
 def slide_of(
-    trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[Step], sentences: Sequence[str]
+    trace: Trace,
+    executed: Sequence[ExecutedStep],
+    steps: Sequence[Step],
+    cause: Cause,
+    sentences: Sequence[str],
 ) -> Slide:
     """Draw the steps that matter below ``sentences``: as arrows if legible, or as a table."""
     needed = [step.number - 1 for step in steps if step.needed]
-    marks = _marks(trace, executed, needed)
+    marks = _marks(trace, executed, needed, cause.lying_steps)
     arrows, story = _Arrows(trace, marks, sentences), episodes(trace, executed, steps)
     if not story:
         return arrows.slide()
-    table = Overview(trace, story)
+    table = Overview(trace, story, cause)
     is_crowded = trace.run.config.nodes >= _MANY_NODES and table.merges
     # Arrows cannot show that nothing happens.
     if is_crowded or arrows.frame.zoom > _MOST_ZOOM or stuck_nodes(trace):
@@ -102,7 +108,9 @@ def slide_of(
     return arrows.slide()
 
 
-def _marks(trace: Trace, steps: Sequence[ExecutedStep], needed: Sequence[int]) -> dict[int, _Mark]:
+def _marks(
+    trace: Trace, steps: Sequence[ExecutedStep], needed: Sequence[int], lies: Collection[int]
+) -> dict[int, _Mark]:
     """Put each needed step into the first column after its causes; return index -> mark."""
     run, nodes = trace.run, trace.run.config.nodes
     caused = causes(steps, run.network)
@@ -112,7 +120,7 @@ def _marks(trace: Trace, steps: Sequence[ExecutedStep], needed: Sequence[int]) -
     first_of_round = current_round = 0
     for index in needed:
         node, event, in_round = steps[index].delivery
-        facts = tuple(_facts(steps[index], names_samples=len(run.predicted) > 1))
+        facts = tuple(_facts(steps[index], run))
         if isinstance(event, Sample) and index not in sendings and not facts:
             continue  # The name of the lane has the prediction.
         if run.network != "asynchronous" and in_round != current_round:
@@ -123,8 +131,10 @@ def _marks(trace: Trace, steps: Sequence[ExecutedStep], needed: Sequence[int]) -
         column = max(first_of_round, free.get(node, 0), *earlier)
         free[node] = column + 1
         sender = event.sender % nodes if isinstance(event, Received) else None
-        label, says = _label(steps[index])
-        marks[index] = _Mark(node, column, current_round, label, says, sender, sending, facts)
+        label, says = (in_own_names(words, run) for words in _label(steps[index]))
+        marks[index] = _Mark(
+            node, column, current_round, label, says, sender, sending, facts, index in lies
+        )
     return marks
 
 
@@ -140,12 +150,13 @@ def _label(step: ExecutedStep) -> tuple[str, str]:
     return "timer", ""
 
 
-def _facts(step: ExecutedStep, *, names_samples: bool) -> Iterator[_Fact]:
+def _facts(step: ExecutedStep, run: Run) -> Iterator[_Fact]:
     for output in step.outputs:
         match output:
             case Decided(sample, label):
-                about = f" for {sample}" if names_samples else ""
-                yield _Fact(f"decides {letter(label)}{about}", letter(label))
+                about = f" for sample {sample}" if len(run.predicted) > 1 else ""
+                text = in_own_names(f"decides {letter(label)}{about}", run)
+                yield _Fact(text, in_own_names(letter(label), run))
             case Rejected(view=view):
                 yield _Fact(f"rejects view {view}")
             case Conflicted():
@@ -160,7 +171,7 @@ class _Arrows:
     def __init__(self, trace: Trace, marks: Mapping[int, _Mark], sentences: Sequence[str]) -> None:
         self._trace, self._marks = trace, marks
         self._lanes = _lanes(trace, marks)
-        lies_first = sorted(marks.values(), key=lambda mark: not mark.is_lie)
+        lies_first = sorted(marks.values(), key=lambda mark: not mark.is_byzantine)
         contents = dict.fromkeys(mark.says for mark in lies_first if mark.says)
         self._inks = {says: f"ink{place % INKS}" for place, says in enumerate(contents)}
         widths = [0] * (max((mark.column for mark in marks.values()), default=-1) + 1)
@@ -221,7 +232,7 @@ class _Arrows:
             yield from self.frame.name_of(nodes, y)
 
     def _start(self, mark: _Mark) -> tuple[int, int]:
-        """Return where the arrow to a step begins; a lie begins at the edge of its column."""
+        """Return where the arrow to a step begins; a liar's begins at the edge of its column."""
         assert mark.sender is not None
         if mark.sending is not None and mark.sending in self._marks:
             return self._x(self._marks[mark.sending].column), self._y(mark.sender)
@@ -231,9 +242,9 @@ class _Arrows:
         for mark in self._marks.values():
             if mark.sender is not None:
                 ink, (x, y) = self._inks[mark.says], self._start(mark)
-                style = f"arrow {ink}" + (" lie" if mark.is_lie else "")
+                style = f"arrow {ink}" + " byzantine" * mark.is_byzantine + " lie" * mark.is_lie
                 yield svg_line(style, x, y, self._x(mark.column), self._y(mark.node))
-                if mark.is_lie:
+                if mark.is_byzantine:
                     yield f'<path class="forged" d="M{x} {y - 7}l7 7l-7 7l-7-7Z"/>\n'
 
     def _step(self, mark: _Mark) -> Iterator[str]:
@@ -251,8 +262,11 @@ class _Arrows:
     def _legend(self) -> Iterator[str]:
         x, y = MARGIN, self._bottom + 20
         lies = dict.fromkeys(mark.says for mark in self._marks.values() if mark.is_lie)
-        keys = [(f"arrow {self._inks[says]} lie", f"lie: {says}") for says in lies]
-        for style, words in (*keys[:INKS], ("arrow", "message of an honest node")):
+        keys = [(f"arrow {self._inks[says]} byzantine lie", f"lie: {says}") for says in lies][:INKS]
+        if any(mark.is_byzantine and not mark.is_lie for mark in self._marks.values()):
+            other = "other " if lies else ""
+            keys.append(("arrow byzantine", f"{other}message of a Byzantine node"))
+        for style, words in (*keys, ("arrow", "message of an honest node")):
             yield svg_line(f"{style} key", x, y - 5, x + 44, y - 5)
             yield svg_text("note", x + 52, y, words)
             x += 76 + len(words) * 8

@@ -6,6 +6,7 @@ must deliver is added.  So the result is always a real run, though it may violat
 """
 
 from collections.abc import Callable, Iterable, Iterator
+from itertools import islice
 
 from poqi_core.messages.events import BallotTimeOut, Crash, Event, Received, Sample
 from poqi_core.messages.message_content import with_value
@@ -29,7 +30,7 @@ def followed(plan: Run, start: PoqiRun, most: int, spend: Callable[[], object]) 
         most: the length at which to give up.
         spend: called for each event that is tried.
     """
-    return _Replay(plan, start, spend).play(most)
+    return GuidedReplay(plan, start, spend).play(most)
 
 
 def is_cut_off(ongoing: PoqiRun) -> bool:
@@ -39,7 +40,7 @@ def is_cut_off(ongoing: PoqiRun) -> bool:
     return not all(finished(run.config, one) or run.is_within_limits(one) for one in states)
 
 
-def _kind(sender: int, message: Message) -> tuple[object, ...]:
+def kind_of(sender: int, message: Message) -> tuple[object, ...]:
     """Return what identifies an honest node's message, whatever it says."""
     about = message.prediction if isinstance(message, Relay) else message
     places = (getattr(about, name, None) for name in ("node", "sample", "view", "ballot"))
@@ -50,7 +51,9 @@ def _sends(outputs: Iterable[Output]) -> bool:
     return any(isinstance(output, Send) for output in outputs)
 
 
-class _Replay:
+class GuidedReplay:
+    """The replay behind :func:`followed`, which takes the same arguments."""
+
     def __init__(self, plan: Run, start: PoqiRun, spend: Callable[[], object]) -> None:
         self._plan, self._run, self._spend = plan, start, spend
         (self._entry,) = start.properties
@@ -58,27 +61,29 @@ class _Replay:
         self._round = 0 if start.rounds is None else start.rounds.number
         self._sent: dict[tuple[object, ...], Message] = {}
         for executed in start.executed_steps:
-            self._note_messages(executed)
+            self.note_messages(executed)
         self._waiting: dict[int, object] = {}
         """The id of a planned event that came too early -> the state of its node at that time."""
 
     def play(self, most: int) -> PoqiRun | None:
+        """Return the run up to a violation; None if there is none within ``most`` steps."""
         run, entry = self._run, self._entry
         for delivery in self._steps():
             if run.length >= most:
                 return None
             before = run.records.get(delivery.node)
             executed = run.perform(delivery)
-            self._note_messages(executed)
+            self.note_messages(executed)
             may_fail = executed.record != before or entry.of_signed is not None
             if may_fail and not entry.when_stuck and run.violated():
                 return run
         return run if entry.when_stuck and run.violated() else None
 
-    def _note_messages(self, executed: ExecutedStep) -> None:
+    def note_messages(self, executed: ExecutedStep) -> None:
+        """Remember what a step has sent."""
         for output in executed.outputs:
             if isinstance(output, Send):
-                self._sent[_kind(executed.delivery.node, output.message)] = output.message
+                self._sent[kind_of(executed.delivery.node, output.message)] = output.message
 
     def _steps(self) -> Iterator[Delivery]:
         """Yield the next step again and again; the caller takes it."""
@@ -87,7 +92,7 @@ class _Replay:
             yield from self._planned()
             if run.rounds is None:
                 # Only a run that has to get stuck needs more than its plan.
-                forced = list(run.honest_steps()) if self._entry.when_stuck else []
+                forced = list(islice(run.honest_steps(), 1)) if self._entry.when_stuck else []
             else:
                 forced = list(run.pending())
             for delivery in forced:
@@ -124,7 +129,8 @@ class _Replay:
                 if one.round > self._round or self._waiting.get(id(one)) is state:
                     self._left.append(one)
                     continue
-                event = self._adapted(one)
+                yield from self.steps_before(one)
+                event = self.adapted(one)
                 delivery = None if event is None else Delivery(one.node, event, self._round)
                 if delivery is None or run.why_impossible(delivery) is not None:
                     self._left.append(one)
@@ -137,11 +143,15 @@ class _Replay:
                     self._left.append(one)
                     self._waiting[id(one)] = state
 
+    def steps_before(self, planned: Delivery) -> Iterable[Delivery]:
+        """Return steps outside the plan that make ``planned`` possible; here there are none."""
+        return ()
+
     def _has_effect(self, delivery: Delivery) -> bool:
         after, outputs = self._run.effect(delivery)
         return _sends(outputs) or after != self._run.states[delivery.node]
 
-    def _adapted(self, planned: Delivery) -> Event | None:
+    def adapted(self, planned: Delivery) -> Event | None:
         """Return what takes the place of a planned event; None if its message was not sent."""
         plan, state, event = self._plan, self._run.states[planned.node], planned.event
         match event:
@@ -153,7 +163,7 @@ class _Replay:
                 is_current = (sample, ballot) == (state.sample, state.ballots.ballot)
                 return time_out(plan.config, state) if is_current else event
             case Received(sender, message) if sender in plan.running:
-                sent = self._sent.get(_kind(sender, message))
+                sent = self._sent.get(kind_of(sender, message))
                 if sent is None:
                     return None
                 is_sent = sent == message or self._run.why_impossible(planned) is None

@@ -14,6 +14,7 @@ from poqi_core.bit_masks import nodes_of
 from poqi_core.config import Config
 from poqi_core.messages.events import Crash, Received
 from poqi_core.messages.message_types import (
+    LABEL_MESSAGES,
     BallotChange,
     Commit,
     DecisionProof,
@@ -21,6 +22,7 @@ from poqi_core.messages.message_types import (
     Message,
     SignedPrediction,
     ViewChange,
+    view_of,
 )
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import (
@@ -64,6 +66,7 @@ class Episode:
         settled: node -> the evidence from which it computed the label.
         quorums: node -> the nodes on whose commits it decided.
         counted_for: node -> another sample, towards which a peer counted its commit.
+        last_step: the number of its last step.
     """
 
     sample: int
@@ -78,12 +81,13 @@ class Episode:
     settled: dict[int, Evidence] = field(default_factory=dict)
     quorums: dict[int, tuple[int, ...]] = field(default_factory=dict)
     counted_for: dict[int, int] = field(default_factory=dict)
+    last_step: int = 0
 
 
 def episodes(
     trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[Step]
 ) -> list[Episode]:
-    """Group the steps that the violation needs into episodes, in the protocol's order."""
+    """Group the steps that the violation needs into episodes, each after those that lead to it."""
     config = trace.run.config
     found: dict[tuple[int, int], Episode] = {}
 
@@ -98,11 +102,18 @@ def episodes(
             for send in (output for output in taken.outputs if isinstance(output, Send)):
                 sent = episode_of(taken.before, send.message).sent
                 sent.setdefault(step.node % config.nodes, []).append(send.message)
+    if config.uses_evidence:
+        return [found[key] for key in sorted(found)]
+    helped: set[tuple[int, int]] = set()
     for miscount in miscounts(trace, executed, steps):
+        if isinstance(miscount.message, LABEL_MESSAGES):
+            helped.add((miscount.counted_for, view_of(miscount.message)))
         if isinstance(miscount.message, Commit):
             if episode := found.get((miscount.sent_for, miscount.message.view)):
                 episode.counted_for[miscount.sender] = miscount.counted_for
-    return [found[key] for key in sorted(found)]
+    # Views are numbered through all samples.  Within a view, a message goes before its effect.
+    order = sorted(found, key=lambda key: (key[1], key in helped, found[key].last_step))
+    return [found[key] for key in order]
 
 
 def _episode_of(config: Config, state: NodeState, about: object) -> tuple[int, Episode]:
@@ -120,6 +131,7 @@ def _episode_of(config: Config, state: NodeState, about: object) -> tuple[int, E
 
 def _add(episode: Episode, step: Step, taken: ExecutedStep, config: Config) -> None:
     node, event = taken.delivery.node % config.nodes, taken.delivery.event
+    episode.last_step = step.number
     if (quorum := quorum_of(config, taken)) is not None:
         episode.quorums[node] = quorum.senders
     if isinstance(event, Received):
@@ -202,9 +214,13 @@ def _results(episode: Episode, config: Config, *, has_samples: bool) -> Iterator
     for node, outputs in sorted(episode.results.items()):
         # The repaired protocols only compute their views from the evidence.
         shown = [one for one in outputs if not (config.uses_evidence and isinstance(one, Rejected))]
-        did[node] = joined([_result(one, has_samples=has_samples) for one in shown])
+        later = [one for one in shown if is_resolution(one, episode)]
+        first = [_result(one, has_samples=has_samples) for one in shown if one not in later]
+        did[node] = joined(first)
         if node in episode.quorums:
             did[node] += f" on the commits of {node_names(episode.quorums[node])}"
+        if later:
+            did[node] += f", and then {joined([_result(one, has_samples=True) for one in later])}"
     if not did:  # The view did not end, so the reader wants to know how far it got.
         for node, sent in sorted(episode.sent.items()):
             # A node hands in its prediction again whenever it leaves a ballot.
@@ -214,6 +230,13 @@ def _results(episode: Episode, config: Config, *, has_samples: bool) -> Iterator
                 did[node] += f" (counted towards sample {episode.counted_for[node]})"
     for what, nodes in _keys_by_value(did).items():
         yield f"{node_names(nodes)} {what}"
+
+
+def is_resolution(output: Output, episode: Episode) -> bool:
+    """Return whether ``output`` decides an earlier conflict sample, after the episode's own."""
+    if not isinstance(output, Decided) or episode.role != "primary":
+        return False
+    return output.rule in _RULES and output.sample != episode.sample
 
 
 def _result(output: Output, *, has_samples: bool) -> str:

@@ -12,8 +12,8 @@ In the published protocol, each of these reasons gets a sentence:
 The repaired protocols have theirs in :mod:`.evidence`.
 """
 
-from collections.abc import Iterator, Sequence
-from itertools import combinations
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain, combinations
 from operator import itemgetter
 from typing import NamedTuple
 
@@ -22,7 +22,7 @@ from poqi_core.bit_masks import nodes_of
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_types import Commit, Message
-from poqi_core.messages.prediction import label_of
+from poqi_core.messages.prediction import Label, label_of
 from poqi_core.node.counted_messages import senders
 from poqi_core.node.rule_names import Clause
 from poqi_core.node.state import NodeState, finished
@@ -101,13 +101,19 @@ def explanation(trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[
     own = [taken for taken in needed if taken.delivery.node in involved]
     if trace.run.config.uses_evidence:
         return _waiting(trace) or why_decided(trace, needed)
+    mixed = miscounts(trace, executed, steps)
+    # Nodes outside the violation can be those that stay behind with another sample.
+    parted = chain(
+        _rejections_of_decisions(trace, own),
+        _rejections_of_decisions(trace, needed if mixed else ()),
+    )
     reasons = [
         _waiting(trace),
         _obedience(own),
         next(_quorums_apart(trace, own), ""),
-        next(_rejections_of_decisions(trace, own), ""),
+        next(parted, ""),
         next(_conflicts_apart(own), ""),
-        _samples_mixed(miscounts(trace, executed, steps)),
+        _samples_mixed(mixed),
     ]
     return " ".join(filter(None, reasons))
 
@@ -192,18 +198,27 @@ def _conflicts_apart(steps: Sequence[ExecutedStep]) -> Iterator[str]:
         sorted(resolved, key=itemgetter(0)), 2
     ):
         if mine.sample == theirs.sample and label != differing:
+            pairs = list(enumerate(zip(mine.labels, theirs.labels, strict=True)))
+            pairs.sort(key=lambda pair: None in pair[1])
             heard = (
-                f": node {primary} had proposed {letter(first)} to node {one} and "
-                f"{letter(second)} to node {other}"
-                for primary, (first, second) in enumerate(
-                    zip(mine.labels, theirs.labels, strict=True)
-                )
-                if first is not None and second is not None and first != second
+                _heard_apart(primary, {one: first, other: second})
+                for primary, (first, second) in pairs
+                if first != second
             )
             yield (
                 f"Each node decides the conflict sample {mine.sample} alone, from its own table of "
                 f"rewards and the proposals that it has heard{next(heard, '')}."
             )
+
+
+def _heard_apart(primary: int, heard: Mapping[int, Label | None]) -> str:
+    """Say what two nodes have heard of the label of ``primary``; None stands for nothing."""
+    known = {node: letter(label) for node, label in heard.items() if label is not None}
+    if len(known) == len(heard):
+        told = " and ".join(f"{label} to node {node}" for node, label in known.items())
+        return f": node {primary} had proposed {told}"
+    ((node, label),) = known.items()
+    return f": of these two, only node {node} knew the label {label} of node {primary}"
 
 
 def _samples_mixed(found: Sequence[Miscount]) -> str:

@@ -1,6 +1,7 @@
 """The names of models, classes and samples, for runs on real data.
 
-Steps keep their short numbers and letters.  The summary and a legend say what these stand for.
+Text and slides call classes and samples by their names.  Nodes keep their numbers, and the sequence
+diagram and the JSON keep the letters too; a legend says what these stand for.
 """
 
 import re
@@ -11,6 +12,9 @@ from poqi_core.runs.run import Run
 from poqi_traces.text.words import letter
 
 _MENTION = re.compile(r"\b(?:node \d+|sample \d+|label (?:[A-Z]\b|\(\d+\)))")
+
+_NAMEABLE = re.compile(r"\b(?:(node) \d+|([Ss]ample) (\d+)|(?:(?<=decided )label )?([A-Z]))\b")
+"""A node, a sample, or the letter of a label."""
 
 _LONGEST, _IN_A_TITLE = 60, 20
 """The number of characters of a name that are shown: in a sentence, and in a drawing."""
@@ -45,6 +49,29 @@ def with_names(sentence: str, run: Run) -> str:
         return found[0] if name in (None, key, found[0]) else f"{found[0]} ({name})"
 
     return _MENTION.sub(named, sentence)
+
+
+def in_own_names(text: str, run: Run, *, models: bool = False) -> str:
+    """Put the run's names in place of letters and samples: ``decides bird for sample 36``.
+
+    With ``models``, the first mention of a node has its model: ``node 1 (vgg16)``.
+    """
+    known, mentioned = _known(run), set[str]()
+
+    def named(found: re.Match[str]) -> str:
+        node, sample, index, label = found.groups()
+        if node:
+            is_first = found[0] not in mentioned
+            mentioned.add(found[0])
+            return with_names(found[0], run) if models and is_first else found[0]
+        if label:
+            return known["label"].get(label, found[0])
+        name = known["sample"].get(index)
+        if name is None:
+            return found[0]
+        return name if name.startswith("sample ") else f"{sample} {name}"
+
+    return _NAMEABLE.sub(named, text) if known else text
 
 
 def legend(run: Run) -> dict[str, str]:

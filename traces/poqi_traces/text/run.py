@@ -1,7 +1,7 @@
 """The text of a whole run in a terminal: summary, settings, steps, and the nodes in the end.
 
-The summary of a violation is one sentence, such as ``Node 0 lied, so node 1 decided A``.  A long
-run also has a sentence for each view (:mod:`.episodes`).
+The summary of a violation is its tested cause (:mod:`.cause`), such as ``Node 0 lied, so node 1
+decided A``.  A long run also has a sentence for each view (:mod:`.episodes`).
 """
 
 import re
@@ -9,27 +9,24 @@ import textwrap
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from poqi_common.words import briefly, counted, joined
+from poqi_common.words import briefly, counted
 from poqi_core.history import Record
-from poqi_core.messages.events import Received
-from poqi_core.messages.message_types import Commit, Message, Prepare
-from poqi_core.messages.prediction import ABSTAINS, label_of
+from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.readings import PAPER, PROFILES
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
-from poqi_traces.blame import blame
 from poqi_traces.causes import steps_behind_violation
+from poqi_traces.counterfactuals.needed_faults import SHORT, Cause, cause_of
 from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.itf.migrations import NOT_READINGS
+from poqi_traces.text.cause import cause_in_words
 from poqi_traces.text.episodes import episodes, sentences
 from poqi_traces.text.explanation import explanation
-from poqi_traces.text.lies import proved_lies
-from poqi_traces.text.names import legend, with_names
+from poqi_traces.text.names import in_own_names, legend, with_names
 from poqi_traces.text.steps import (
     Step,
     describe_step,
     learned_in_view,
-    message_in_short,
     node_in_words,
     summary,
 )
@@ -40,9 +37,6 @@ _NUMBER = re.compile(r"-?\d+")
 _LABELS = re.compile(r"(?:\blabels? |\bpredicted |: )-?\d+(?: and -?\d+)*")
 """A regular expression for the labels in a sentence about a violation: ``label 0``, ``labels 0 and
 1``, or ``(node: label, ...)``."""
-
-_LONG = 30
-"""The number of steps above which a run begins with a sentence for each view."""
 
 
 def headline(trace: Trace) -> str:
@@ -56,90 +50,33 @@ def headline(trace: Trace) -> str:
     return f"{trace.breach.property} is violated after {steps}"
 
 
-def violation_summary(trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[Step]) -> str:
-    """Describe the violation in one sentence: what faulty nodes did, and what followed.
-
-    A few lies of the published protocol are listed.  Otherwise the sentence has the lie that
-    :func:`.blame` proves.  It is empty if the trace shows no violation.
-    """
-    liars = _liars(trace)
-    if trace.breach is None or not liars or _is_about_losses(trace):
-        return short_summary(trace)
-    if len(liars) <= 2 and not (_is_long(steps) or trace.run.config.uses_evidence):
-        told = filter(None, (_lies_in_words(node, trace, steps) for node in liars))
-        if did := "; ".join(told):
-            return f"{did[0].upper()}{did[1:]}, so {reason(trace)}."
-    if proved := proved_lies(trace, executed):
-        return f"{proved}, so {reason(trace)}."
-    return short_summary(trace)
+def violation_summary(trace: Trace, cause: Cause) -> str:
+    """Say which faults the violation needs, and what followed; empty if there is no violation."""
+    if trace.breach is None:
+        return ""
+    return in_own_names(cause_in_words(trace, cause, _effect(trace)), trace.run, models=True)
 
 
 def short_summary(trace: Trace) -> str:
     """Describe the violation in one sentence, without the lies; empty if there is no violation."""
-    run, liars = trace.run, _liars(trace)
     if trace.breach is None:
         return ""
-    if _is_about_losses(trace):
-        return f"The network lost a message, so {reason(trace)}."
-    if not run.faulty:
-        return f"No node lied, yet {reason(trace)}."
-    were = "was" if len(run.faulty) == 1 else "were"
-    did = (
-        "lied" if liars else "sent nothing" if run.fault.forges else f"{were} {run.fault.adjective}"
-    )
-    return f"{node_names(liars or run.faulty).capitalize()} {did}, so {reason(trace)}."
-
-
-def _is_about_losses(trace: Trace) -> bool:
-    """Return whether the violated property is one that only the network can break."""
-    if "property" in trace.unknown_settings:
-        return False
-    entry = trace.violated_property
-    return entry.of_lost is not None
-
-
-def _liars(trace: Trace) -> list[int]:
-    """Return the Byzantine nodes that have sent something."""
-    run, events = trace.run, (delivery.event for delivery in trace.run.deliveries)
-    senders = {one.sender % run.config.nodes for one in events if isinstance(one, Received)}
-    return [node for node in run.faulty if run.fault.forges and node in senders]
-
-
-def _is_long(steps: Sequence[Step]) -> bool:
-    return sum(step.needed for step in steps) > _LONG
+    cause = cause_of(recorded_steps(trace))
+    return in_own_names(cause_in_words(trace, cause, _effect(trace), is_brief=True), trace.run)
 
 
 def opening(
-    trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[Step]
-) -> tuple[str, list[str]]:
-    """Return the summary of the violation, and for a long run a sentence for each view."""
-    story = episodes(trace, executed, steps) if trace.breach and _is_long(steps) else []
-    return violation_summary(trace, executed, steps), list(sentences(trace, story))
+    trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[Step], cause: Cause
+) -> tuple[str, str, list[str]]:
+    """Return the cause of the violation, why it works, and for a long run each view's sentence."""
+    is_long = trace.breach is not None and sum(step.needed for step in steps) > SHORT
+    views = sentences(trace, episodes(trace, executed, steps) if is_long else [])
+    why = in_own_names(explanation(trace, executed, steps), trace.run)
+    return violation_summary(trace, cause), why, [in_own_names(one, trace.run) for one in views]
 
 
-def _lies_in_words(node: int, trace: Trace, steps: Sequence[Step]) -> str:
-    """Describe what a Byzantine node told which nodes, in the steps that led to the violation."""
-    heard: dict[int, set[Message]] = {}
-    for step, delivery in zip(steps, trace.run.deliveries, strict=True):
-        if step.needed and step.byzantine == node and isinstance(delivery.event, Received):
-            heard.setdefault(delivery.node, set()).add(delivery.event.message)
-    receivers: dict[tuple[str, ...], list[int]] = {}
-    for receiver, messages in sorted(heard.items()):
-        receivers.setdefault(_claims_in(messages), []).append(receiver)
-    parts = [f"{joined(claims)} to {node_names(nodes)}" for claims, nodes in receivers.items()]
-    sent = ("; " if any(len(claims) > 1 for claims in receivers) else " and ").join(parts)
-    return f"node {node} lied: it sent {sent}" if sent else ""
-
-
-def _claims_in(messages: set[Message]) -> tuple[str, ...]:
-    """Summarise messages; a label that also comes with another final decision is named once."""
-    claims = {claim for message in messages for claim in message_in_short(message)}
-    implied = {
-        letter(message.label)
-        for message in messages
-        if isinstance(message, Prepare | Commit) and label_of(message.final) != message.label
-    }
-    return tuple(sorted(claims - implied))
+def _effect(trace: Trace) -> str:
+    return with_letters(trace.violation.conjunct)
 
 
 def meaning(trace: Trace) -> str:
@@ -273,8 +210,7 @@ ANSI = Style(faulty="\x1b[31m", fact="\x1b[1m", faint="\x1b[2m", reset="\x1b[0m"
 
 def describe_steps(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> tuple[Step, ...]:
     """Describe every step of ``trace``, given the steps of its replay."""
-    needed = {*steps_behind_violation(trace, executed_steps)}
-    needed |= {one.step - 1 for lie in blame(trace) for one in lie.proof}
+    needed = steps_behind_violation(trace, executed_steps)
     return tuple(
         describe_step(trace.run, index, executed, needed=index in needed)
         for index, executed in enumerate(executed_steps)
@@ -300,8 +236,7 @@ def show(trace: Trace, *, everything: bool = False, style: Style = PLAIN) -> str
     trace = executed.trace
     steps = describe_steps(trace, executed.steps)
     shown = [step for step in steps if step.needed or everything]
-    outcome, views = opening(trace, executed.steps, steps)
-    why = explanation(trace, executed.steps, steps)
+    outcome, why, views = opening(trace, executed.steps, steps, cause_of(executed))
     blocks = [
         list(_header(trace, outcome, why, views, executed.caveat, style)),
         list(_steps(shown, len(steps), trace.run, style)),
@@ -342,14 +277,16 @@ def _steps(shown: list[Step], total: int, run: Run, style: Style) -> Iterator[st
             yield f"{'round':>{wide + 3}} {step.round}"
             last_round = step.round
         colour = "" if step.byzantine is None else style.faulty
-        for line in style.wrapped(f"  {step.number:>{wide}}  ", inner, step.what):
+        for line in style.wrapped(
+            f"  {step.number:>{wide}}  ", inner, in_own_names(step.what, run)
+        ):
             yield style.painted(colour, line)
         if step.changes:
             fact = any(change.startswith(("DECIDES", "REJECTS")) for change in step.changes)
-            for line in style.wrapped(inner, inner, "; ".join(step.changes)):
+            for line in style.wrapped(inner, inner, in_own_names("; ".join(step.changes), run)):
                 yield style.painted(style.fact if fact else "", line)
         for sent in step.sent:
-            for line in style.wrapped(f"{inner}sends ", f"{inner}      ", sent):
+            for line in style.wrapped(f"{inner}sends ", f"{inner}      ", in_own_names(sent, run)):
                 yield style.painted(style.faint, line)
 
 
@@ -366,14 +303,16 @@ def _ending(trace: Trace, style: Style) -> Iterator[str]:
         parts = summary(trace.run.config, state, end.records.get(node, Record()))
         shown = parts if node in end.records else parts[:1]
         name = f"  node {node_in_words(node, trace.run)}  "
-        yield from style.wrapped(name, " " * 12, "; ".join(shown))
+        yield from style.wrapped(name, " " * 12, in_own_names("; ".join(shown), trace.run))
 
 
 def _violation(trace: Trace, style: Style) -> Iterator[str]:
     if trace.breach is not None:
         yield style.painted(style.fact, f"{trace.breach.property} breaks at step {trace.steps}")
         yield from style.wrapped("  promised: ", "            ", meaning(trace))
-        yield from style.wrapped("  but:      ", "            ", reason(trace))
+        yield from style.wrapped(
+            "  but:      ", "            ", in_own_names(_effect(trace), trace.run, models=True)
+        )
 
 
 def _waiting(trace: Trace, style: Style) -> Iterator[str]:
@@ -392,7 +331,8 @@ def _waiting(trace: Trace, style: Style) -> Iterator[str]:
         yield "what they know when no more messages can arrive"
     for known, nodes in alike.items():
         if known:
-            yield from style.wrapped(f"  {node_names(nodes)}: ", " " * 4, "; ".join(known))
+            words = in_own_names("; ".join(known), trace.run)
+            yield from style.wrapped(f"  {node_names(nodes)}: ", " " * 4, words)
 
 
 def _scope(trace: Trace, style: Style) -> Iterator[str]:

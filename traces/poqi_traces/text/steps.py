@@ -257,7 +257,7 @@ class Step(NamedTuple):
     sent: tuple[str, ...]
     """The messages that the node sent, each with its recipients."""
     needed: bool
-    """True if the violation depends on the step, if it proves a lie, or if nothing is violated."""
+    """True if the violation depends on the step, or if nothing is violated."""
 
 
 def describe_step(run: Run, index: int, executed: ExecutedStep, *, needed: bool) -> Step:

@@ -1,0 +1,1 @@
+"""Which faults a counterexample needs: each is taken away, and the run is replayed without it."""

@@ -1,0 +1,110 @@
+"""Replay a counterexample with a change, and see whether it still violates its property.
+
+A changed run is replayed twice: exactly, and as a plan (:mod:`..shrinking.guided_replay`), in which
+honest nodes react to the change.  It still violates the property if either replay does.
+"""
+
+import sys
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+
+from poqi_core.messages.events import Crash, Sample
+from poqi_core.messages.prediction import label_or_batch_of, labels_of
+from poqi_core.properties import Property
+from poqi_core.runs.run import Delivery, Run
+from poqi_traces.counterfactuals.stand_ins import ReplayWithStandIns
+from poqi_traces.poqi_run import PoqiRun
+from poqi_traces.shrinking.guided_replay import is_cut_off
+
+_MOST_EVENTS = 20_000
+"""How many events all trials of one counterexample may try; about two seconds."""
+
+
+class TrialLimitError(Exception):
+    """The trials of a counterexample have used up their work."""
+
+
+class Trials:
+    """The replays of one counterexample.  Each method can raise :class:`TrialLimitError`.
+
+    Attributes:
+        run: the counterexample, in a network that may lose no more messages than it has lost.
+            Otherwise a replay would lose another message in place of one that is restored.
+    """
+
+    def __init__(self, run: Run, entry: Property) -> None:
+        """Begin with ``run``, which violates ``entry``."""
+        self._entry, self._left = entry, float(_MOST_EVENTS)
+        self._known: dict[tuple[object, ...], bool] = {}
+        # To see that an asynchronous run is stuck, every message is tried at every node.
+        is_costly = entry.when_stuck and run.network == "asynchronous"
+        self._cost = max(1, run.config.nodes**2 // 16) if is_costly else 1
+        if len(run.deliveries) * self._cost > _MOST_EVENTS // 2:
+            raise TrialLimitError
+        for losses in range(run.losses + 1):
+            self.run = replace(run, losses=losses)
+            if (found := self._exactly(self.run)) is not None:
+                self._may_be_cut_off = not entry.when_stuck or is_cut_off(found)
+                return
+        raise AssertionError("only a counterexample has causes")
+
+    def spend(self, events: float = 1) -> None:
+        """Count the work of so many ``events`` of a replay."""
+        self._left -= events * self._cost
+        if self._left < 0:
+            raise TrialLimitError
+
+    def violates(self, deliveries: Iterable[Delivery], *, restored: int = 0) -> bool:
+        """Return whether these events violate the property, with ``restored`` losses fewer."""
+        losses = max(0, self.run.losses - restored)
+        plan = replace(self.run, deliveries=tuple(deliveries), losses=losses)
+        key = plan.deliveries, losses
+        if key not in self._known:
+            self._known[key] = self.violates_in(plan)
+        return self._known[key]
+
+    def violates_in(self, plan: Run) -> bool:
+        """Return whether ``plan``, which may have another network, violates the property."""
+        return self._counts(self._guided(plan, {})) or self._counts(self._exactly(plan))
+
+    def with_stand_ins(self, stand_ins: Mapping[int, Sequence[Sample]], run: Run) -> Run | None:
+        """Return ``run`` with honest nodes in place of faulty ones, if it violates the property.
+
+        ``stand_ins`` has the answers of each of these nodes, one for each sample.
+        """
+        predicted = [dict(row) for row in run.predicted]
+        for node, samples in stand_ins.items():
+            for row, sample in zip(predicted, samples, strict=True):
+                row[node] = labels_of(label_or_batch_of(sample.prediction))[0]
+        answers = (Delivery(node, one) for node, own in stand_ins.items() for one in own)
+        kept = (
+            one
+            for one in run.deliveries
+            if not (one.node in stand_ins and isinstance(one.event, Crash | Sample))
+        )
+        plan = replace(
+            run,
+            honest=tuple(sorted({*run.honest, *stand_ins})),
+            predicted=tuple(predicted),
+            deliveries=(*answers, *kept),
+        )
+        found = self._guided(plan, stand_ins)
+        if found is None or not self._counts(found):
+            return None
+        return replace(plan, deliveries=tuple(one.delivery for one in found.executed_steps))
+
+    def _counts(self, found: PoqiRun | None) -> bool:
+        """Return whether there is a violation; a run that only the bounds stop is not stuck."""
+        return found is not None and (self._may_be_cut_off or not is_cut_off(found))
+
+    def _guided(self, plan: Run, stand_ins: Mapping[int, Sequence[Sample]]) -> PoqiRun | None:
+        start = PoqiRun(plan, [self._entry])
+        return ReplayWithStandIns(plan, start, self.spend, stand_ins).play(sys.maxsize)
+
+    def _exactly(self, plan: Run) -> PoqiRun | None:
+        ongoing = PoqiRun(plan, [self._entry])
+        for delivery in plan.deliveries:
+            self.spend()
+            if not ongoing.take(delivery):
+                break
+        return ongoing if ongoing.violated() else None
