@@ -337,12 +337,14 @@ def itf_value(value: object) -> Json:
 
 def _converted(value: object, part: Callable[[object], Json]) -> Json:
     """Convert one value to ITF JSON; ``part`` converts what it holds."""
-    if value is None or isinstance(value, bool | str):
+    if value is None:  # ITF has no null, and some readers take no keyword as a tag.
+        return {"tag": "NoneType", "value": "U_OF_UNIT"}
+    if isinstance(value, bool | str):
         return value
     if isinstance(value, Enum):
         return f"{type(value).__name__}.{value.name}"
     if isinstance(value, int):
-        return {"#bigint": str(value)}
+        return {"#bigint": int.__repr__(value)}  # A subclass may print words.
     if is_array(type(value)):
         return part(value.tolist())  # type: ignore[attr-defined]
     if isinstance(value, Mapping):
