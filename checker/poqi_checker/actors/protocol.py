@@ -1,7 +1,7 @@
 """``Protocol(...)``: the settings of a custom protocol, and methods to check it."""
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Collection, Generator, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from copy import copy
 from dataclasses import astuple, replace
 from functools import partial
@@ -9,7 +9,9 @@ from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Generic, cast
 
+from poqi_checker.actors.effort.asynchronous_turns import AsynchronousCheck
 from poqi_checker.actors.effort.invented_numbers import with_invented_numbers
+from poqi_checker.actors.effort.method import Outcome
 from poqi_checker.actors.effort.repetition import Repetition
 from poqi_checker.actors.effort.sweep import Sweep
 from poqi_checker.actors.effort.turns import CheckTurns
@@ -37,9 +39,10 @@ from poqi_checker.actors.processes.lint import (
     created_processes,
     missing_properties,
     true_at_first,
+    waiting_timers,
 )
 from poqi_checker.actors.processes.literals import Reader, UnreadableError
-from poqi_checker.actors.processes.process import Process
+from poqi_checker.actors.processes.process import Process, is_timeout, timer_methods
 from poqi_checker.actors.processes.variables import Reachable, add_constants
 from poqi_checker.actors.properties.history import Histories, history_rule
 from poqi_checker.actors.properties.refinement import Abstraction, abstraction_of
@@ -148,7 +151,8 @@ class Protocol(Runnable, Generic[Kind]):
                 messages get out and the rest of the method does not run.
             sometimes: name -> condition that must be true in some state of some run.
             synchronous: whether a timer fires only when no message between correct processes is on
-                its way.  A process is correct unless it lies or has crashed for good.
+                its way.  A process is correct unless it lies or has crashed for good.  A timer with
+                ``request=True`` does not wait (:func:`.timer`).
 
         Raises:
             ModelError: an argument is invalid.
@@ -175,7 +179,11 @@ class Protocol(Runnable, Generic[Kind]):
         self.crashes, self.liars, self._within = crashes, liars, within
         check_lies(lies)
         self._lies_asked, self._lies = lies, Lies(assembles=lies != "whole")
-        self._network = chosen_network(network, capacity, loses=loses, synchronous=synchronous)
+        kinds = map(type, self._prototypes)
+        requests = any(not is_timeout(kind, it) for kind in kinds for it in timer_methods(kind))
+        self._network = chosen_network(
+            network, capacity, loses=loses, synchronous=synchronous, has_requests=requests
+        )
         self._restarts, self._mid_step = restarts, mid_step_crashes
         check_faults(
             len(self._prototypes), crashes, liars, restarts=restarts, mid_step=mid_step_crashes
@@ -373,10 +381,14 @@ class Protocol(Runnable, Generic[Kind]):
             return Sweep(self._runs(tested, Lies(assembles=False)), engine, budget)
 
         random = CheckRuns(self._apart()._target())
+        asynchronous = None
+        if self._network.is_synchronous:
+            turns = self._apart()._asynchronous_turns
+            asynchronous = AsynchronousCheck(partial(turns, engine), self.properties, budget)
         with self._repetition() as repetition, method_timeout(), self._saving(save) as folder:
             sweep = Sweep(self._runs(tested), engine, budget, folder)
             whole = with_whole if self._lies_asked == "auto" else None
-            found = CheckTurns(sweep, whole, random, budget).findings()
+            found = CheckTurns(sweep, whole, random, budget, asynchronous).findings()
             found, searched = self._with_invented(found, engine, budget, bool(random.last.number))
             found = self._confirmed(found, repetition, budget)
         scope = scope_of_search(
@@ -391,24 +403,49 @@ class Protocol(Runnable, Generic[Kind]):
             honest=self._honest_classes,
             left_out=[f"{kind.__name__}.{it}" for kind in kinds for it in paths_left_out(kind)],
         )
-        results = [
-            reversed_result(one, self._gap(found))
-            if one.name in self.sometimes
-            else self._with_doubt(one, None if save else tested)
-            for one in found.results
-        ]
+        results = list[ModelResult]()
+        for one in found.results:
+            if one.name in self.sometimes:
+                results.append(reversed_result(one, self._gap(found)))
+            elif asynchronous is not None and one.name in asynchronous.decided:
+                results.append(one)
+            else:
+                results.append(self._with_doubt(one, None if save else tested))
         return replace(
             found,
             results=tuple(results),
             notes=(
                 *(() if folder is None else dict.fromkeys(folder.notes)),
                 *self._remarks(found.results),
+                *self._waiting_timers(found, asynchronous),
                 *found.notes,
                 *random.notes(found),
             ),
             scope=scope.sentence,
             scope_rows=scope.rows,
         )
+
+    def _asynchronous_turns(
+        self, engine: str, budget: Budget
+    ) -> Generator[Outcome, None, Findings]:
+        """Check the protocol as if no timer waited, turn by turn (:class:`.AsynchronousCheck`)."""
+        other, tested = self.without_sometimes(), set[str]()
+        other._network = replace(self._network, is_synchronous=False)
+        other._lies = Lies(assembles=self._lies.assembles)
+        sweep, random = Sweep(other._runs(tested), engine, budget), other._apart()._target()
+        found = yield from CheckTurns(sweep, None, CheckRuns(random), budget).turns()
+        self._lies.builds &= other._lies.builds
+        return replace(found, results=tuple(other._with_doubt(it, tested) for it in found.results))
+
+    def _waiting_timers(
+        self, found: Findings, asynchronous: AsynchronousCheck | None
+    ) -> Iterator[str]:
+        """Yield a note on the timers that have waited, if a verdict on all runs rests on that."""
+        holding = {one.name for one in found.results if one.verdict is Verdict.HOLDS}
+        if asynchronous is not None and (
+            holding.difference(asynchronous.decided) or not found.results
+        ):
+            yield from waiting_timers(dict.fromkeys(map(type, self._prototypes)))
 
     def _with_invented(
         self, found: Findings, engine: str, budget: Budget, has_random_runs: bool
@@ -582,6 +619,11 @@ class Protocol(Runnable, Generic[Kind]):
         if trace is None or trace.violated is None:
             raise ValueError(f"{path} is not a counterexample for a custom protocol")
         run, name = trace.run, trace.violated
+        still_violates = AssertionError(f"the run in {path} still violates {name!r}\n{run}")
+        # The matching below is lenient, so a run that replays as it is must not depend on that.
+        with suppress(DepartureError):
+            self.replay(run, name)
+            raise still_violates
         alone = self.only([name])
         fates, departures = list[Fate](), list[DepartureError]()
 
@@ -596,7 +638,7 @@ class Protocol(Runnable, Generic[Kind]):
                 departures.append(error)
                 continue
             if fates[-1].violated == name:
-                raise AssertionError(f"the run in {path} still violates {name!r}\n{run}")
+                raise still_violates
         if any(fate.violated for fate in fates):
             raise AssertionError(f"the run in {path} now ends in an error of a method\n{run}")
         if not fates:

@@ -233,12 +233,12 @@ class Follower:
     def _next(self, way: _Way, number: int, step: ToldStep, matching: _Matching) -> list[_Way]:
         """Return the ways after one stored step."""
         process = self._processes[step.process]
-        if step.event != event_as_text(ProcessEvent(START), str):
+        if not any(self._fits(ProcessEvent(START, cut=cut), step) for cut in (False, True)):
             # The process may not have sent anything at its start when the run was stored.
             way = next(self._taken(way, 0, process, [ProcessEvent(START)]), way)
         events = [it for it in self._system.events(process, way.run.sent) if self._fits(it, step)]
-        if any(map(way.run.is_delayed, events)):
-            way = self._after_awaited(way, events[0])
+        if events and way.run.is_delayed(timer := ProcessDelivery(process, events[0])):
+            way = self._after_awaited(way, timer)
         same = [event for event in events if self._has_message(event, step)]
         ways = self._taken_for(step, way, number, same)
         if matching is _Matching.SWAPPED or (matching is _Matching.SUCCESSOR and not ways):
@@ -255,17 +255,19 @@ class Follower:
             return [it for it in ways if self._senders(it) == step.upon] or ways or [way]
         return [way]
 
-    def _after_awaited(self, way: _Way, timer: ProcessEvent) -> _Way:
+    def _after_awaited(self, way: _Way, timer: ProcessDelivery[ProcessEvent]) -> _Way:
         """Deliver the messages that a stored run lacks, so that ``timer`` need not wait."""
         for _ in range(_MOST_AWAITED):
             if not way.run.is_delayed(timer) or self._note_violations([way]):
                 return way
-            due = (it for it in way.run.next_steps() if it.event.must_happen)
+            # A request can happen, too, but brings the timer no nearer.
+            steps = (it for it in way.run.next_steps() if it.event.timer in ("", START))
+            due = (it for it in steps if it.event.must_happen)
             step = next(due, None)
             if step is None:
                 break
             way = next(self._taken(way, 0, step.process, [step.event]))
-        self._doubt = f"the timer {timer.timer} waits for messages that the stored run lacks"
+        self._doubt = f"the timer {timer.event.timer} waits for messages that the stored run lacks"
         return way
 
     def _taken_for(

@@ -82,13 +82,13 @@ class Coupling(NamedTuple, Generic[State, Event, Message, Shown, Seen]):
 
     Attributes:
         changes: maps a step to its change of each cell, by the index of the cell.
-        waits: whether an event that needs no message must wait until a cell offers it; None if no
-            event does.
+        waits: whether an event that needs no message, at the process with an index, must wait
+            until a cell offers it; None if no event does.
     """
 
     cells: Sequence[Cell[State, Message, Seen]]
     changes: Callable[[Taken[State, Event, Message, Shown, Seen]], Mapping[int, Hashable]]
-    waits: Callable[[Event], bool] | None = None
+    waits: Callable[[int, Event], bool] | None = None
 
 
 class Operation(NamedTuple):
@@ -196,13 +196,34 @@ class CoupledProcesses(Processes[State, Event, Message, Shown, Seen]):
     def waits(self, index: int, event: int) -> bool:
         """Return whether an event of a process can happen only while a cell offers it."""
         events = self.automata[index].table.events.values
-        return self._waits is not None and self._waits(events[event])
+        return self._waits is not None and self._waits(index, events[event])
 
     def is_open(self, vector: Vector) -> bool:
         """Return whether a cell offers the events that wait, in the state ``vector``."""
         cells = zip(self.cells, vector[len(self.automata) :], strict=True)
         offers = (offer for table, value in cells for _, offer in table.offers[value])
         return any(self.operations.values[offer].cause is None for offer in offers)
+
+    def held_back(self, vector: Vector) -> Iterator[tuple[int, int]]:
+        """Yield ``(process index, occurrence)`` for the events that would be due if none waited.
+
+        As in :meth:`moves`, a choice is not due if one of its branches changes nothing.
+        """
+        for index, automaton in enumerate(self.automata):
+            table, local = automaton.table, vector[index]
+            steps = self.steps_upon(self._offer(index, None), local)
+            due = {table.occurrences[it.event] for it in steps if table.progress[it.event]}
+            for step in steps:
+                if step.target == local and all(self._keeps(vector, it) for _, it in step.changes):
+                    due.discard(table.occurrences[step.event])
+            yield from ((index, occurrence) for occurrence in due)
+
+    def _keeps(self, vector: Vector, operation: int) -> bool:
+        """Return whether a change leaves its cell as it is; no run need have the result."""
+        field, change = self.operations.values[operation]
+        table = self.cells[field - len(self.automata)]
+        value = table.locals.values[vector[field]]
+        return table.cell.after(value, change) == value
 
     def steps_upon(self, operation: int, local: int) -> list[CoupledStep]:
         """Return the steps that a process in the local state ``local`` can take upon an offer."""

@@ -60,11 +60,14 @@ class LivenessResult(NamedTuple):
         beyond: whether some run leaves the bounds of the search while the effect is still pending.
             The search cannot tell whether such a run violates the property.
         violation: a run that violates the property; None if no run does.
+        is_locked: whether some run gets into a time lock (:mod:`.waiting_events`) while the effect
+            is still pending; only known if there is no violation.
     """
 
     cause_occurs: bool
     beyond: bool
     violation: Lasso | None
+    is_locked: bool = False
 
 
 class StateGraph(EdgeGraph, ABC, Generic[State, Event, Message, Shown, Seen]):
@@ -160,7 +163,8 @@ class StateGraph(EdgeGraph, ABC, Generic[State, Event, Message, Shown, Seen]):
         beyond = not self._in_scope[reached.order].all()
         state, component, _ = self._find_ends(reached.before, reached.order)
         if state is None:
-            return LivenessResult(bool(sources.any()), beyond, None)
+            is_locked = self._has_time_lock(reached.before, reached.order)
+            return LivenessResult(bool(sources.any()), beyond, None, is_locked)
         path = self._path(reached, state)
         everything = self._reach(initial, np.zeros_like(initial))
         path = [*self._path(everything, path[0]), *path[1:]]
@@ -181,10 +185,16 @@ class StateGraph(EdgeGraph, ABC, Generic[State, Event, Message, Shown, Seen]):
         unsettled = reached.order[self._where(settled)[reached.order] == 0]
         state, component, _ = self._find_ends(reached.before, unsettled)
         if state is None:
-            return LivenessResult(True, beyond, None)
+            return LivenessResult(
+                True, beyond, None, self._has_time_lock(reached.before, unsettled)
+            )
         path = self._vectors(self._path(reached, state))
         cycle = [self._delivery(edge) for edge in self._fair_cycle(component, state)]
         return LivenessResult(True, beyond, Lasso(path, cycle))
+
+    def _has_time_lock(self, before: Int32s, order: Int32s) -> bool:
+        """Return whether one of the states ``order`` is in a time lock (:mod:`.waiting_events`)."""
+        return False
 
     def _where(self, condition: Condition) -> Flags:
         """Return a flag for each state: 1 if ``condition`` is true there."""

@@ -685,3 +685,15 @@ def test_messages_that_double_do_not_hold_up_the_answer() -> None:
 
     found = Protocol([Echo] * 2).check("full", Budget(states=20))
     assert any("messages seem to grow forever" in note for note in found.notes)
+
+
+def test_a_message_that_some_process_gets_is_not_said_to_go_to_nobody() -> None:
+    class Node(Process):
+        def start(self):
+            self.is_asked = False
+            self.send([one for one in self.others if one > self.me], "election")
+
+        def receive(self, sender, message):
+            self.is_asked = True
+
+    assert Protocol([Node] * 2, never={"asked": lambda all: all[0].is_asked}).check().notes == ()

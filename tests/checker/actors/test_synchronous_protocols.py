@@ -9,6 +9,8 @@ from typing import NamedTuple
 
 import pytest
 import tlc
+from drawn_protocols import DrawnProtocol
+from soaking import seed_range
 
 from poqi import Process, Protocol, timer
 from poqi_checker.budget import Budget
@@ -52,6 +54,7 @@ class Drawn:
         self.network, self.crashes = ("once", "fifo", "repeats")[seed % 3], seed // 3 % 2
         self.greets = frozenset(me for me in (0, 1) if random.random() < 0.4)
         self.bad, self.goal = (random.randrange(1, 3), random.randrange(3)), random.randrange(1, 3)
+        self.is_request = seed % 9 == 5  # In the other networks, requests would pile up.
         self.table = {
             (me, value, event): (
                 random.choice((value, value, 0, 1, 2)),
@@ -69,7 +72,7 @@ class Drawn:
                 if self.me in greets:
                     self.send(self.others, "a")
 
-            @timer
+            @timer(request=self.is_request)
             def expires(self):
                 self.receive(self.me, "timer")
 
@@ -110,7 +113,7 @@ class Drawn:
                 self.sending(state._replace(starting=state.starting - {me}), me, "a"),
             )
         for me in {0, 1} - state.starting - state.crashed:
-            if state.is_quiet:
+            if state.is_quiet or self.is_request:
                 yield ("timer", me), self.handling(state, me, "timer")
             if me == crashing:
                 waiting = tuple(one for one in state.waiting if one[1] != me)
@@ -140,6 +143,10 @@ class Drawn:
         words = {name: "violated" if it else "holds" for name, it in violated.items()}
         return words, sum(map(len, graphs))
 
+    def due_timers(self, state: State) -> set[object]:
+        running = {0, 1} - state.starting - state.crashed
+        return {("timer", me) for me in running if self.handling(state, me, "timer") != state}
+
     def misses_the_goal(self, graph: dict[State, dict[object, State]]) -> bool:
         before = {state for state in graph if state.values[1] != self.goal}
         before = reachable(graph, next(iter(graph)), before)
@@ -149,8 +156,9 @@ class Drawn:
             for cycle in {frozenset(it for it in after[at] if at in after[it]) for at in allowed}:
                 taken = {it for at in cycle for it, to in lasting[at].items() if to in cycle}
                 owed = set.intersection(*(set(lasting[at]) for at in cycle))
-                if quiet := [set(lasting[at]) for at in cycle if at.is_quiet]:
-                    owed |= {it for it in set.intersection(*quiet) if it[0] == "timer"}
+                if not self.is_request:
+                    counted = [at for at in cycle if at.is_quiet] or cycle
+                    owed |= set.intersection(*map(self.due_timers, counted))
                 if owed <= taken:
                     return True
         return False
@@ -279,11 +287,75 @@ class Echo(Process):
         self.send(sender, message)
 
 
-@pytest.mark.parametrize(("other", "verdict"), [(Beater, "holds"), (Echo, "violated")])
-def test_a_timer_expires_unless_messages_never_cease(other, verdict) -> None:
+@pytest.mark.parametrize("network", ["fifo", "repeats"])
+@pytest.mark.parametrize("other", [Beater, Echo])
+def test_a_timer_expires_also_if_messages_never_cease(other, network) -> None:
     goal = {"awake": lambda all: all[0].is_awake}
-    protocol = Protocol([Sleeper, other], in_the_end=goal, network="fifo", synchronous=True)
-    assert verdicts(protocol.check()) == {"awake": verdict}
+    protocol = Protocol([Sleeper, other], in_the_end=goal, network=network, synchronous=True)
+    assert verdicts(protocol.check()) == {"awake": "holds"}
+
+
+@pytest.mark.parametrize("network", ["fifo", "repeats"])
+@pytest.mark.parametrize("kind", ["in_the_end", "settles"])
+def test_nothing_holds_only_because_time_stands_still(kind, network) -> None:
+    settings = {kind: {"never": lambda all: False}, "network": network, "synchronous": True}
+    (result,) = Protocol([Sleeper, Echo], **settings).check().results
+    assert result.verdict_as_text.startswith("undetermined, since in some run the messages never")
+    assert verdicts(Protocol([Echo], **settings).check()) == {"never": "violated"}
+
+
+@pytest.mark.parametrize(
+    "seed", [*range(4), *(pytest.param(it, marks=slow) for it in seed_range(10, 300, first=4))]
+)
+def test_what_holds_without_synchrony_holds_with_it(seed: int, tmp_path: Path) -> None:
+    drawn = DrawnProtocol(seed, tmp_path)
+    without, protocol = verdicts(drawn.protocol().check()), drawn.protocol(synchronous=True)
+    for one in protocol.check().results:
+        assert without[one.name] != "holds" or one.verdict.value == "holds"
+        if one.run is not None:
+            assert without[one.name] == "violated"
+            drawn.protocol(synchronous=True).replay(one.run, one.name)
+
+
+def test_a_proof_without_synchrony_is_one_with_it() -> None:
+    never = {"from nowhere": lambda all: all[0].is_answered and not all[1].has_answered}
+    sometimes = {"answered": lambda all: all[0].is_answered}
+    found = Protocol([Asker, Peer], never=never, synchronous=True).check(budget=alone("proof"))
+    assert (verdicts(found), found.is_proved) == ({"from nowhere": "holds"}, True)
+    assert "no timer waits" in found.notes[-1]
+    both = Protocol([Asker, Peer], never=never | GIVES_UP, sometimes=sometimes, synchronous=True)
+    assert verdicts(both.check(budget=alone("proof"))) == {
+        "from nowhere": "holds",
+        "gives up": "undetermined",
+        "answered": "undetermined",
+    }
+
+
+def test_the_states_that_synchrony_adds_lose_no_verdict() -> None:
+    never = {"odd": lambda all: all[0].is_awake is None}
+    plain, waiting = (
+        Protocol([Sleeper, *[Beater] * 3], never=never, crashes=1, synchronous=waits)
+        for waits in (False, True)
+    )
+    most = 2 * plain.check().states
+    assert waiting.check().states > most
+    assert verdicts(waiting.check(budget=Budget(states=most))) == {"odd": "holds"}
+
+
+@pytest.mark.parametrize("method", ["searches", "random_runs"])
+def test_a_request_does_not_wait_although_a_timeout_has_its_name(method: str) -> None:
+    class Hasty(Asker):
+        @timer(request=True)
+        def expires(self):
+            super().expires()
+
+    protocol = Protocol([Hasty, Peer], never=GIVES_UP, synchronous=True)
+    found = protocol.check(budget=alone(method))
+    assert verdicts(found) == {"gives up": "violated"}
+    assert "a request comes at any time" in found.scope
+    found = Protocol([Asker, Peer, Hasty], never=GIVES_UP, synchronous=True).check()
+    assert verdicts(found) == {"gives up": "holds"}
+    assert found.notes[0].startswith("Asker.expires waited until no message")
 
 
 def test_a_further_message_does_not_pass_for_a_fix(tmp_path: Path) -> None:
@@ -307,7 +379,7 @@ def test_a_further_message_does_not_pass_for_a_fix(tmp_path: Path) -> None:
 def test_a_saved_search_goes_on_and_belongs_to_the_option(bully, tmp_path: Path) -> None:
     assert not bully["protocol"].check(budget=Budget(states=900), save=tmp_path).complete
     found = bully["protocol"].check(save=tmp_path)
-    assert (found.complete, found.states, found.notes) == (True, 2_250, ())
+    assert (found.complete, found.states, len(found.notes)) == (True, 2_250, 1)
     with pytest.raises(ModelError, match="name another folder"):
         bully["asynchronous"].check(save=tmp_path)
 

@@ -5,7 +5,10 @@ from dataclasses import dataclass
 from itertools import permutations
 from pathlib import Path
 
+import itf_py
 import pytest
+from drawn_protocols import DrawnProtocol
+from soaking import seed_range
 
 from poqi import Process, Protocol, timer
 from poqi_core.runs.possible_events import DepartureError
@@ -111,6 +114,86 @@ def test_states_in_the_file_are_values(tmp_path: Path) -> None:
         "log": [{"#tup": ["opened", "1.5"]}],
     }
     assert write_own(trace) == path.read_text("utf-8")
+
+
+def has_only_forms_of_itf(value) -> bool:
+    if isinstance(value, dict):
+        if "#bigint" in value:
+            return value["#bigint"].lstrip("-").isdigit()
+        value = list(value.values())
+    if isinstance(value, list):
+        return all(map(has_only_forms_of_itf, value))
+    return isinstance(value, str | bool)
+
+
+def test_none_is_written_in_a_form_of_itf_and_null_still_opens(tmp_path: Path) -> None:
+    class Term(int):
+        def __str__(self):
+            return "a term"
+
+    class Odd(Door):
+        def start(self):
+            super().start()
+            self.log = None, [None], {None: {None}}, Term(3), "None", ()
+
+    path, protocol = tmp_path / "crowd.itf.json", made(Odd, Person)
+    saved(protocol, path)
+    text = path.read_text("utf-8")
+    states = json.loads(text)["states"]
+    assert all(has_only_forms_of_itf(state["values"]) for state in states)
+    none, *others = itf_py.value_from_json(states[0]["values"])["odd 0"].log
+    assert (others[0], *others[2:]) == ([none], 3, "None", ())
+    assert none not in others
+    path.write_text(text.replace('{"tag": "NoneType", "value": "U_OF_UNIT"}', "null"))
+    assert "null" in path.read_text()
+    protocol.replay(own_from_text(path.read_text()).run, "two inside")
+
+
+@pytest.mark.parametrize(
+    "seed",
+    [1, 6, *(pytest.param(it, marks=pytest.mark.slow) for it in seed_range(7, 300, first=7))],
+)
+def test_each_trace_of_a_drawn_protocol_fails_on_it(seed: int, tmp_path: Path) -> None:
+    drawn, path = DrawnProtocol(seed, tmp_path), tmp_path / "run.itf.json"
+    drawn.settings["synchronous"] = seed % 4 == 3
+    drawn.properties["settles"]["same"] = lambda all: all[0].value == all[-1].value
+    for one in drawn.protocol().check().results:
+        if one.run is None:
+            continue
+        path.write_text(write_own(OwnTrace(one.run, one.name, "", "")), encoding="utf-8")
+        for state in json.loads(path.read_text("utf-8"))["states"]:
+            assert has_only_forms_of_itf({**state, "#meta": ""})
+        # With a further attribute the run no longer replays word for word.
+        for extra in "", "self.unused = 0":
+            with pytest.raises(AssertionError, match="still violates"):
+                drawn.protocol(extra=extra).assert_fixed(path)
+
+
+@pytest.mark.parametrize("name", ["has", "has_heard"])
+def test_a_crash_during_the_start_is_followed(name: str, tmp_path: Path) -> None:
+    def broadcast(name: str, *, relays: bool = False) -> Protocol:
+        class Node(Process):
+            def start(self):
+                setattr(self, name, self.me == 0)
+                if self.me == 0:
+                    self.send(self.others, "news")
+
+            def receive(self, sender, message):
+                if relays and not getattr(self, name):
+                    self.send(self.others, "news")
+                setattr(self, name, True)
+
+        def agree(all):
+            return len({getattr(one, name) for one in all if not one.crashed}) == 1
+
+        faults = {"crashes": 1, "restarts": False, "mid_step_crashes": True}
+        return Protocol([Node] * 3, settles={"all or none": agree}, network="once", **faults)
+
+    path = tmp_path / "run.itf.json"
+    saved(broadcast("has"), path)
+    with pytest.raises(AssertionError, match="still violates"):
+        broadcast(name).assert_fixed(path)
+    broadcast(name, relays=True).assert_fixed(path)
 
 
 @dataclass(frozen=True, slots=True)

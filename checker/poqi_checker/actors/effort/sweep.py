@@ -58,6 +58,7 @@ class Sweep(RacingMethod, Generic[Kind]):
     """The searches of all choices of faulty processes, which share their lies.
 
     Attributes:
+        may_have_help: whether another method may answer for all runs.
         may_be_proved, goal_names: what a proof, and searches that stop at a goal, may decide.
     """
 
@@ -74,7 +75,8 @@ class Sweep(RacingMethod, Generic[Kind]):
         self.has_liars = any(runs.faults.lying for runs in choices)
         self.is_saved = folder is not None
         can_be_proved = all(runs.can_be_proved_by_splitting for runs in choices)
-        self.may_be_proved = engine == "auto" and not self.is_saved and can_be_proved
+        self.may_have_help = engine == "auto" and not self.is_saved
+        self.may_be_proved = self.may_have_help and can_be_proved
         self.goal_names = choices[0].goal_names if engine == "auto" and not self.has_liars else ()
         self._queue = deque(choices)
         self._round: _Round[Kind] | None = None

@@ -4,11 +4,12 @@ Turns are measured in counted work (:class:`.Shares`), so the answer does not de
 """
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from contextlib import closing
 from dataclasses import replace
 from typing import Generic
 
+from poqi_checker.actors.effort.asynchronous_turns import AsynchronousCheck
 from poqi_checker.actors.effort.goal_turns import GoalSearch, with_goals
 from poqi_checker.actors.effort.method import (
     Advanced,
@@ -44,11 +45,13 @@ class CheckTurns(Generic[Kind]):
         with_whole: Callable[[], Sweep[Kind]] | None,
         random_runs: CheckRuns,
         budget: Budget,
+        asynchronous: AsynchronousCheck | None = None,
     ) -> None:
         """Prepare a check.
 
         ``with_whole`` makes the same searches for liars that only repeat whole messages.  They give
-        the verdicts if those of ``sweep`` take far longer.
+        the verdicts if those of ``sweep`` take far longer.  A synchronous protocol also has an
+        ``asynchronous`` check.
         """
         self._sweep, self._with_whole, self._budget = sweep, with_whole, budget
         self._shares = shares = budget.shares
@@ -59,6 +62,9 @@ class CheckTurns(Generic[Kind]):
             "proof": [self._proof] if sweep.may_be_proved else [],
             "goals": [GoalSearch(name, sweep.choices, budget) for name in sweep.goal_names],
         }
+        self._asynchronous = asynchronous
+        if asynchronous is not None and sweep.may_have_help:
+            possible["proof"].append(asynchronous)
         self._methods = [it for name in possible if name in shares.methods for it in possible[name]]
         if sweep.has_liars:  # Random runs tell lies that no search has, so they begin.
             self._random.credit = shares.random_first_with_liars
@@ -72,10 +78,22 @@ class CheckTurns(Generic[Kind]):
 
     def findings(self) -> Findings:
         """Check all runs for each choice of faulty processes, and return the verdicts."""
+        turns, has_raced = self.turns(), self._asynchronous in self._methods
+        try:
+            while True:
+                next(turns)
+        except StopIteration as end:
+            found: Findings = end.value
+        if self._asynchronous is None:
+            return found
+        return self._asynchronous.added_to(found, has_raced=has_raced)
+
+    def turns(self) -> Generator[Outcome, None, Findings]:
+        """Yield the outcome of each turn, and return the verdicts."""
         with closing(self._random):
             while self._goes_on():
                 method = max(filter(self._share, self._methods), key=lambda one: one.credit)
-                match self._take_turn(method):
+                match outcome := self._take_turn(method):
                     case Paused():
                         pass
                     case Advanced():
@@ -93,9 +111,12 @@ class CheckTurns(Generic[Kind]):
                         self._fall_back_on(findings, method)
                 self._narrow_if_decided()
                 self._add_whole_if_due()
+                yield outcome
         return self._without_answer()
 
     def _goes_on(self) -> bool:
+        if self._asynchronous is not None and self._asynchronous.answers_all:
+            return False
         # Where there are searches, the other methods only help them.
         has_searches = "searches" in self._shares.methods
         leading = [one for one in self._methods if isinstance(one, Sweep) or not has_searches]
@@ -111,7 +132,9 @@ class CheckTurns(Generic[Kind]):
             share = shares.stalled / shares.advancing
         elif method is self._proof and not sweep.has_liars:
             share = 0 if is_short else shares.proof_without_liars
-        elif isinstance(method, Proof | GoalSearch) and is_early:
+        elif method is self._asynchronous and not sweep.has_liars:
+            share = 0 if is_short else 1
+        elif isinstance(method, Proof | GoalSearch | AsynchronousCheck) and is_early:
             share = 0
         if not self._has_stalled(method):
             return share * shares.advancing if method.advanced_at else share

@@ -35,7 +35,7 @@ class Judge:
             abstract = settings.abstraction
             refinement = None if abstract is None else Refinement(abstract, self._observer, {})
             self.history = TransitAndHistoryRules(
-                settings.network, settings.histories, (), refinement
+                settings.network, settings.histories, {}, refinement
             )
 
     def _liveness(

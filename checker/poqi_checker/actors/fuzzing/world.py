@@ -179,7 +179,9 @@ class World:
         return self._waits(step) and any(self.awaited_steps())
 
     def _waits(self, step: RandomStep) -> bool:
-        return self.rules.network.is_synchronous and step.stimulus.event(step.process).is_timer
+        return self.rules.network.waits(
+            self.rules.handlers.kinds[step.process], step.stimulus.timer
+        )
 
     def is_news(self, result: Result) -> bool:
         """Return whether a result sends something that changes what can arrive."""

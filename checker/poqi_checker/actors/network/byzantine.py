@@ -298,6 +298,8 @@ class _LiveRun:
         self._processes = [self._started(number) for number in range(len(self._kinds))]
         for process in filter(self._is_within, self._processes):
             self._send(process)
+        anytime = [(me, it) for me, it in timers if not network.waits(self._kinds[me], it)]
+        all_wait = network.is_synchronous and not network.has_requests
         for _ in range(_STEPS):
             if self.parts > _MOST_PARTS:
                 return
@@ -305,10 +307,10 @@ class _LiveRun:
                 loads = Counter((recipient, packet.sender) for recipient, packet in transit)
                 if max(loads.values(), default=0) > network.capacity:
                     return
-            if transit and (network.is_synchronous or random.random() > haste):
+            if transit and (all_wait or random.random() > haste):
                 self._deliver()
             elif timers:
-                self._expire(*random.choice(timers))
+                self._expire(*random.choice(anytime if transit else timers))
 
     def _deliver(self) -> None:
         index = self._random.randrange(len(self._transit))

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import NamedTuple, TypeAlias
 
+from poqi_checker.actors.processes.process import Process, is_timeout
 from poqi_checker.system import ModelError
 
 
@@ -54,13 +55,15 @@ class NetworkKind:
         name: one of :data:`NETWORKS`.
         capacity: the maximum number of messages in transit from one process to another.  Runs that
             exceed it are not explored further.  Ignored if ``name`` is "repeats".
-        is_synchronous: whether timers wait for the messages between correct processes.
+        is_synchronous: whether timeouts wait for the messages between correct processes.
+        has_requests: whether the protocol also has timers that do not wait.
     """
 
     name: str = "repeats"
     loses: bool = False
     capacity: int = CAPACITY
     is_synchronous: bool = False
+    has_requests: bool = False
 
     @property
     def arrives_once(self) -> bool:
@@ -96,7 +99,12 @@ class NetworkKind:
                 "; synchronous: a timer fires only when no message between correct processes is on "
                 f"its way{'' if self.arrives_once else ' to its first arrival'}"
             )
+            timers += ", but a request comes at any time" if self.has_requests else ""
         return f"messages arrive {NETWORKS[self.name]}{room}{lost}{timers}"
+
+    def waits(self, kind: type[Process], timer: str) -> bool:
+        """Return whether an event of a process is a timer that waits for messages."""
+        return self.is_synchronous and is_timeout(kind, timer)
 
     def awaited(self, transit: Transit, crashed: Collection[int]) -> Transit:
         """Return the messages for which timers wait; none from or to ``crashed`` is among them."""
@@ -167,7 +175,9 @@ class NetworkKind:
         return self.arrives_once and any(pairs.count(pair) > self.capacity for pair in set(pairs))
 
 
-def chosen_network(name: str, capacity: int, *, loses: bool, synchronous: bool) -> NetworkKind:
+def chosen_network(
+    name: str, capacity: int, *, loses: bool, synchronous: bool, has_requests: bool = False
+) -> NetworkKind:
     """Validate a user's network settings, and return them as a :class:`NetworkKind`.
 
     ``capacity`` is the maximum number of messages in transit from one process to another.
@@ -184,7 +194,7 @@ def chosen_network(name: str, capacity: int, *, loses: bool, synchronous: bool) 
         raise ModelError(f"capacity must be at least 1, not {capacity}")
     if synchronous not in (True, False):
         raise ModelError(f"synchronous must be True or False, not {synchronous!r}")
-    return NetworkKind(name, loses, capacity, synchronous)
+    return NetworkKind(name, loses, capacity, synchronous, has_requests)
 
 
 def too_many_in_transit(capacity: int) -> str:

@@ -16,7 +16,7 @@ from typing import TypeVar
 
 from poqi_checker.actors.processes.errors import line_of_function, suggestion
 from poqi_checker.actors.processes.observation import AttributeTracker
-from poqi_checker.actors.processes.process import Packet, Process, timer_methods
+from poqi_checker.actors.processes.process import Packet, Process, is_timeout, timer_methods
 from poqi_checker.actors.processes.state import START, message_kind_as_text
 from poqi_checker.actors.processes.text import value_as_text
 from poqi_checker.system import Event, Message, ModelError, Shown, State, System
@@ -206,6 +206,16 @@ def idle_timers(
                     )
 
 
+def waiting_timers(kinds: Iterable[type[Process]]) -> Iterator[str]:
+    """Yield a warning that names the timers that wait in a synchronous protocol."""
+    timers = ((kind, name) for kind in kinds for name in timer_methods(kind))
+    if names := [f"{kind.__name__}.{name}" for kind, name in timers if is_timeout(kind, name)]:
+        yield (
+            f"{joined(names)} waited until no message between correct processes was on its way; "
+            "above a request, which can come at any time, write @timer(request=True)"
+        )
+
+
 def ignored_messages(
     kinds: Sequence[type[Process]], sent: Collection[Packet], effective: Collection[Packet]
 ) -> Iterator[str]:
@@ -213,13 +223,14 @@ def ignored_messages(
     without_receive = dict[type[Process], str]()
     ignored, nowhere = dict[str, None](), dict[str, None]()
     known = {message_kind_as_text(packet.message) for packet in effective}
+    addressed = {message_kind_as_text(packet.message) for packet in sent if packet.to}
     for packet in sent:
         name = message_kind_as_text(packet.message)
         listening = [kinds[one] for one in packet.to if hasattr(kinds[one], "receive")]
         for one in packet.to:
             if kinds[one] not in listening:
                 without_receive.setdefault(kinds[one], name)
-        if not packet.to:
+        if name not in addressed:
             nowhere[name] = None
         elif listening and name not in known:
             ignored[name] = None

@@ -1,6 +1,7 @@
 """The ``Process`` base class for a custom protocol: send, sign, choose, timers, record."""
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
+from functools import partial
 from typing import NamedTuple, TypeVar, cast
 
 from poqi_checker.actors.processes.attributes import frozen_message
@@ -176,22 +177,26 @@ class Process:
         return options[option]
 
 
-def timer(method: Method | None = None, **times: object) -> Method:
+def timer(method: Method | None = None, *, request: bool = False, **times: object) -> Method:
     """Mark a method as a timer, which can run at any time; use as the decorator ``@timer``.
 
-    A timer can model a timeout or a user's request, for example.
+    A timer models a timeout, or with ``@timer(request=True)`` something that comes from outside,
+    such as a user's request.  The two differ only in a ``synchronous`` protocol: there a timeout
+    waits for the messages on their way, and a request does not.
 
     Raises:
         ModelError: the decorator was given a duration, which timers do not have.
     """
+    if not isinstance(request, bool):
+        raise ModelError(f"request must be True or False, not {request!r}")
     if method is None and not times:
-        return cast("Method", timer)  # The user wrote @timer() in place of @timer.
+        return cast("Method", partial(timer, request=request))
     if not callable(method):
         raise ModelError(
             "@timer takes no duration, as a timer can expire at any moment; write it without "
-            "arguments"
+            "arguments, or with request=True"
         )
-    method.__dict__["is_timer"] = True
+    method.__dict__.update(is_timer=True, is_request=request)
     return method
 
 
@@ -200,6 +205,12 @@ def timer_methods(kind: type[Process]) -> tuple[str, ...]:
     return tuple(
         name for name in dir(kind) if getattr(getattr(kind, name, None), "is_timer", False)
     )
+
+
+def is_timeout(kind: type[Process], name: str) -> bool:
+    """Return whether ``name`` is a timer that is no request, and so can wait for messages."""
+    method = getattr(kind, name, None)
+    return getattr(method, "is_timer", False) and not getattr(method, "is_request", False)
 
 
 def initial_attributes(one: Process) -> dict[str, object]:

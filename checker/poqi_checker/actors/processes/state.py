@@ -58,11 +58,6 @@ class ProcessEvent(NamedTuple):
         return self.lost or self.cut or self.timer in (RESTART, CRASH)
 
     @property
-    def is_timer(self) -> bool:
-        """True if the event is a method with :func:`.timer`."""
-        return self.packet is None and self.timer not in _EVENTS
-
-    @property
     def must_happen(self) -> bool:
         """True if the event must eventually happen if it stays enabled (weak fairness).
 

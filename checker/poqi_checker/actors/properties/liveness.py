@@ -116,11 +116,14 @@ class AllLivenessResults(NamedTuple, Generic[Event]):
         unknown: the names of the properties that only a run beyond the bounds could violate.
         idle: the names of the ``leads_to`` properties that hold vacuously, because their cause is
             never true.
+        locked: the names of the properties that are pending in a time lock
+            (:mod:`.waiting_events`).
     """
 
     exploration: Exploration[Event]
     unknown: frozenset[str]
     idle: frozenset[str]
+    locked: frozenset[str] = frozenset()
 
 
 _CAUSE, _EFFECT = "cause of ", "effect of "
@@ -210,7 +213,7 @@ def check_liveness(
         cause = None if wanted.cause is None else condition(_CAUSE + name)
         return states.find_missing_effect(cause, effect)
 
-    unknown, idle = set[str](), set[str]()
+    unknown, idle, locked = set[str](), set[str](), set[str]()
     # The work of a large search would depend on the engine, and its states are counted already.
     budget.counts_work = not search.is_large
     try:
@@ -235,8 +238,10 @@ def check_liveness(
                     on_violation(run)
                 elif result.beyond:
                     unknown.add(name)
+                elif result.is_locked:
+                    locked.add(name)
     except ExhaustedError:
         found = found._replace(complete=False)
     finally:
         budget.counts_work = True
-    return AllLivenessResults(found, frozenset(unknown), frozenset(idle))
+    return AllLivenessResults(found, frozenset(unknown), frozenset(idle), frozenset(locked))

@@ -20,6 +20,9 @@ BEYOND = "some run leaves the bounds; what happens beyond was not explored"
 LEAVES_BOUNDS = "some run leaves the bounds"
 """Reason for an undetermined verdict when a violation could lie beyond the bounds."""
 
+TIME_STANDS_STILL = "in some run the messages never cease, so that a timer waits forever"
+"""Reason for an undetermined verdict if synchrony leaves a run no fair way to go on."""
+
 NOT_REPEATED = "a run diverges on live objects"
 """Reason for an undetermined verdict if a search has not seen all that a step depends on."""
 

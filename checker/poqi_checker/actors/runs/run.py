@@ -81,8 +81,8 @@ class CommonPart(Protocol[State, Event, Message, Shown, Seen]):
         """
         ...
 
-    def waits(self, event: Event) -> bool:
-        """Return whether ``event`` cannot happen while the shared state :meth:`delays` it."""
+    def waits(self, delivery: ProcessDelivery[Event]) -> bool:
+        """Return whether a step cannot happen while the shared state :meth:`delays` it."""
         ...
 
     def delays(self, states: Sequence[State]) -> bool:
@@ -166,6 +166,7 @@ class SingleRun(
         self._sent_in: dict[int, int] = {}
         """Message number -> number of the first step that sent the message."""
         self._lies: dict[int, tuple[list[Event], Listener[State, Event] | None]] = {}
+        self._timers_wait = True
         self.told_steps: tuple[ToldStep, ...] = ()
         self.taken: tuple[tuple[int, Event, Outcome[State, Message, Shown]], ...] = ()
         self._past = [self.states]
@@ -255,14 +256,14 @@ class SingleRun(
         event = with_short_signatures(told.event)
         return StepText(f"at {told.process}", event, list(map(with_short_signatures, outcome)))
 
-    def is_delayed(self, event: Event) -> bool:
-        """Return whether ``event`` is a timer that has to wait for a message now."""
-        common = self._common
-        return common is not None and common.waits(event) and common.delays(self.states)
+    def is_delayed(self, delivery: ProcessDelivery[Event]) -> bool:
+        """Return whether a step is a timer that has to wait for a message now."""
+        common = self._common if self._timers_wait else None
+        return common is not None and common.waits(delivery) and common.delays(self.states)
 
     def _take(self, delivery: ProcessDelivery[Event]) -> ToldStep | None:
         system, (process, event) = self._system, delivery
-        if self.is_delayed(event):
+        if self.is_delayed(delivery):
             return None
         needed = [self._messages.number(message) for message in system.needs(event)]
         if any(message not in self._sent_in for message in needed):
@@ -418,18 +419,28 @@ class SingleRun(
                 (owed if has_effect else idle).add(self._occurrence(delivery))
         return owed - idle
 
-    def _due_timers(self) -> set[int] | None:
-        """Return the timers among :meth:`_due_events` that wait; None if they have to wait now."""
-        common = self._common
-        if common is None or common.delays(self.states):
-            return None
-        timers = {
-            self._occurrence(ProcessDelivery(process, event))
-            for process in self._places
-            for event in self._system.events(process, ())
-            if common.waits(event)
-        }
-        return timers and timers & self._due_events()
+    def _due_timers(self) -> set[int]:
+        """Return the timers that wait for messages, and would be due if they did not."""
+        common, hasty = self._common, self.fork()
+        if common is None:
+            return set()
+        steps = (
+            ProcessDelivery(one, it) for one in self._places for it in self._system.events(one, ())
+        )
+        timers, hasty._timers_wait = set(map(self._occurrence, filter(common.waits, steps))), False
+        return timers and timers & hasty._due_events()
+
+    @staticmethod
+    def _starved(cycle: "Sequence[SingleRun[State, Event, Message, Shown, Seen]]") -> set[int]:
+        """Return the timers that are due in a cycle whenever they need not wait.
+
+        If they always must, time stands still, and all states count (:mod:`.waiting_events`).
+        """
+        counted = [it for it in cycle if not (it._common and it._common.delays(it.states))] or cycle
+        due = counted[0]._due_timers()
+        for run in counted[1:]:
+            due = due and due & run._due_timers()
+        return due
 
     def _occurrence(self, delivery: ProcessDelivery[Event]) -> int:
         """Return a number that is shared by all branches of the same nondeterministic choice.
@@ -469,7 +480,7 @@ class SingleRun(
         """
         run, made = self.fork(), set(map(self._occurrence, cycle))
         owed: set[int] | None = None
-        starved: set[int] | None = None
+        passed = list[Self]()
         for number, delivery in enumerate(cycle or (None,)):
             is_judged = not number or not run._pending.must_settle(name)
             if (is_judged and name not in run.violated_at_end()) or not run.is_in_scope():
@@ -477,12 +488,13 @@ class SingleRun(
             if owed is None or owed - made:
                 here = run._due_events()
                 owed = here if owed is None else owed & here
-            if starved != set() and (timers := run._due_timers()) is not None:
-                starved = (timers if starved is None else starved & timers) - made
+            passed.append(run.fork())
             if delivery is not None:
                 if not run.take(delivery) or (run._common is None and run.told_steps[-1].sends):
                     return False
-        return not (starved or (owed or set()) - made) and run._whole_state == self._whole_state
+        if (owed or set()) - made or run._whole_state != self._whole_state:
+            return False
+        return not self._starved(passed) - made
 
     def told(self) -> ToldRun:
         """Return a description of the run so far."""

@@ -227,7 +227,9 @@ class _RandomScript:
         active = [one for one in self._memories if one not in stopped]
         copies = [it for it in self._network.deliverable(self._transit) if it[1] not in stopped]
         again = [] if self._network.arrives_once else self._arrived
-        timers = [] if self._network.awaited(self._transit, stopped) else self._timers
+        timers, kinds = self._timers, self._caller.kinds
+        if self._network.awaited(self._transit, stopped):
+            timers = [(me, it) for me, it in timers if not self._network.waits(kinds[me], it)]
         pools: Mapping[str, tuple[float, Sequence[object]]] = {
             "message": (1, copies),
             "again": (_RARE, [it for it in again if it.recipient not in stopped]),

@@ -143,7 +143,7 @@ def _arranged(network: NetworkKind, copies: Iterable[MessageCopy]) -> Transit:
 
 
 class _SynchronousNetwork:
-    """All messages in transit; it offers the timers while none between correct processes is."""
+    """All messages in transit; it offers the timeouts while none between correct processes is."""
 
     owners, judges = (), False
 
@@ -299,8 +299,12 @@ class ProtocolCells:
         self.coupling: Coupling[int, int, int, Seen, int] = Coupling(
             list(cells.values()),
             self._changes,
-            (lambda event: system.event(event).is_timer) if self._network.is_synchronous else None,
+            self._waits if self._network.is_synchronous else None,
         )
+
+    def _waits(self, index: int, event: int) -> bool:
+        kind = self._handlers.kind(self._processes[index])
+        return self._network.waits(kind, self._system.event(event).timer)
 
     @property
     def has_overflown(self) -> bool:

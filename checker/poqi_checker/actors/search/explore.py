@@ -38,7 +38,7 @@ from poqi_checker.actors.properties.liveness import (
 )
 from poqi_checker.actors.properties.refinement import Abstraction, Refinement
 from poqi_checker.actors.properties.safety import Condition, ConditionObserver, Conditions, Kind
-from poqi_checker.actors.runs.result import LEAVES_BOUNDS, Findings, ModelResult
+from poqi_checker.actors.runs.result import LEAVES_BOUNDS, TIME_STANDS_STILL, Findings, ModelResult
 from poqi_checker.actors.runs.run import RunSetup, repeat_while_learning, tell
 from poqi_checker.actors.search.coupling import GuardedProcesses, ProtocolCells
 from poqi_checker.actors.search.dead_messages import DeadMessages
@@ -256,7 +256,8 @@ class ProtocolRuns(Generic[Kind]):
         refinement = None
         if abstraction is not None:
             refinement = Refinement(abstraction, cast("ConditionObserver[Process]", observer), {})
-        return TransitAndHistoryRules(network, histories, system.processes, refinement)
+        kinds = {process: system.kind(process) for process in system.processes}
+        return TransitAndHistoryRules(network, histories, kinds, refinement)
 
     def observer_with(self, tracker: AttributeTracker) -> ConditionObserver[Kind]:
         """Return an observer of the ``never`` properties, whose reads ``tracker`` follows."""
@@ -517,8 +518,8 @@ class ProtocolRuns(Generic[Kind]):
         def explore(engine: str, budget: Budget) -> tuple[AllLivenessResults[int], int]:
             search = search_by(engine)
             found = search.explore(budget, budget.lengths(), on_violation)
-            checked = check_liveness(found, search, numbered, ends, budget, on_violation)
-            return checked, search.sent()
+            sent = search.sent()  # The check of fairness also tries timers that have to wait.
+            return check_liveness(found, search, numbered, ends, budget, on_violation), sent
 
         race = Race(engine, explore, reduces=False)
 
@@ -561,12 +562,14 @@ class ProtocolRuns(Generic[Kind]):
         system: HandlerSystem,
         budget: Budget,
     ) -> Iterator[ModelResult]:
+        reasons = dict.fromkeys(checked.locked, TIME_STANDS_STILL)
+        reasons |= dict.fromkeys(checked.unknown, LEAVES_BOUNDS)
         for name, wanted in liveness.items():
             result = ModelResult.of_search(
                 name,
                 budget.violated.get(name),
                 complete=checked.exploration.complete,
-                unknown=LEAVES_BOUNDS if name in checked.unknown else None,
+                unknown=reasons.get(name),
             )
             if result.verdict is Verdict.HOLDS:
                 vacuous = CAUSE_NEVER_TRUE if name in checked.idle else None

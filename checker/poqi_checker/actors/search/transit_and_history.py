@@ -5,7 +5,7 @@ A run has such a part if messages arrive only once, can be lost or delay timers,
 (:mod:`.coupling`).
 """
 
-from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from poqi_checker.actors.network.channels import MessageCopy, NetworkKind, Transit
@@ -42,14 +42,14 @@ class TransitAndHistoryRules:
         self,
         network: NetworkKind,
         histories: Histories,
-        receiving: Collection[int],
+        kinds: Mapping[int, type[Process]],
         refinement: Refinement[Process] | None = None,
     ) -> None:
         """Create the rules.
 
-        ``receiving`` contains the numbers of the honest processes; messages to liars are dropped.
+        ``kinds`` has the class of each honest process; messages to liars are dropped.
         """
-        self.network, self.histories, self._receiving = network, histories, receiving
+        self.network, self.histories, self.kinds = network, histories, kinds
         self.refinement = refinement
 
     @property
@@ -81,7 +81,7 @@ class TransitAndHistoryRules:
             MessageCopy(packet.sender, recipient, number)
             for number, packet in packets
             for recipient in packet.to
-            if recipient in self._receiving
+            if recipient in self.kinds
         )
 
     def history_after(
@@ -148,9 +148,9 @@ class TransitAndHistory(NamedTuple):
         public |= {number(it) for it in outcome.sends if isinstance(it.message, Publication)}
         return TransitAndHistory(rules, transit, history, public, crashed)
 
-    def waits(self, event: ProcessEvent) -> bool:
-        """Return whether ``event`` is a timer that waits for messages."""
-        return self.rules.network.is_synchronous and event.is_timer
+    def waits(self, delivery: ProcessDelivery[ProcessEvent]) -> bool:
+        """Return whether a step is a timer that waits for messages."""
+        return self.rules.network.waits(self.rules.kinds[delivery.process], delivery.event.timer)
 
     def delays(self, states: Sequence[ProcessState]) -> bool:
         """Return whether such timers must wait now."""
