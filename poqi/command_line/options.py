@@ -36,6 +36,15 @@ def readings_of(arguments: argparse.Namespace) -> Readings:
     Raises:
         CommandError: a reading is unknown, given twice, or not of the form NAME=VALUE.
     """
+    return with_changes(PROFILES[arguments.profile], changed_readings(arguments))
+
+
+def changed_readings(arguments: argparse.Namespace) -> dict[str, str]:
+    """Return name -> value for each ``--reading``.
+
+    Raises:
+        CommandError: a reading is unknown, given twice, or not of the form NAME=VALUE.
+    """
     changes: dict[str, str] = {}
     for text in arguments.reading:
         name, separator, value = text.partition("=")
@@ -50,9 +59,10 @@ def readings_of(arguments: argparse.Namespace) -> Readings:
             continue
         changes[name] = value
     try:
-        return with_changes(PROFILES[arguments.profile], changes)
+        with_changes(PROFILES[arguments.profile or "paper"], changes)
     except ReadingError as error:
         raise CommandError(f"{error}; poqi paper readings lists all readings") from None
+    return changes
 
 
 def readings_for_classes(arguments: argparse.Namespace) -> Readings:

@@ -1,5 +1,7 @@
 """Record a run as a trace, replay it, and report where the replay differs."""
 
+from collections.abc import Mapping
+
 from poqi_common.words import counted
 from poqi_core.properties import IN_TRACES, Property, property_named
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep
@@ -7,6 +9,7 @@ from poqi_core.runs.run import Run
 from poqi_core.version import __version__
 from poqi_traces.itf.migrations import unknown_settings_error
 from poqi_traces.ongoing import replay_steps
+from poqi_traces.other_rules import replay_under, with_other_rules
 from poqi_traces.poqi_run import PoqiRun, RecordedStep
 from poqi_traces.trace import Breach, Origin, Trace, TraceError
 
@@ -49,15 +52,63 @@ def record(
     return Trace(run, breach, origin, tuple(snapshots), own_property=own)
 
 
-def replay(trace: Trace) -> tuple[ExecutedStep, ...]:
+def replay(
+    trace: Trace,
+    *,
+    profile: str | None = None,
+    readings: Mapping[str, str] | None = None,
+    property: str | Property | None = None,
+) -> tuple[ExecutedStep, ...]:
     """Rerun the protocol on the events of ``trace``, and return the steps.
 
     A file lacks the function of a user's property, so only the states of such a run are compared.
 
+    With any of the options, the question is whether the same events still violate the property.
+    States may then differ from the file, and the steps end with the violation.
+
+    Args:
+        trace: the recorded run.
+        profile: other rules, such as ``literal``; by default those of the trace.
+        readings: changes to these rules, such as ``{"name_sample": "yes"}``.
+        property: another property, or its name; by default the one that the trace violates.
+
     Raises:
-        DepartureError: a state differs from the file, the recorded violation is not reproduced, or
-            an event is impossible.  The error names the step.
+        DepartureError: a state differs from the file, the violation is not reproduced, or an event
+            is impossible.  The error names the step, and says why.
+        ValueError: an option is unknown, or does not fit the run.
     """
+    if profile is None and not readings and property is None:
+        return _replay_as_recorded(trace)
+    run = with_other_rules(trace.run, profile, readings or {})
+    recorded = _replay_as_recorded(trace)
+    return replay_under(run, recorded, _property_for(trace, run, property))
+
+
+def _property_for(trace: Trace, run: Run, asked: str | Property | None) -> Property | None:
+    """Return the property to judge in ``run``, which is that of ``trace`` under other rules."""
+    if asked is None:
+        if trace.breach is None:
+            return None
+        if trace.lacks_function:
+            name = trace.breach.property
+            raise TraceError(f"the file lacks the function of {name}; name a property")
+        asked = trace.own_property or trace.breach.property
+    if isinstance(asked, str):
+        known = [entry.name for entry in IN_TRACES]
+        if asked not in known:
+            raise TraceError(f"there is no property {asked!r}; there are {', '.join(known)}")
+        asked = property_named(asked)
+    entry = asked.for_protocol(run.config)
+    if entry.of_evidence and not run.config.uses_evidence:
+        raise TraceError(f"{entry.name} is about evidence, which the published protocol lacks")
+    if entry.of_truth is not None and not run.truth:
+        raise TraceError(f"{entry.name} needs true labels, which only the trace of a witness has")
+    if entry.outcome == "median" and not run.config.decides_numbers:
+        raise TraceError(f"{entry.name} is about numbers, but the labels are classes")
+    return entry
+
+
+def _replay_as_recorded(trace: Trace) -> tuple[ExecutedStep, ...]:
     if trace.unknown_settings:
         raise DepartureError(0, unknown_settings_error(trace.unknown_settings))
     name = None if trace.breach is None or trace.lacks_function else trace.breach.property

@@ -1,0 +1,142 @@
+"""Ask a recorded run again: under other readings, or about another property.
+
+The nodes get the recorded events.  States may differ from the record; only the violation counts.
+A message is translated as far as the rules change its form: an honest node's message quotes the
+reward that the node has now, and a message names a sample if the rules want that.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from poqi_core.messages.events import Received
+from poqi_core.messages.message_content import with_value
+from poqi_core.messages.message_types import LABEL_MESSAGES, UNNAMED, Message
+from poqi_core.misbehaviour import without_reward
+from poqi_core.node.step_outputs import Conflicted, Decided, IgnoredEvent, Rejected, Send, Undecided
+from poqi_core.properties import Property
+from poqi_core.readings import profile_named, with_changes
+from poqi_core.runs.possible_events import DepartureError, ExecutedStep
+from poqi_core.runs.run import Delivery, Run
+from poqi_traces.poqi_run import PoqiRun
+from poqi_traces.text.names import in_own_names
+from poqi_traces.text.steps import delivery_in_words, message_in_words
+from poqi_traces.text.words import letter
+from poqi_traces.trace import TraceError
+
+
+class NotViolatedError(DepartureError):
+    """Nodes act as in the record up to its last step, but the property is not violated."""
+
+
+def with_other_rules(run: Run, profile: str | None, readings: Mapping[str, str]) -> Run:
+    """Return ``run`` with the rules of ``profile``, or else its own, changed by ``readings``.
+
+    Raises:
+        ValueError: the rules are unknown, contradict each other, or need another network.
+    """
+    rules = run.config.readings if profile is None else profile_named(profile)
+    changes = {name: str(value) for name, value in readings.items()}
+    config = replace(run.config, readings=with_changes(rules, changes))
+    if config.has_broadcast and run.network not in ("rounds", "lossy"):
+        raise TraceError("these rules need lock-step rounds, which the recorded run does not have")
+    return replace(run, config=config)
+
+
+def replay_under(
+    run: Run, recorded: Sequence[ExecutedStep], entry: Property | None
+) -> tuple[ExecutedStep, ...]:
+    """Take the ``recorded`` steps under the rules of ``run``, up to a violation of ``entry``.
+
+    A step that these rules make impossible is left out.
+
+    Raises:
+        DepartureError: the run does not violate ``entry``.  The error names the first step in which
+            a node acts differently than in the record, or else the last step.  Without ``entry``,
+            only such a step is an error.
+    """
+    ongoing = PoqiRun(run, [] if entry is None else [entry])
+    sent: dict[tuple[int, Message], Message] = {}
+    departure: DepartureError | None = None
+    for number, old in enumerate(recorded, 1):
+        if ongoing.violated():
+            break
+        try:
+            new = ongoing.perform(_translated(ongoing, old.delivery, sent))
+        except DepartureError as error:
+            difference: str | None = f"this cannot happen now: {error.reason}"
+        else:
+            sent |= {(new.delivery.node, _content(one)): one for one in _messages(new)}
+            difference = _difference(old, new)
+        if difference is not None and departure is None:
+            reason = f"{delivery_in_words(old.delivery, run)}; {difference}"
+            departure = DepartureError(number, in_own_names(reason, run))
+    if not ongoing.violated():
+        if departure is not None:
+            raise departure
+        if entry is not None:
+            raise NotViolatedError(len(recorded), _why_not_violated(ongoing, entry))
+    return tuple(ongoing.executed_steps)
+
+
+def _messages(step: ExecutedStep) -> Iterator[Message]:
+    return (output.message for output in step.outputs if isinstance(output, Send))
+
+
+def _content(message: Message) -> Message:
+    """Return a message without the fields that readings fill in differently."""
+    if not isinstance(message, LABEL_MESSAGES):
+        return message
+    return with_value(without_reward(message), "sample", UNNAMED)
+
+
+def _translated(
+    ongoing: PoqiRun, delivery: Delivery, sent: dict[tuple[int, Message], Message]
+) -> Delivery:
+    """Return a recorded event in the form that its message has under the rules of ``ongoing``."""
+    event, run = delivery.event, ongoing.run
+    if not isinstance(event, Received) or not isinstance(event.message, LABEL_MESSAGES):
+        return delivery
+    message: Message = event.message
+    if event.sender in run.running:
+        message = sent.get((event.sender, _content(message)), message)
+    elif event.message.sample == UNNAMED or not run.config.names_samples:
+        # A liar names the sample for which its receiver would count the message.
+        sample = run.config.named(ongoing.states[delivery.node].sample)
+        message = with_value(message, "sample", sample)
+    return delivery._replace(event=replace(event, message=message))
+
+
+def _deeds(step: ExecutedStep) -> Iterator[str]:
+    """Yield what a node concludes and sends in ``step``, in words that no reading changes."""
+    for output in step.outputs:
+        match output:
+            case Decided(sample, label):
+                yield f"decides {letter(label)} for sample {sample}"
+            case Rejected(view=view):
+                yield f"rejects view {view}"
+            case Conflicted(sample=sample):
+                yield f"declares sample {sample} a conflict sample"
+            case Undecided(sample=sample):
+                yield f"leaves sample {sample} undecided"
+            case Send(message=message):
+                yield f"sends {message_in_words(_content(message), step.delivery.node)}"
+
+
+def _difference(old: ExecutedStep, new: ExecutedStep) -> str | None:
+    """Say what a node does differently than in the record; None if others see no difference."""
+    node, first = old.delivery.node, new.outputs[0]
+    if isinstance(first, IgnoredEvent) and not isinstance(old.outputs[0], IgnoredEvent):
+        return f"node {node} now ignores it: {first.reason.value}"
+    before, after = list(_deeds(old)), list(_deeds(new))
+    changes = [f"no longer {deed}" for deed in before if deed not in after]
+    changes += [f"now {deed}" for deed in after if deed not in before]
+    return f"node {node} {', and '.join(changes)}" if changes else None
+
+
+def _why_not_violated(ongoing: PoqiRun, entry: Property) -> str:
+    """Say why a run that has taken all recorded steps does not violate ``entry``."""
+    following = next(ongoing.honest_steps(), None) if entry.when_stuck else None
+    if following is None:
+        return f"nodes send and decide the same as in the record, but {entry.name} is not violated"
+    goes_on = in_own_names(delivery_in_words(following, ongoing.run), ongoing.run)
+    return f"the run is not stuck where the record ends; a next step is: {goes_on}"
