@@ -163,6 +163,9 @@ class StepProgress(ProgressLine):
     def __call__(self, done: float, remark: str = "") -> None:
         """Show the number of steps done, and ``remark`` beside it."""
         self._remark = remark
+        if done < self._latest.done:  # The next task has begun.
+            self._latest = _DoneAt(perf_counter(), 0)
+            self._history = deque([self._latest])
         if done != self._latest.done:
             is_first, self._latest = not self._latest.done, _DoneAt(perf_counter(), done)
             # The first step includes start-up, so ignore it unless the steps are few and long.
@@ -191,10 +194,10 @@ class StepProgress(ProgressLine):
         if not self._total:
             return f"{int(self._latest.done):,} {self._unit}{self._remark}, {seconds:.0f} s"
         bar = f"{progress_bar(self._latest.done, self._total, self._unit)}{self._remark}"
-        left = self._left(seconds)
+        left = self.seconds_left(seconds)
         return f"{bar}, {seconds:.0f} s" if left is None else f"{bar}, {left:.0f} s left"
 
-    def _left(self, seconds: float) -> float | None:
+    def seconds_left(self, seconds: float) -> float | None:
         """Estimate the seconds left; return None if there were too few steps so far."""
         (since, before), (until, done) = self._history[0], self._latest
         if done <= before or self._total is None:

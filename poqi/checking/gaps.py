@@ -7,6 +7,7 @@ from poqi_checker.instance import pattern_text
 from poqi_checker.poqi_protocol.planner.delivery import delivery_assumption
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.question import Question
+from poqi_checker.verdict import Verdict
 from poqi_core.properties import OF_THE_PAPER
 from poqi_core.readings import PROFILES
 from poqi_core.runs.faults_and_networks import BYZANTINE
@@ -43,8 +44,13 @@ def unchecked(profile: str, question: Question) -> list[Gap]:
 
 
 def with_second_sample(profile: str, question: Question, result: PropertyResult) -> str | None:
-    """Return the command that tests a property for which one sample is too few; else None."""
-    if not result.needs_samples:
+    """Return the command that tests a property for which one sample is too few; else None.
+
+    The published protocol can break agreement with messages for another sample.
+    """
+    is_single = question.samples == 1 and not question.config.uses_evidence
+    is_unsure = is_single and result.name == "agreement" and result.verdict is Verdict.HOLDS
+    if not (result.needs_samples or is_unsure):
         return None
     network = _changed(
         ("--network", question.network, Question.network),

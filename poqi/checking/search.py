@@ -12,7 +12,7 @@ from poqi.checking.gaps import in_order_of_the_paper, unchecked, with_second_sam
 from poqi.checking.loading import this_command
 from poqi.checking.options import add_question_options, question_of, require_nodes, warnings_about
 from poqi.checking.printing import CheckReport, add_output_options, report_of_search
-from poqi.checking.scope import scope_of, table_of_scope
+from poqi.checking.scope import deciding_bounds, scope_of, table_of_scope
 from poqi.command_line.options import seconds, whole_number_from
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -178,7 +178,7 @@ def _report(
     rows = []
     for result in results:
         name = result.name
-        verdicts[name] = _verdict(answered, result, question.fault.adjective)
+        verdicts[name] = _verdict(question, answered, result)
         commands[name] = with_second_sample(profile, question, result)
         file = arguments.trace if name == first else None
         rows.append(_fields(result, traces.get(name), commands[name], file))
@@ -215,7 +215,7 @@ def _fields(
         "verdict": result.verdict.value,
         "vacuous": result.vacuous,
         "reason": result.reason,
-        "command": command,
+        "command": command if result.vacuous else None,
         "engine": result.engine,
         "steps": result.steps,
         "shortest": None if trace is None else result.shortest,
@@ -234,14 +234,15 @@ def _advice(commands: Mapping[str, str | None]) -> Iterator[str]:
             together.setdefault(command.rpartition(" --property ")[0], []).append(name)
     for command, names in together.items():
         options = "".join(f" --property {name}" for name in names)
-        yield from ["", f"for a verdict on {joined(names)}:", f"  {command}{options}"]
+        more = "" if names == ["validity"] else " with two samples"
+        yield from ["", f"for a verdict on {joined(names)}{more}:", f"  {command}{options}"]
 
 
-def _verdict(answer: QuestionResult, result: PropertyResult, adjective: str) -> str:
+def _verdict(question: Question, answer: QuestionResult, result: PropertyResult) -> str:
     """Describe the verdict on one property."""
     if result.vacuous:
         return f"vacuous: {result.reason}"
-    line = result.verdict.value
+    line, adjective = result.verdict.value, question.fault.adjective
     if result.verdict is Verdict.VIOLATED and result.predictions is not None:
         longer = "" if result.shortest else " (not necessarily a shortest run)"
         line += f" in {counted(result.steps or 0, 'step')}{longer}"
@@ -251,6 +252,8 @@ def _verdict(answer: QuestionResult, result: PropertyResult, adjective: str) -> 
         )
     elif result.reason is not None:
         line += f" ({result.reason})"
+    elif result.verdict is Verdict.HOLDS:
+        line = f"{line} {deciding_bounds(question)}".rstrip()
     elif answer.forbidden_step is not None:
         runs = counted(answer.random_runs, "random run")
         line += f" (the proof does not cover these rules; no violation in {runs})"

@@ -5,6 +5,8 @@ import shlex
 import pytest
 from check_command import refusal, report
 
+from poqi.main import main
+
 SMALL = "-n 2 -f 0 --predictions AA --views 1"
 
 
@@ -114,3 +116,15 @@ def test_a_low_level_model_is_checked_with_and_without_named_properties(tmp_path
     names = [result["property"] for result in report(shlex.quote(str(file)))["results"]]
     named = report(shlex.join([str(file), "--property", ",".join(names)]))["results"]
     assert [result["property"] for result in named] == names != []
+
+
+def test_a_verdict_for_one_sample_says_so_and_names_the_command_for_two(capsys) -> None:
+    question = "poqi check -n 4 -f 1 --views 1"
+    options = "--predictions ?AAB --property agreement,total-order --workers 1"
+    assert main([*question.split()[1:], *options.split()]) == 0
+    out = capsys.readouterr().out
+    assert "agreement    holds for one sample and 1 view\n" in out
+    assert (
+        "for a verdict on agreement and total-order with two samples:\n"
+        f"  {question} --predictions '?AAB,?AAB' --property agreement --property total-order\n"
+    ) in out

@@ -94,6 +94,16 @@ class Clock:
         progress.progress_times.begin()
 
 
+def test_a_search_of_counted_cases_estimates_its_rest(monkeypatch: pytest.MonkeyPatch) -> None:
+    clock, progress = Clock(monkeypatch, is_terminal=True), SearchProgress()
+    for total in 200, 100:  # One line can serve several questions.
+        for done in range(0, 50, 2):
+            clock.now += 1
+            progress.report(Progress(done, total, 1_000, 0, 0, 1024))
+        last = clock.shown.getvalue().rpartition("\r")[2]
+        assert f"48 of {total} cases, about {(total - 48) // 2} s left" in last
+
+
 @pytest.mark.parametrize(
     ("progress", "line"),
     [
