@@ -7,6 +7,7 @@ from enum import Enum
 from functools import cache
 from itertools import product
 
+from poqi_checker.symbolic.fingerprint import ReadLog
 from poqi_checker.symbolic.integers import Integers
 from poqi_checker.symbolic.source import UnsupportedError, check_plain
 from poqi_checker.symbolic.terms import (
@@ -43,6 +44,7 @@ from poqi_checker.symbolic.values import (
     as_mask,
     cases_of,
     class_of,
+    first_of,
     is_number,
     is_truth,
     leaves_of,
@@ -60,14 +62,22 @@ class Containers(Integers):
     Attributes:
         numbered: the classes of records whose tuples are compared by their numbers, as a
             :class:`.Vector` is.  That keeps formulas small, but a number says nothing of the items.
+        reads: what the results so far depend on.
         numbers: tuple -> its number, for those that have been given one.
     """
 
     def __init__(self, width: int) -> None:
         super().__init__(width)
-        self.check_plain = cache(check_plain)
+        self.reads = ReadLog()
+        self._check_plain = cache(check_plain)
+        self._is_in_block = False
         self.numbered: tuple[type, ...] = ()
         self.numbers: dict[Items, Int] = {}
+
+    def check_plain(self, cls: type, *allowed: str) -> None:
+        """Refuse a class with special methods of its own, apart from the ``allowed`` ones."""
+        self.reads.definitions.add(cls)
+        self._check_plain(cls, *allowed)
 
     # Iteration
 
@@ -83,7 +93,7 @@ class Containers(Integers):
             return Items(slots, set if any(one.cls is set for _, one in found) else tuple)
         if isinstance(x, Lazy):
             run, x.run = x.run, None
-            if run is None:
+            if run is None or x.serial < self.repeated_since:
                 raise UnsupportedError("uses an iterator twice")
             with self.without_effects():
                 return run()
@@ -119,6 +129,35 @@ class Containers(Integers):
         self.problem(or_(*blocks), "needs every item of a sequence that can have any length")
         return [(slot.there, slot.item) for slot in slots if slot.many is not True]
 
+    def has_any_length(self, slots: Sequence[ItemSlot]) -> bool:
+        """Return whether to treat a sequence as one block, rather than item by item.
+
+        Both are sound.  A sequence that has ``width`` single items before its block, such as a
+        range, is usually short, and the solver then shows that the block is empty.
+        """
+        blocks = sum(slot.many is True for slot in slots)
+        return blocks > 0 and len(slots) - blocks < self.width
+
+    def as_block(self, slots: Sequence[ItemSlot]) -> ItemSlot:
+        """Return a block that has the items of ``slots``, in any order and any number of times."""
+        cases: list[Case] = []
+        for at, slot in enumerate(slots):
+            is_last = not_(or_(*(later.there for later in slots[at + 1 :])))
+            cases.append((and_(slot.there, or_(is_last, fresh(is_bool=True))), slot.item))
+        return ItemSlot(or_(*(slot.there for slot in slots)), first_of(cases), True, fresh())
+
+    @contextmanager
+    def in_block(self) -> Iterator[None]:
+        """Run code on the one item of a block, in place of all its items."""
+        if self._is_in_block:  # Both loops would take the same one item.
+            raise UnsupportedError("nests two loops over sequences that can have any length")
+        self._is_in_block = True
+        try:
+            with self.repeated():
+                yield
+        finally:
+            self._is_in_block = False
+
     def fixed(self, x: Value) -> list[Value]:
         """Return the items of a sequence whose length is a constant."""
         singles = self.singles(x)
@@ -129,14 +168,14 @@ class Containers(Integers):
     @contextmanager
     def iterating(self, x: Value) -> Iterator[Items]:
         """Read all of ``x`` ahead, and refuse any change that CPython's iteration would see."""
-        seen, locked, self.seen = self.seen, self.locked, set()
-        try:
+        with self.watching() as read:
             contents = self.contents(x)
-            self.locked |= self.seen
+        locked = self.locked
+        self.locked |= read
+        try:
             yield contents
         finally:
-            seen |= self.seen
-            self.seen, self.locked = seen, locked
+            self.locked = locked
 
     def length(self, x: Value) -> Int:
         """Return ``len(x)``."""

@@ -1,5 +1,22 @@
 """Calls, expressions and statements.
 
+For example, take this function, with a symbolic integer ``x`` and the constant tuple ``(7, 8)``::
+
+    def pick(x, pair):
+        if x < 0:
+            return 0
+        return pair[x]
+
+The ``if`` splits the execution into two *paths*, and both are followed.  On the path ``x < 0`` the
+function returns 0.  On the path ``x >= 0`` it returns 7 if ``x == 0``, and otherwise 8; there, the
+index also records a *problem*, as Python would raise.  The paths meet again in one value::
+
+    result:   ite(x < 0, 0, ite(x == 0, 7, 8))
+    problem:  x >= 0 and x >= 2     "uses an index that is out of range"
+
+To prove that ``pick`` returns less than 9, z3 must refute ``problem or not result < 9``.  Here it
+finds ``x = 2``, unless a premise excludes that.
+
 The method ``_Name`` evaluates an ``ast.Name``, and so on.  A node without a method is outside the
 subset.  The method of a statement returns the condition under which the next statement runs.
 """
@@ -14,11 +31,12 @@ from enum import Enum
 from functools import cache, cached_property, partial
 from operator import attrgetter
 from types import FunctionType, MemberDescriptorType, ModuleType, NoneType, UnionType
+from typing import Protocol
 
 from poqi_checker.budget import check_budget
 from poqi_checker.symbolic import source
 from poqi_checker.symbolic.containers import DICTIONARIES
-from poqi_checker.symbolic.functions import MISSING, Functions
+from poqi_checker.symbolic.functions import MISSING, Appended, Functions
 from poqi_checker.symbolic.source import UnsupportedError, is_of_python, is_record
 from poqi_checker.symbolic.terms import Bool, and_, fresh, ite_bool, not_, or_, term, times
 from poqi_checker.symbolic.values import (
@@ -65,14 +83,32 @@ class _Spread:
     slots: list[ItemSlot]
 
 
+class Induction(Protocol):
+    """An invariant of one mutable object, which the rounds of a loop of any length may change."""
+
+    def covers(self, item: Value) -> bool:
+        """Return whether the loop whose block has this ``item`` may change the object."""
+
+    def one_round(self, run: Callable[[Value], None]) -> None:
+        """Let the object be any with the invariant, ``run`` the body on any item, and forget."""
+
+    def forget(self) -> None:
+        """Let the object be any that some further rounds could leave behind."""
+
+
 class Executor(Functions):
-    """Runs functions on symbolic values.  It must not outlive a change of the code."""
+    """Runs functions on symbolic values.  It must not outlive a change of the code.
+
+    Attributes:
+        induction: while it is set, a ``while`` loop has any number of rounds.
+    """
 
     def __init__(self, width: int) -> None:
         super().__init__(width)
-        self._depth, self._is_in_block, self._identities = 0, False, itertools.count()
+        self.induction: Induction | None = None
+        self._depth, self._identities = 0, itertools.count()
         self._lifted: dict[int, tuple[object, Value]] = {}
-        self.fields_of = cache(source.fields_of)
+        self._fields_of = cache(source.fields_of)
         self._methods = cache(self._method_for)
         self._signature = cache(_signature)
         self._definition = cache(source.definition_of)
@@ -81,6 +117,11 @@ class Executor(Functions):
             dataclasses.replace: lambda x, /, **changes: self._replace(x, changes),
             tuple.__new__: self._new_tuple,
         }
+
+    def fields_of(self, cls: type) -> tuple[str, ...]:
+        """Return the fields of a named tuple, or of a frozen data class that compares by them."""
+        self.reads.definitions.add(cls)
+        return self._fields_of(cls)
 
     def lift(self, x: object) -> Value:
         """Return an object of the program as a symbolic value."""
@@ -125,7 +166,10 @@ class Executor(Functions):
         if isinstance(x, Opaque) and name in x.attributes:
             return term(f"?{name}", x.number)
         if isinstance(x, ModuleType):
+            self.reads.attributes.add((x.__name__, name))
             return self.lift(vars(x)[name])
+        if x is itertools.chain and name == "from_iterable":
+            return itertools.chain.from_iterable
         if isinstance(x, type) and (x is tuple or issubclass(x, Enum) or name == "__name__"):
             return self.lift(getattr(x, name))
         if (method := self.method(x, name)) is not None:
@@ -147,7 +191,7 @@ class Executor(Functions):
             if type(member) is property:
                 return self.call(member.fget, [x], {})
             if type(member) is cached_property:
-                return self.call(member.func, [x], {})
+                return self._cached_property(x, member, name)
             if name == "_replace" and is_of_python(member):
                 return Native(lambda **changes: self._replace(x, changes))
             if isinstance(member, FunctionType):
@@ -155,6 +199,16 @@ class Executor(Functions):
             if not hasattr(member, "__get__") and not isinstance(x, Enum):
                 return self.lift(member)
         raise UnsupportedError(f"reads the attribute {name} of a {cls.__name__}")
+
+    def _cached_property(self, x: Value, member: "cached_property[object]", name: str) -> Value:
+        """Compute the value anew.  That equals CPython's stored one only if nothing can change."""
+        if not (isinstance(x, Struct) and x.cls.__dictoffset__ and _is_immutable(x)):
+            raise UnsupportedError(f"reads the cached_property {name} of an object that can change")
+        with self.without_effects():
+            value = self.call(member.func, [x], {})
+        if not _is_immutable(value):
+            raise UnsupportedError(f"reads the cached_property {name}, whose value can change")
+        return value
 
     def _replace(self, x: Value, changes: Mapping[str, Value]) -> Value:
         if not isinstance(x, Struct):
@@ -217,7 +271,8 @@ class Executor(Functions):
     ) -> Value:
         check_budget()
         code = function.__code__
-        definition = self._definition(code)
+        self.reads.definitions.add(function)
+        definition = self._definition(function)
         frame = _Frame(function, {name: Binding() for name in code.co_varnames + code.co_cellvars})
         for name, x in self._bind(self._signature(function), args, named).items():
             self.write(frame.cells[name], x)
@@ -338,10 +393,12 @@ class Executor(Functions):
     def _UnaryOp(self, node: ast.UnaryOp, frame: _Frame) -> Value:
         if isinstance(node.op, ast.Not):
             return not_(self._test(node.operand, frame))
-        x = self.integer(self._value(node.operand, frame))
-        if not isinstance(node.op, ast.USub):
-            raise UnsupportedError(f"uses the operator {type(node.op).__name__}")
-        return times(-1, x)
+        x = self._value(node.operand, frame)
+        if isinstance(node.op, ast.Invert):
+            return self.each(x, self.inverted)
+        if isinstance(node.op, ast.USub):
+            return times(-1, self.integer(x))
+        raise UnsupportedError(f"uses the operator {type(node.op).__name__}")
 
     def _BinOp(self, node: ast.BinOp, frame: _Frame) -> Value:
         return self._binary(node.op, self._value(node.left, frame), self._value(node.right, frame))
@@ -456,14 +513,8 @@ class Executor(Functions):
         def take(depth: int, slot: ItemSlot) -> Items:
             if slot.many is False:
                 return passing(depth, slot.item, slot.there)
-            if self._is_in_block:  # Both loops would take the same one item.
-                raise UnsupportedError("nests two loops over sequences that can have any length")
-            self._is_in_block = True
-            try:
-                with self.without_effects():
-                    made = passing(depth, slot.item, slot.there)
-            finally:
-                self._is_in_block = False
+            with self.in_block():
+                made = passing(depth, slot.item, slot.there)
             return Items([_of_block(slot, one) for one in made.slots], made.cls)
 
         def passing(depth: int, x: Value, there: Bool) -> Items:
@@ -606,9 +657,11 @@ class Executor(Functions):
         pass
 
     def _Return(self, node: ast.Return, frame: _Frame) -> Bool:
-        x = self._value(node.value, frame)
-        frame.returns.append((self.path, x))
+        self._return(self._value(node.value, frame), frame)
         return False
+
+    def _return(self, x: Value, frame: _Frame) -> None:
+        frame.returns.append((self.path, x))
 
     def _Assert(self, node: ast.Assert, frame: _Frame) -> None:
         with self.without_effects():  # Python can be told to skip assertions.
@@ -647,6 +700,8 @@ class Executor(Functions):
             return there
 
         with self.iterating(self._value(node.iter, frame)) as source:
+            if self.has_any_length(slots := self.slots(source)):
+                return self._for_any_length(node, self.as_block(slots), frame)
             return self._loop(node, [partial(begin, *one) for one in self.singles(source)], frame)
 
     def _While(self, node: ast.While, frame: _Frame) -> Bool:
@@ -658,8 +713,101 @@ class Executor(Functions):
             self.problem(and_(goes_on, *ran), f"loops more than {_MOST_ROUNDS} times")
             return False
 
+        if self.induction is not None:
+            return self._while_any_length(node, self.induction, frame)
         ran: list[Bool] = []
         return self._loop(node, [partial(begin, one) for one in range(_MOST_ROUNDS + 1)], frame)
+
+    # Loops of any length.  One round, from any values of the variables, stands for all rounds.
+
+    def _for_any_length(self, node: ast.For, block: ItemSlot, frame: _Frame) -> Bool:
+        """Run the body on any one item.  It may append to lists, set flags, and return constants.
+
+        Nothing that is known after the loop depends on that item, as each of the others may have
+        been the one that set a flag or left the loop.
+        """
+        flags = self._forget_variables(node, frame)
+        inner = _Frame(frame.function, frame.cells, frame.outer)
+        inner.jumps = {ast.Break: [], ast.Continue: []}
+        appended = self._any_round(node, block, inner)
+        if inner.yields:
+            raise UnsupportedError("yields in a loop over a sequence that can have any length")
+        _check_flags(flags)
+        self._forget_variables(node, frame)
+        for x, slots in appended.items():
+            if slots:
+                there = and_(block.there, fresh(is_bool=True))
+                self.extend(x, Items([self.as_block(slots)._replace(there=there)]))
+        goes_on: Bool = True
+        for _, x in inner.returns:
+            if not (x is None or type(x) in (bool, int, str) or isinstance(x, Enum)):
+                raise UnsupportedError("returns an item of a sequence that can have any length")
+            returns = and_(goes_on, block.there, fresh(is_bool=True))
+            self.under(returns, partial(self._return, x, frame))
+            goes_on = and_(goes_on, not_(returns))
+        breaks: Bool = False
+        if inner.jumps[ast.Break]:
+            breaks = and_(goes_on, block.there, fresh(is_bool=True))
+        finishes = and_(goes_on, not_(breaks))
+        return or_(breaks, and_(finishes, self._branch(finishes, node.orelse, frame)))
+
+    def _any_round(
+        self, node: ast.For, block: ItemSlot, frame: _Frame
+    ) -> dict[Mutable, list[ItemSlot]]:
+        """Run the body once, and return what it appends to older lists."""
+
+        def run(item: Value) -> None:
+            self._assign(node.target, item, frame)
+            self._branch(True, node.body, frame)
+
+        induction, outer = self.induction, self._appended
+        self.induction, self._appended = None, (appended := Appended(next(serials), {}))
+        try:
+            with self.watching() as read:
+                if induction is not None and induction.covers(block.item) and not self._is_in_block:
+                    with self.repeated():
+                        self.under(block.there, partial(induction.one_round, run))
+                else:
+                    with self.in_block():
+                        self.under(block.there, partial(run, block.item))
+        finally:
+            self.induction, self._appended = induction, outer
+        if not read.isdisjoint(appended.items):
+            raise UnsupportedError("reads a list to which a loop of any length appends")
+        return appended.items
+
+    def _while_any_length(self, node: ast.While, induction: Induction, frame: _Frame) -> Bool:
+        """Run one round, from any flags.  That the loop ever ends is not shown."""
+        if frame.function.__code__.co_flags & inspect.CO_GENERATOR:
+            raise UnsupportedError("has a loop of any length in a generator")
+        induction.forget()
+        flags = self._forget_variables(node, frame)
+        outer, frame.jumps = frame.jumps, {ast.Break: [], ast.Continue: []}
+        try:
+            with self.repeated():
+                test = self._test(node.test, frame)
+                # A path that reaches the end of the body stops: the next round is this one again.
+                self._branch(test, node.body, frame)
+            breaks = frame.jumps[ast.Break]
+        finally:
+            frame.jumps = outer
+        _check_flags(flags)
+        return or_(and_(not_(test), self._branch(not_(test), node.orelse, frame)), *breaks)
+
+    def _forget_variables(self, loop: ast.For | ast.While, frame: _Frame) -> list[Binding]:
+        """Unbind the variables that a loop assigns.  Flags get any value instead; return these."""
+        flags = []
+        for name in sorted(_assigned_in(loop) & frame.cells.keys()):
+            cell = frame.cells[name]
+            is_bound = any(path <= self.path for path, _ in cell.writes)
+            if is_bound and all(is_truth(x) for _, x in cell.writes):
+                self.write(cell, fresh(is_bool=True))
+                flags.append(cell)
+            else:
+                cell.writes.clear()
+        return flags
+
+    # Patterns
 
     def _Match(self, node: ast.Match, frame: _Frame) -> Bool:
         def from_here(at: int) -> Bool:
@@ -701,18 +849,25 @@ class Executor(Functions):
                 return len(items) == len(parts) and self._all_match(
                     parts, items, True, frame, bound
                 )
-            case ast.MatchClass(named, parts, [], _):
+            case ast.MatchClass(named, parts, keywords, keyword_parts):
                 fits = self.is_instance(x, cls := self._value(named, frame))
-                if cls in (int, bool, tuple):
-                    items = [x] if parts else []
-                else:
-                    names = (
-                        inspect.getattr_static(cls, "__match_args__")[: len(parts)] if parts else ()
-                    )
-                    found = self.under(fits, lambda: [self.attribute(x, name) for name in names])
-                    items = found[0][1] if found else []
-                return self._all_match(parts, items, fits, frame, bound)
+                found = self.under(fits, lambda: self._matched_parts(x, cls, len(parts), keywords))
+                items = found[0][1] if found else []
+                return self._all_match([*parts, *keyword_parts], items, fits, frame, bound)
         raise UnsupportedError(f"uses the pattern {ast.unparse(pattern)}")
+
+    def _matched_parts(
+        self, x: Value, cls: Value, positions: int, keywords: Sequence[str]
+    ) -> list[Value]:
+        """Return the values for the positional and keyword patterns of a class pattern."""
+        items, names = [], list(keywords)
+        if positions and cls in (int, bool, tuple):
+            items.append(x)  # The pattern of a built-in class matches the whole value.
+        elif positions:
+            names = [*inspect.getattr_static(cls, "__match_args__")[:positions], *keywords]
+        if len(set(names)) < len(names):
+            raise UnsupportedError("matches an attribute twice")
+        return items + [self.attribute(x, name) for name in names]
 
     def _all_match(
         self,
@@ -726,6 +881,31 @@ class Executor(Functions):
             found = self.under(fits, partial(self._matches, part, item, frame, bound))
             fits = or_(*(and_(*one) for one in found))
         return fits
+
+
+def _assigned_in(loop: ast.stmt) -> set[str]:
+    names = set()
+    for node in ast.walk(loop):
+        if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
+            names.add(node.id)
+        elif isinstance(node, ast.MatchAs) and node.name is not None:
+            names.add(node.name)
+    return names
+
+
+def _check_flags(flags: Iterable[Binding]) -> None:
+    """Refuse a round that leaves another value than the next round is assumed to begin with."""
+    for cell in flags:
+        if not (cell.writes and all(is_truth(x) for _, x in cell.writes)):
+            raise UnsupportedError("assigns something else than a truth value to a flag in a loop")
+
+
+def _is_immutable(x: Value) -> bool:
+    for leaf in leaves_of(x):
+        is_set = isinstance(leaf, Items) and leaf.cls is set
+        if is_set or isinstance(leaf, Mutable | Lazy | Native):
+            return False
+    return True
 
 
 def _has_star(patterns: Iterable[ast.pattern]) -> bool:

@@ -1,11 +1,13 @@
 """The built-in functions and methods of the subset."""
 
 import itertools
+import logging
 import typing
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from functools import partial
 from types import UnionType
+from typing import NamedTuple
 
 from poqi_checker.symbolic.containers import DICTIONARIES, Containers, unknown_in_block
 from poqi_checker.symbolic.source import UnsupportedError
@@ -48,6 +50,20 @@ from poqi_checker.symbolic.values import (
 MISSING = object()
 """An argument that was not given."""
 _LONGEST_RANGE = 1_000
+_LOG_CALLS = "critical", "debug", "error", "exception", "info", "log", "warning"
+"""The functions of ``logging``, and the methods of a logger, that write a line."""
+
+
+class Appended(NamedTuple):
+    """What a round of a loop of any length adds to lists that were made before the loop.
+
+    Attributes:
+        since: the serial number at the start of the round.
+        items: list -> the items that the round has added; the list gets them after the loop.
+    """
+
+    since: int
+    items: dict[Mutable, list[ItemSlot]]
 
 
 class Functions(Containers):
@@ -59,6 +75,7 @@ class Functions(Containers):
 
     def __init__(self, width: int) -> None:
         super().__init__(width)
+        self._appended: Appended | None = None
         self.natives: dict[object, object] = {
             abs: lambda x: ite_int(lt(n := self.integer(x), 0), times(-1, n), n),
             all: lambda x: not_(self._any(x, is_negated=True)),
@@ -82,7 +99,11 @@ class Functions(Containers):
             type: lambda x: self.each(x, class_of),
             zip: self._zip,
             Counter: self._counter,
+            itertools.chain: lambda *parts: self._chain(tuple_of(parts)),
+            itertools.chain.from_iterable: self._chain,
             itertools.pairwise: lambda x: Lazy(lambda: self._pairwise(x)),
+            logging.getLogger: lambda name=None: logging.root,  # All loggers are alike here.
+            **{getattr(logging, name): _no_effect for name in _LOG_CALLS},
         }
 
     def call(self, function: Value, args: Sequence[Value], named: Mapping[str, Value]) -> Value:
@@ -98,6 +119,9 @@ class Functions(Containers):
                 "bit_count": lambda: self.bit_count(x),
                 "bit_length": lambda: self.bit_length(x),
             }
+        elif type(x) in (logging.Logger, logging.RootLogger):
+            methods = dict.fromkeys(_LOG_CALLS, _no_effect)
+            methods["isEnabledFor"] = lambda level: fresh(is_bool=True)
         elif isinstance(x, Mutable) and x.cls in DICTIONARIES:
             methods = {
                 "get": lambda key, default=None: self.choose(
@@ -118,6 +142,7 @@ class Functions(Containers):
                     "copy": lambda: Mutable(list, self.path, self.slots(x)),
                     "extend": lambda items: self.extend(x, items),
                     "insert": lambda at, item: self._insert(x, at, item),
+                    "sort": partial(self._sort, x),
                 }
         return methods.get(name)
 
@@ -126,14 +151,32 @@ class Functions(Containers):
     def extend(self, x: Mutable, items: Value) -> None:
         """Do ``x.extend(items)``."""
         with self.iterating(items) as added:
+            if self._appended is not None and x.serial < self._appended.since:
+                self._appended.items.setdefault(x, []).extend(self.slots(added))
+                return
             here = self.changing(x)
             x.slots += [one._replace(there=and_(here, one.there)) for one in self.slots(added)]
 
     def _insert(self, x: Mutable, at: Value, item: Value) -> None:
-        is_sure = (self.known(one.there) is True and one.many is False for one in x.slots)
-        if not (type(at) is int and 0 <= at <= len([*itertools.takewhile(bool, is_sure)])):
-            raise UnsupportedError("inserts into a list at a variable place")
-        x.slots.insert(at, ItemSlot(self.changing(x), item))
+        here, index = self.changing(x), self.integer(at)
+        # The place is known if the index is the very term for the length of the first slots.
+        for place in range(len(x.slots) + 1):
+            if eq(index, self.length(Items(x.slots[:place], list))) is True:
+                x.slots.insert(place, ItemSlot(here, item))
+                return
+        raise UnsupportedError("inserts into a list at a variable place")
+
+    def _sort(self, x: Mutable, *, key: Value = None, reverse: Value = False) -> None:
+        here = self.changing(x)
+        # CPython empties the list while it sorts, so the key must not read it.
+        items = Items(self.slots(x))
+        with self.watching() as read:
+            ordered = self._sorted(items, key=key, reverse=reverse).slots
+        if x in read:
+            raise UnsupportedError("reads a list while it is being sorted")
+        slots = [one._replace(there=and_(not_(here), one.there)) for one in x.slots]
+        slots += [one._replace(there=and_(here, one.there)) for one in ordered]
+        x.slots = [one for one in slots if one.there is not False]
 
     def delete(self, x: Value, key: Value) -> None:
         """Do ``del x[key]``."""
@@ -148,6 +191,15 @@ class Functions(Containers):
     def _tuple(self, x: Value = "") -> Value:
         is_tuple = isinstance(x, Vector) or (isinstance(x, Items) and x.cls is tuple)
         return x if is_tuple else Items(self.slots(x))
+
+    def _chain(self, parts: Value) -> Lazy:
+        def run() -> Items:
+            slots = []
+            for there, inner in self.mapped(self.singles(parts), self.slots):
+                slots += [slot._replace(there=and_(there, slot.there)) for slot in inner]
+            return Items(slots)
+
+        return Lazy(run)
 
     def make_set(self, x: Value = "") -> Items:
         """Return ``set(x)``."""
@@ -312,6 +364,9 @@ class Functions(Containers):
     def _sorted(self, x: Value, *, key: Value = None, reverse: Value = False) -> Mutable:
         if not isinstance(reverse, bool):
             raise UnsupportedError("sorts in a variable direction")
+        x = self.contents(x)
+        if self.has_any_length(slots := self.slots(x, in_order=False)):
+            return Mutable(list, self.path, [self._sorted_block(slots, key)])
         ranked = self._ranked(x, key)
         leads = [rank if is_number(rank) else self.subscript(rank, 0) for _, rank, _ in ranked]
         if sum(type(lead) is int for lead in leads) >= self.width and not reverse:
@@ -333,6 +388,20 @@ class Functions(Containers):
             done = [(lt(at, total), one) for at, one in enumerate(result)]
         slots = [ItemSlot(has, _among(self.fixed(one)[1], ranked)) for has, one in done]
         return Mutable(list, self.path, slots)
+
+    def _sorted_block(self, slots: Sequence[ItemSlot], key: Value) -> ItemSlot:
+        """Sort any number of items: the order stays open, but no comparison may raise."""
+        with self.in_block():
+            ranks = [(slot.there, slot.item) for slot in slots]
+            if key is not None:
+                ranks = self.mapped(ranks, lambda item: self.call(key, [item], {}))
+            if not all(is_number(rank) for _, rank in ranks):
+                self.mapped(ranks, self._check_tuple_of_numbers)
+        return self.as_block(slots)
+
+    def _check_tuple_of_numbers(self, rank: Value) -> None:
+        if not (issubclass(class_of(rank), tuple) and all(map(is_number, self.fixed(rank)))):
+            raise UnsupportedError("sorts any number of items by other keys than integers")
 
     def _by_buckets(
         self, ranked: Sequence[tuple[Bool, Value, Value]], leads: Sequence[Value]
@@ -363,3 +432,7 @@ def _among(x: Value, ranked: Sequence[tuple[Bool, Value, Value]]) -> Value:
     whole = term("+", as_integer(x), 0)  # A sum, so that comparisons are not split by its cases.
     chosen = first_of([*((and_(there, eq(whole, item)), item) for there, item in cases), *cases])
     return term("+", as_integer(chosen), 0)
+
+
+def _no_effect(*args: Value, **named: Value) -> None:
+    """Stand in for a call that writes to a log.  Its arguments have been evaluated."""

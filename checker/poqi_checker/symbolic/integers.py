@@ -66,6 +66,12 @@ class Integers(Paths):
             return results[isinstance(op, ast.Mod)]
         raise UnsupportedError(f"uses the operator {type(op).__name__}")
 
+    def inverted(self, x: Value) -> Value:
+        """Return ``~x``, which is ``-1 - x``."""
+        if isinstance(x, Mask):
+            return Mask([not_(bit) for bit in x.bits], add(-1, times(-1, x.high)))
+        return add(-1, times(-1, as_integer(x)))
+
     def _bitwise(self, a: Value, b: Value, *, is_or: bool) -> Value:
         join = or_ if is_or else and_
         if is_truth(a) and is_truth(b):

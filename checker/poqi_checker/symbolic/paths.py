@@ -51,6 +51,8 @@ class Paths:
         """What a running loop has read ahead, so that its body must not change it."""
         self.frozen = -1
         """Mutable values with a lower serial number must not be changed."""
+        self.repeated_since = -1
+        """Iterators with a lower serial number are older than the code that is being repeated."""
 
     def known(self, condition: Bool) -> Bool:
         """Return True or False if the path plainly says so, or else ``condition``."""
@@ -145,6 +147,16 @@ class Paths:
         return and_(*(self.path - x.born))
 
     @contextmanager
+    def watching(self) -> Iterator[set[Binding | Mutable]]:
+        """Yield a set, which collects the variables and mutable values that are read meanwhile."""
+        outer, self.seen = self.seen, set()
+        try:
+            yield self.seen
+        finally:
+            outer |= self.seen
+            self.seen = outer
+
+    @contextmanager
     def without_effects(self) -> Iterator[None]:
         """Refuse changes in code that CPython runs at another time, or another number of times."""
         outer, self.frozen = self.frozen, next(serials)
@@ -152,3 +164,13 @@ class Paths:
             yield
         finally:
             self.frozen = outer
+
+    @contextmanager
+    def repeated(self) -> Iterator[None]:
+        """Run code once for any number of times, so it must leave alone all that is older."""
+        outer, self.repeated_since = self.repeated_since, next(serials)
+        try:
+            with self.without_effects():
+                yield
+        finally:
+            self.repeated_since = outer

@@ -1,30 +1,28 @@
 """The syntax of a running function, and whether a class behaves as the executor assumes.
 
 A file can be edited after its import, and a function can be replaced in memory.  So a source counts
-only if it compiles to the very code that runs.
+only if it compiles to the very code that runs, or if Python has stored that code for it.
 """
 
 import ast
 import dataclasses
+import importlib.util
 import inspect
 import linecache
 import sys
 import types
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from enum import Enum, EnumType
 from functools import lru_cache
-from typing import Generic, TypeAlias
+from pathlib import Path
+from typing import Any, Generic, TypeAlias
 
 Definition: TypeAlias = ast.FunctionDef | ast.Lambda
 
-_HARMLESS = (
-    "__annotate__",
-    "__annotate_func__",
-    "__doc__",
-    "__getstate__",
-    "__post_init__",
-    "__setstate__",
-)
+ANNOTATION_METHODS = "__annotate__", "__annotate_func__"
+"""The functions in which Python keeps type hints from 3.14 on."""
+_HARMLESS = (*ANNOTATION_METHODS, "__doc__", "__getstate__", "__post_init__", "__setstate__")
 """Special methods that no operation of the subset calls."""
 
 
@@ -32,45 +30,87 @@ class UnsupportedError(Exception):
     """The code would raise, or does something outside the subset; the text says what it does."""
 
 
-def definition_of(code: types.CodeType) -> Definition:
-    """Return the syntax tree of ``code``."""
-    for is_fresh, is_cell in (False, False), (False, True), (True, False):
-        if is_fresh:
-            linecache.checkcache(code.co_filename)
-        text = "".join(linecache.getlines(code.co_filename))
-        found = [node for known, node in _definitions(text, is_cell) if known == code]
-        if len(found) == 1:  # Two lambdas on one line cannot be told apart.
-            return found[0]
+def definition_of(function: types.FunctionType) -> Definition:
+    """Return the syntax tree of the code that ``function`` runs."""
+    code = function.__code__
+    for text, compiled in _sources_of(function):
+        if code in compiled:
+            found = _definitions(text).get((code.co_name, code.co_firstlineno), [])
+            if len(found) == 1:  # Two lambdas on one line cannot be told apart.
+                return found[0]
     place = f"{code.co_filename}, line {code.co_firstlineno}"
     raise UnsupportedError(f"calls {code.co_name}, whose code is not that of its source ({place})")
 
 
-@lru_cache(maxsize=64)
-def _definitions(text: str, is_cell: bool) -> list[tuple[types.CodeType, Definition]]:
-    tree = ast.parse(text)
+def _sources_of(function: types.FunctionType) -> Iterator[tuple[str, list[types.CodeType]]]:
+    """Yield each text from which ``function`` may come, with the functions compiled from it."""
+    file, module = function.__code__.co_filename, function.__globals__
+    # With the module's globals, its loader is asked too, which can read a zip file.
+    text = "".join(linecache.getlines(file, module))
+    yield text, _compiled(text, by_statement=False)
+    yield text, _compiled(text, by_statement=True)
+    linecache.checkcache(file)  # The module may have been edited and reloaded.
+    text = "".join(linecache.getlines(file, module))
+    yield text, _compiled(text, by_statement=False)
+    # Python keeps its bytecode over a patch release, whose compiler may give slightly other code.
+    with suppress(AttributeError, ImportError, KeyError, OSError, SyntaxError):
+        if _has_current_bytecode(module):
+            loader, name = module["__spec__"].loader, module["__spec__"].name
+            yield loader.get_source(name) or "", list(nested_code(loader.get_code(name)))
+
+
+def _has_current_bytecode(module: Mapping[str, Any]) -> bool:
+    """Return False if Python may take stored bytecode for a source that has changed since."""
+    spec = module["__spec__"]
+    if spec.cached is None or not Path(spec.cached).is_file():
+        return True  # The loader compiles the source, or reads both from one archive.
+    stored, written = Path(spec.cached), Path(spec.origin)
+    header = stored.read_bytes()[:16]
+    if header[4] & 1:  # The header has a hash of the source, which Python need not check (PEP 552).
+        return header[8:] == importlib.util.source_hash(written.read_bytes())
+    # Python compares only the size and whole seconds, and so misses a quick edit of one character.
+    return written.stat().st_mtime_ns <= stored.stat().st_mtime_ns
+
+
+@lru_cache(maxsize=128)
+def _parsed(text: str) -> ast.Module:
+    try:
+        return ast.parse(text)
+    except SyntaxError:  # The file is being edited, so it is not the source of anything.
+        return ast.Module([], [])
+
+
+@lru_cache(maxsize=128)
+def _compiled(text: str, *, by_statement: bool) -> list[types.CodeType]:
+    """Return the code of all functions in a text; a notebook compiles it ``by_statement``."""
+    modules = [_parsed(text)]
+    if by_statement:
+        modules = [ast.Module([statement], []) for statement in _parsed(text).body]
+    found: list[types.CodeType] = []
+    for module in modules:
+        found += nested_code(compile(module, "", "exec", dont_inherit=True))
+    return found
+
+
+@lru_cache(maxsize=128)
+def _definitions(text: str) -> dict[tuple[str, int], list[Definition]]:
+    """Return the functions in a text by their name and first line, as their code gives these."""
     starts: dict[tuple[str, int], list[Definition]] = {}
-    for node in ast.walk(tree):
+    for node in ast.walk(_parsed(text)):
         if isinstance(node, ast.FunctionDef):
             line = min([node.lineno, *(part.lineno for part in node.decorator_list)])
             starts.setdefault((node.name, line), []).append(node)
         elif isinstance(node, ast.Lambda):
             starts.setdefault(("<lambda>", node.lineno), []).append(node)
-    # A notebook compiles each statement by itself, which can give other code.
-    modules = [ast.Module([statement], []) for statement in tree.body] if is_cell else [tree]
-    codes = (compile(module, "", "exec", dont_inherit=True) for module in modules)
-    inner = dict.fromkeys(one for code in codes for one in _nested(code))
-    return [
-        (code, node)
-        for code in inner
-        for node in starts.get((code.co_name, code.co_firstlineno), ())
-    ]
+    return starts
 
 
-def _nested(code: types.CodeType) -> Iterator[types.CodeType]:
+def nested_code(code: types.CodeType) -> Iterator[types.CodeType]:
+    """Yield the code of all functions, classes and comprehensions inside ``code``."""
     for inner in code.co_consts:
         if isinstance(inner, types.CodeType):
             yield inner
-            yield from _nested(inner)
+            yield from nested_code(inner)
 
 
 def is_of_python(member: object) -> bool:

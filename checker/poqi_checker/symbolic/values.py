@@ -137,6 +137,7 @@ class Lazy:
     """A generator or other iterator.  It runs as a whole when it is used, and can be used once."""
 
     run: Callable[[], Items] | None
+    serial: int = field(default_factory=lambda: next(serials))
 
 
 @dataclass(eq=False)

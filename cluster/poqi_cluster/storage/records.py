@@ -14,7 +14,7 @@ from poqi_core import Config, NodeState
 from poqi_core.messages.events import Event, Received, Sample
 from poqi_core.messages.message_types import BallotChange
 from poqi_core.messages.prediction import Batch
-from poqi_core.node.state import BallotLog
+from poqi_core.node.state import resumed
 from poqi_core.protocols.running_timers import collection_timer, time_out
 
 
@@ -137,5 +137,4 @@ def state_in(ballot: UnsignedBallotEntry, wire: WireFormat, config: Config, node
     if ballot.lock is not None:
         shown = wire.message(node, ballot.lock, ())
         lock = shown.lock if isinstance(shown, BallotChange) else None
-    own = BallotChange(node, state.sample, ballot.number, lock)
-    return state._replace(ballots=BallotLog(ballot.number, changes=(own,), lock=lock))
+    return resumed(state, ballot.number, lock)

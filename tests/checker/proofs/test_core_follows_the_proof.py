@@ -12,7 +12,9 @@ from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.poqi_protocol.conformance.check import forbidden_step, wrong_outcome
 from poqi_checker.poqi_protocol.conformance.explanation import proved_of_the_code, step_in_words
-from poqi_checker.poqi_protocol.conformance.steps import Proved, StepKind, Way, check, wrong_start
+from poqi_checker.poqi_protocol.conformance.kinds import Proved, StepKind, Way
+from poqi_checker.poqi_protocol.conformance.refutation import check
+from poqi_checker.poqi_protocol.conformance.start import check_start
 from poqi_checker.poqi_protocol.conformance.votes import in_all_votes
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.question import Question
@@ -319,9 +321,9 @@ UNSAFE_OUTCOMES = {
 def test_an_unsafe_edit_of_the_outcome_is_refuted(name: str, monkeypatch) -> None:
     change, readings = UNSAFE_OUTCOMES[name]
     config = Config(4, 1, readings)
-    assert in_all_votes(config, 3, WORK) is None
+    assert isinstance(in_all_votes(config, 3, 0, WORK), Proved)
     edit(monkeypatch, *change)
-    assert "for the evidence" in refutation(in_all_votes(config, 3, WORK))
+    assert "for the evidence" in refutation(in_all_votes(config, 3, 0, WORK))
 
 
 @pytest.mark.parametrize("votes", [3, 4])
@@ -356,9 +358,9 @@ def test_a_mistake_in_the_retry_of_kept_messages_is_refuted(monkeypatch) -> None
 
 
 def test_an_initial_state_must_have_its_declared_types(monkeypatch) -> None:
-    assert wrong_start(BALLOTS, True) is None
+    assert isinstance(check_start(BALLOTS, True, WORK), Proved)
     edit(monkeypatch, state, "initial", "opened=view", "opened=None")
-    assert "not of its declared type" in wrong_start(BALLOTS, True).reason
+    assert "not of its declared type" in refutation(check_start(BALLOTS, True, WORK))
 
 
 @pytest.mark.slow
@@ -392,7 +394,7 @@ def test_a_search_of_one_sample_needs_no_locks_but_separate_samples(monkeypatch)
 @pytest.mark.slow
 def test_a_size_that_takes_too_much_work_gives_way_to_a_smaller_one(tmp_path, monkeypatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    steps = f"{StepKind.__module__}.check"
+    steps = f"{check.__module__}.check"
     monkeypatch.setattr(steps, lambda kind, _: check(kind, WORK if kind.config.nodes < 8 else 1))
     assert forbidden_step(config := Config(9, 3, SYNCHRONOUS)) is None
     assert " at N=7, for all rounds" in proved_of_the_code(config)

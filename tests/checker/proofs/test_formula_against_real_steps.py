@@ -13,11 +13,12 @@ from poqi_checker.poqi_protocol.conformance.formulas import Formulas
 from poqi_checker.poqi_protocol.conformance.obligations import Transition, failure_of
 from poqi_checker.question import Question
 from poqi_checker.symbolic.solver import Solver
-from poqi_checker.symbolic.terms import and_, count, eq, fresh, implies, not_, or_, term
+from poqi_checker.symbolic.terms import and_, count, eq, implies, not_, or_, term
 from poqi_checker.symbolic.values import Either, Items, Opaque, Struct, Vector, is_number
 from poqi_core.interning import Numbering
 from poqi_core.messages.events import Received
-from poqi_core.node.state import NodeState, initial
+from poqi_core.messages.message_types import SignedPrediction
+from poqi_core.node.state import initial
 from poqi_core.node.step_outputs import AppliedRule, IgnoredEvent
 from poqi_core.protocols.outcome_from_evidence import SampleOutcome, compute_outcome
 from poqi_core.readings import HARDENED, SYNCHRONOUS
@@ -41,14 +42,14 @@ def real_steps(question, runs):
             rules = tuple(one for one in outputs if isinstance(one, AppliedRule | IgnoredEvent))
             form = type(event.message if isinstance(event, Received) else event)
             key = rules, states[node].ballots.lock is None
-            found[form][key] = Transition(states[node], event, event, after, outputs)
+            found[form][key] = Transition(states[node], event, after, outputs)
             states[node] = after
     return config, found
 
 
 def observed(config, state, event):
     after, outputs = step(config, state, event)
-    taken = Transition(state, event, event, after, outputs)
+    taken = Transition(state, event, after, outputs)
     return after._replace(view=0, opened=0), tuple(taken.sends), tuple(taken.settled)
 
 
@@ -98,19 +99,16 @@ class Matching:
 
 def check_steps(config, form, steps) -> None:
     formulas = Formulas(config.nodes)
-    executor, inputs = formulas.executor, Arbitrary(formulas.executor, 0)
+    executor, inputs = formulas.executor, Arbitrary(formulas.executor)
     executor.natives[compute_outcome] = lambda *_: inputs.of(SampleOutcome)
-    state, event = inputs.of(NodeState), inputs.of(form)
-    state.fields |= {"early": Items([]), "conflicts": Items([])}
-    if isinstance(steps[0].event, Received):
-        event = Struct(Received, {"sender": fresh(), "message": event}, fresh())
+    state, event = inputs.state(config), inputs.event(form)
     result, stuck = formulas.run(observed, executor.lift(config), state, event)
     solver = Solver(True, 10**9)
     for taken in steps:
         same = Matching(executor)
         given = and_(same(state, taken.before), same(event, taken.event))
         is_real = same(result, observed(config, taken.before, taken.event))
-        given = and_(given, *same.meaning_of_numbers(inputs.evidence[0].shape))
+        given = and_(given, *same.meaning_of_numbers(inputs.shape_of(SignedPrediction)))
         assert solver.model(and_(given, is_real)), taken
         assert not solver.model(and_(given, or_(stuck, not_(is_real)))), taken
 

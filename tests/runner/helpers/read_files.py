@@ -44,7 +44,7 @@ def true_labels(answers: object, truth: Path | None = None, **arguments: object)
 
 def vote_of_a_certificate(answers: object, *truth: object, **arguments: object) -> poqi.Agreement:
     """Return what ``poqi.certify`` has read, without its proof for each number of models."""
-    with patch.object(worst_case, "forbidden_step", return_value=None):
+    with patch.object(worst_case, "forbidden_step_if_edited", return_value=None):
         return poqi.certify(answers, *truth, faults=0, **arguments).vote
 
 

@@ -30,7 +30,7 @@ from poqi_checker.poqi_protocol.compositional.liveness import BlockedNodes
 from poqi_checker.poqi_protocol.compositional.nodes import OneSampleViews
 from poqi_checker.poqi_protocol.compositional.search import OneSampleSearch
 from poqi_checker.poqi_protocol.compositional.view import ExploredViews
-from poqi_checker.poqi_protocol.conformance.check import forbidden_step
+from poqi_checker.poqi_protocol.conformance.check import forbidden_step_if_edited
 from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.question import Question
@@ -258,7 +258,7 @@ class RepairedProtocol:
             raise QuestionError(
                 f"agreement on evidence needs N >= 3f+1, but {nodes} < {3 * faults + 1}"
             )
-        step = forbidden_step(self._config, workers, with_buffer=False)
+        step = forbidden_step_if_edited(self._config, workers)
         if step is not None or not compares_labels(self._config):
             why = "" if step is None else f": {step_in_words(step)}"
             raise QuestionError(

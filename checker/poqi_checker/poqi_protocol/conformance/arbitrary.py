@@ -1,29 +1,23 @@
-"""Symbolic values that stand for all states and events of their declared types, and real ones."""
+"""Symbolic values that stand for all states and events of their declared types.
 
+:meth:`Arbitrary.of` narrows nothing.  Only :meth:`Arbitrary.state` does, by :mod:`.layout`, which
+is part of the invariant.  :meth:`Arbitrary.fits` is the converse: a step must leave a state of the
+declared types, or else the next step would begin outside the proof.
+"""
+
+import inspect
 import typing
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Sequence
+from contextlib import suppress
 from enum import Enum
-from fractions import Fraction
 from functools import cache
-from itertools import combinations
-from types import NoneType, UnionType
+from types import NoneType
 
+from poqi_checker.poqi_protocol.conformance.kinds import alternatives
+from poqi_checker.poqi_protocol.conformance.layout import FieldPath, Layout, layout_of
 from poqi_checker.symbolic.executor import Executor
-from poqi_checker.symbolic.solver import Assignment, Solver
-from poqi_checker.symbolic.source import is_record
-from poqi_checker.symbolic.terms import (
-    Bool,
-    Expr,
-    Int,
-    and_,
-    eq,
-    fresh,
-    implies,
-    le,
-    not_,
-    or_,
-    term,
-)
+from poqi_checker.symbolic.source import UnsupportedError, is_record
+from poqi_checker.symbolic.terms import Bool, Expr, Int, and_, fresh, implies, or_, term
 from poqi_checker.symbolic.values import (
     Either,
     Items,
@@ -37,195 +31,239 @@ from poqi_checker.symbolic.values import (
     Struct,
     Value,
     Vector,
-    as_integer,
     cases_of,
     first_of,
     is_number,
     is_truth,
     leaves_of,
 )
-from poqi_core.messages.message_limits import MOST_INPUTS
+from poqi_core.config import Config
+from poqi_core.messages.events import Event, Received
 from poqi_core.messages.message_types import SignedPrediction
-from poqi_core.protocols.outcome_from_evidence import Fact
+from poqi_core.node.state import NodeState
 
 _MASKS = "signers", "prepares", "commits", "equivocators"
-_BY_NODE = "collected", "changes", "answered", "accepted"
-"""The tuples in a state that have at most one record of each node, in order, by the invariant."""
+"""The integers that are given bit by bit.  That is still any integer, only in an easier form."""
 
 
-def alternatives(hint: object) -> tuple[object, ...]:
-    """Return the members of a union, or else the one type."""
-    is_union = typing.get_origin(hint) in (typing.Union, UnionType)
-    return typing.get_args(hint) if is_union else (hint,)
+class _Unknowns(typing.NamedTuple):
+    """The source of the unknowns in one value.
+
+    Attributes:
+        path: the place of the value in an item or result, which names its unknowns.
+        arguments: what the value is a function of; None for a value that depends on nothing.
+    """
+
+    path: str = ""
+    arguments: Sequence[Int] | None = None
+
+    def at(self, part: object) -> "_Unknowns":
+        return self._replace(path=f"{self.path}.{part}")
+
+    def make(self, *, is_bool: bool = False) -> Expr:
+        if self.arguments is None:
+            return fresh(is_bool=is_bool)
+        return term(f"?{self.path}", *self.arguments, is_bool=is_bool)
 
 
-def _item_of(hint: object) -> object:
-    arguments = typing.get_args(hint) if typing.get_origin(hint) is tuple else ()
-    return arguments[0] if arguments[1:] == (...,) else None
+class Part(typing.NamedTuple):
+    """A value that was made, with its type and the name of its field, for :mod:`.examples`."""
+
+    value: Value
+    hint: object
+    name: str
 
 
 class Arbitrary:
     """Makes the inputs of one formula.
 
     Attributes:
-        evidence: each piece of evidence among the inputs.
+        parts: all parts of the inputs, apart from those of the messages in a buffer.
+        opaque_types: the name of each opaque part -> its type.
     """
 
-    def __init__(self, executor: Executor, proofs: int) -> None:
-        """Let a state have up to that many ``proofs``."""
-        self._executor, self._proofs = executor, proofs
+    def __init__(self, executor: Executor) -> None:
+        self.parts: list[Part] = []
+        self.opaque_types: dict[str, object] = {}
+        self._executor = executor
         self._hints = cache(typing.get_type_hints)
-        self.evidence: list[Vector] = []
-        self._soft_constraints: list[tuple[int, Bool]] = []
-        """What makes a counterexample small; those of the lowest rank are given up last."""
-        self._integers: dict[Expr, bool] = {}
-        """Each integer, and whether it should rather be 0 than a ballot or node should."""
-        known = {SignedPrediction: executor.width + 1, int: 0, Fact: 0}
-        self._shapes = {item: self._shape(item, at, known[item]) for at, item in enumerate(known)}
+        self._shapes: dict[object, Shape] = {}
+        self._items: dict[tuple[object, Int], dict[Int, Value]] = {}
+        """The type of the items and the number of a tuple -> index -> the item, as far as made."""
         executor.numbered = (SignedPrediction,)
 
-    def _shape(self, hint: object, name: int, known: int) -> Shape:
-        return Shape(cache(lambda *at: self.of(hint, f"item{name}", at)), known)
+    @property
+    def evidence(self) -> list[Vector]:
+        """Each piece of evidence among the inputs."""
+        shape = self.shape_of(SignedPrediction)
+        values = (part.value for part in self.parts)
+        return [one for one in values if isinstance(one, Vector) and one.shape is shape]
 
-    def of(self, hint: object, path: str = "", given: Sequence[Int] | None = None) -> Value:
-        """Return any value of a type; with ``given``, a function of these and of ``path``."""
+    # Any value of a type
 
-        def unknown(suffix: str = "", is_bool: bool = False) -> Expr:
-            if given is None:
-                return fresh(is_bool=is_bool)
-            return term(f"?{path}{suffix}", *given, is_bool=is_bool)
+    def of(self, hint: object) -> Value:
+        """Return any value of a type."""
+        return self._of(hint, "", _Unknowns())
 
-        name, item = path.rpartition(".")[2], _item_of(hint)
-        is_enum = isinstance(hint, type) and issubclass(hint, Enum)
-        if len(kinds := alternatives(hint)) > 1 or is_enum:
-            members = [*hint] if isinstance(hint, type) and issubclass(hint, Enum) else []
-            each = members or [self.of(one, f"{path}{at}", given) for at, one in enumerate(kinds)]
-            cases = [(unknown(f"is{at}", True), one) for at, one in enumerate(each)]
-            self._soft_constraints.append(
-                (1, cases[0][0]) if kinds[0] is int else (3, not_(cases[0][0]))
-            )
-            return first_of(cases)
+    def result_of(self, function: str, arguments: Sequence[Int], hint: object) -> Value:
+        """Return any value of a type, but the same one for the same function and arguments."""
+        return self._of(hint, "", _Unknowns(function, arguments))
+
+    def event(self, form: object) -> Struct:
+        """Return any event of a type, or else the arrival of any message of that type."""
+        if form in alternatives(Event):
+            assert isinstance(form, type)
+            return self._record(form, _Unknowns())
+        return self._record(Received, _Unknowns(), message=self.of(form))
+
+    def _of(self, hint: object, name: str, unknowns: _Unknowns) -> Value:
+        value = self._make(hint, name, unknowns)
+        self.parts.append(Part(value, hint, name))
+        return value
+
+    def _make(self, hint: object, name: str, unknowns: _Unknowns) -> Value:
+        if len(members := alternatives(hint)) > 1:
+            values = [self._of(one, name, unknowns.at(at)) for at, one in enumerate(members)]
+            return _any_among(values, unknowns)
+        if hint is NoneType:
+            return None
         if hint is int and name in _MASKS:
-            bits: list[Bool] = [unknown(f"bit{at}", True) for at in range(self._executor.width)]
-            self._soft_constraints.append((0, eq(high := unknown(), 0)))
-            return Mask(bits, high)
-        if hint in (int, bool, NoneType):
-            return None if hint is NoneType else self._noted(unknown(is_bool=hint is bool), name)
-        if isinstance(item, type) and is_record(item) and name in (*_BY_NODE, "proofs"):
-            return Items(list(self._slots(item, name)))
-        if item in self._shapes:
-            vector = Vector(self._shapes[item], unknown())
-            self.evidence += [vector] if item is SignedPrediction else []
-            self._soft_constraints.append(
-                (0, le(self._executor.length(vector), vector.shape.known or 2))
-            )
-            return vector
+            places = range(self._executor.width)
+            return Mask([unknowns.at(one).make(is_bool=True) for one in places], unknowns.make())
+        if hint in (int, bool):
+            return unknowns.make(is_bool=hint is bool)
+        if isinstance(hint, type) and issubclass(hint, Enum):
+            self._executor.check_plain(hint)
+            return _any_among(list(hint), unknowns)
         if isinstance(hint, type) and is_record(hint):
-            hints, names = self._hints(hint), self._executor.fields_of(hint)
-            fields = {one: self.of(hints[one], f"{path}.{one}", given) for one in names}
-            return Struct(hint, fields, unknown("identity"))
-        return Opaque(f"a value of the type {hint}", unknown())
+            return self._record(hint, unknowns)
+        if (item := _item_of(hint)) is not None:
+            return Vector(self.shape_of(item), unknowns.make())
+        # The code may pass such a value on, but to look into it is a problem.
+        opaque = Opaque(f"a value of the type {hint}", unknowns.make())
+        self.opaque_types[opaque.name] = hint
+        return opaque
 
-    def _noted(self, x: Expr, name: str) -> Expr:
-        if not x.is_bool:
-            self._integers[x] = name in ("sample", "view", "opened", "index")
-        return x
+    def _record(self, cls: type, unknowns: _Unknowns, **given: Value) -> Struct:
+        """Return any record of a class that has the ``given`` fields."""
+        fields = {}
+        for name, hint in self._fields_of(cls).items():
+            fields[name] = given[name] if name in given else self._of(hint, name, unknowns.at(name))
+        return Struct(cls, fields, unknowns.make())
 
-    def _slots(self, item: type, name: str) -> Iterable[ItemSlot]:
-        for node in range(self._proofs if name == "proofs" else self._executor.width):
-            there, record = fresh(is_bool=True), self.of(item)
-            if isinstance(record, Struct) and name != "proofs":
-                record.fields["node"] = node
-            self._soft_constraints.append((3, not_(there)))
-            yield ItemSlot(there, record)
+    def _fields_of(self, cls: type) -> dict[str, object]:
+        """Return the type of each field."""
+        try:
+            return {name: self._hints(cls)[name] for name in self._executor.fields_of(cls)}
+        except (KeyError, NameError) as error:
+            what = f"has a field of {cls.__name__} without a type that Python can find: {error}"
+        except UnsupportedError as error:
+            what = str(error)
+        with suppress(OSError, TypeError):
+            what += f" ({inspect.getsourcefile(cls)}, line {inspect.getsourcelines(cls)[1]})"
+        raise UnsupportedError(what)
 
-    def fits(self, x: Value, hint: object, name: str = "") -> Bool:
-        """Return whether ``x`` is among the values of :meth:`of`, given the invariant."""
-        if isinstance(x, Either) or len(alternatives(hint)) > 1:
-            return and_(
-                *(
-                    implies(c, or_(*(self.fits(one, kind, name) for kind in alternatives(hint))))
-                    for c, one in cases_of(x)
-                )
-            )
-        item = _item_of(hint)
-        if hint in (int, bool, NoneType):
-            return x is None if hint is NoneType else is_number(x) and is_truth(x) == (hint is bool)
-        if item in self._shapes or (name in (*_BY_NODE, "proofs") and item is not None):
-            if isinstance(x, Items) and x.cls is tuple:
-                return and_(*(implies(one.there, self.fits(one.item, item)) for one in x.slots))
-            return isinstance(x, Vector) and x.shape is self._shapes.get(item)
+    def shape_of(self, item: object) -> Shape:
+        """Return the shape of all tuples of any length whose items have this type."""
+        if item not in self._shapes:
+            path = f"item{len(self._shapes)}"
+            # The code goes through evidence item by item, and must refuse one item too many.
+            known = self._executor.width + 1 if item is SignedPrediction else 0
+            self._shapes[item] = Shape(lambda *place: self._item(item, path, *place), known)
+        return self._shapes[item]
+
+    def _item(self, hint: object, path: str, number: Int, index: Int) -> Value:
+        items = self._items.setdefault((hint, number), {})
+        if index not in items:
+            known = len(self.parts)
+            items[index] = self._of(hint, "", _Unknowns(path, (number, index)))
+            if hint is Received:
+                del self.parts[known:]  # These many parts would only slow down a refutation.
+        return items[index]
+
+    def is_item_of(self, x: Value, buffer: Vector) -> bool:
+        """Return whether ``x`` was made as an item of a buffer of messages."""
+        return any(x is one for one in self._items.get((Received, buffer.number), {}).values())
+
+    # Any state with the layout
+
+    def state(self, config: Config) -> Struct:
+        """Return any state that has the layout of ``config``."""
+        state = self._narrowed(NodeState, (), layout_of(config))
+        assert isinstance(state, Struct)
+        return state
+
+    def _narrowed(self, hint: object, path: FieldPath, layout: Layout) -> Value:
+        constants, bounded = dict(layout.constants), dict(layout.bounded)
+        if path in constants:
+            constant = self._executor.lift(constants[path])
+            if isinstance(constant, Struct):  # The invariant says only that it equals the constant.
+                return Struct(constant.cls, constant.fields, fresh())
+            return constant
+        if path in layout.by_node:
+            return Items([self._slot(hint, node=node) for node in range(self._executor.width)])
+        if path in bounded:
+            return Items([self._slot(hint) for _ in range(bounded[path])])
+        if any(one[: len(path)] == path for one in (*constants, *layout.by_node, *bounded)):
+            cls = _record_class(hint)
+            fields = {}
+            for name, inner in self._fields_of(cls).items():
+                fields[name] = self._narrowed(inner, (*path, name), layout)
+            return Struct(cls, fields, fresh())
+        return self._of(hint, path[-1], _Unknowns())
+
+    def _slot(self, hint: object, **given: Value) -> ItemSlot:
+        """Return a place in a tuple of the type ``hint``, which is empty or has any record."""
+        record = self._record(_record_class(_item_of(hint)), _Unknowns(), **given)
+        slot = ItemSlot(fresh(is_bool=True), record)
+        self.parts.append(Part(slot, hint, ""))
+        return slot
+
+    # The converse
+
+    def fits(self, x: Value, hint: object) -> Bool:
+        """Return whether ``x`` is among the values for which :meth:`of` stands."""
+        members = alternatives(hint)
+        if isinstance(x, Either) or len(members) > 1:
+            conditions = []
+            for applies, one in cases_of(x):
+                fits_any = or_(*(self.fits(one, member) for member in members))
+                conditions.append(implies(applies, fits_any))
+            return and_(*conditions)
+        if hint is NoneType:
+            return x is None
+        if hint in (int, bool):
+            return is_number(x) and is_truth(x) == (hint is bool)
         if isinstance(hint, type) and issubclass(hint, Enum):
             return isinstance(x, hint)
         if isinstance(hint, type) and is_record(hint):
             if not (isinstance(x, Struct) and x.cls is hint):
                 return False
-            return and_(*(self.fits(y, self._hints(hint)[one], one) for one, y in x.fields.items()))
+            fields = self._fields_of(hint)
+            return and_(*(self.fits(x.fields[name], fields[name]) for name in fields))
+        if (item := _item_of(hint)) is not None:
+            if isinstance(x, Items) and x.cls is tuple:
+                return and_(*(implies(one.there, self.fits(one.item, item)) for one in x.slots))
+            return isinstance(x, Vector) and x.shape is self.shape_of(item)
+        # An opaque value stands for anything that cannot change.
         return not any(isinstance(leaf, Mutable | Lazy | Native) for leaf in leaves_of(x))
 
-    # From a model to real values.  No proof rests on what follows.
 
-    def real_model(
-        self,
-        solver: Solver,
-        goal: Bool,
-        soft_constraints: Sequence[Bool],
-        works: Callable[[Assignment], bool],
-    ) -> Assignment | None:
-        """Return a model of ``goal`` that ``works``, or in which equal tuples have one number."""
-        executor, shape = self._executor, self._shapes[SignedPrediction]
-        vectors, alike = list(self.evidence), list[Bool]()
-        for built, number in list(executor.numbers.items()):
-            if built.merged is None and self.fits(built, tuple[SignedPrediction, ...]) is True:
-                vectors.append(Vector(shape, number))
-                alike.append(self._have_same_items(vectors[-1], built))
-        for vector in vectors:
-            executor.contents(vector)  # This makes the wishes for its items.
-        ranked, nodes = list(self._soft_constraints), executor.width
-        for x, is_early in self._integers.items():
-            ranked += (0, le(0, x)), (0, le(x, 9_999)), (0, le(x, 99)), (2, le(x, 3 * nodes))
-            ranked += ((3, le(x, most)) for most in (2 * nodes, nodes, 3, 2))
-            ranked += ((2 if is_early else 4, le(x, most)) for most in (1, 0))
-        ranked.sort(key=lambda one: one[0])
-        usual = [constraint for rank, constraint in ranked if rank < 2]
-        ranks = (
-            [*alike, *soft_constraints],
-            usual,
-            [constraint for _, constraint in ranked[len(usual) :]],
-        )
-        while (model := solver.model(goal, *ranks)) is not None and not works(model):
-            seen = [(one, model[one.number], self.real(one, model)) for one in vectors]
-            pairs = [
-                (a[0], b[0]) for a, b in combinations(seen, 2) if a[1] != b[1] and a[2] == b[2]
-            ]
-            facts = [implies(self._have_same_items(a, b), eq(a.number, b.number)) for a, b in pairs]
-            if all(model[fact] for fact in facts):
-                break
-            solver.assume(and_(*facts))
-        return model
+def _any_among(values: Sequence[Value], unknowns: _Unknowns) -> Value:
+    choices = [unknowns.at(f"is{at}").make(is_bool=True) for at in range(len(values))]
+    return first_of(list(zip(choices, values, strict=True)))
 
-    def _have_same_items(self, a: Value, b: Value) -> Bool:
-        lists = (
-            Mutable(list, None, [one for one in self._executor.slots(x) if one.many is False])
-            for x in (a, b)
-        )
-        return self._executor.equal(*lists)
 
-    def real(self, x: Value, model: Assignment) -> object:
-        """Return the object for which ``x`` stands in ``model``."""
-        if isinstance(x, Either):
-            return self.real(next(one for c, one in x.cases if model[c]), model)
-        if isinstance(x, Struct):
-            return x.cls(**{name: self.real(one, model) for name, one in x.fields.items()})
-        if isinstance(x, Items):
-            return tuple(self.real(one.item, model) for one in x.slots if model[one.there])
-        if isinstance(x, Vector):
-            length = min(model[self._executor.length(x)], x.shape.known or MOST_INPUTS + 1)
-            if x.shape is self._shapes[int]:
-                lowest, highest = (model[term(name, x.number)] for name in ("?min", "?max"))
-                return (lowest, *[highest] * length)[:length]
-            return tuple(self.real(x.shape.item(x.number, at), model) for at in range(length))
-        if isinstance(x, Opaque):
-            unit = 1.0 if "float" in x.name else Fraction(1)
-            return (unit,) * self._executor.width if "tuple" in x.name else unit
-        return bool(model[x]) if is_truth(x) else model[as_integer(x)] if is_number(x) else x
+def _item_of(hint: object) -> object:
+    """Return X for ``tuple[X, ...]`` if X is an integer or records; None for any other type."""
+    if typing.get_origin(hint) is not tuple or typing.get_args(hint)[1:] != (...,):
+        return None
+    item = typing.get_args(hint)[0]
+    are_records = all(isinstance(one, type) and is_record(one) for one in alternatives(item))
+    return item if item is int or are_records else None
+
+
+def _record_class(hint: object) -> type:
+    if not (isinstance(hint, type) and is_record(hint)):
+        raise UnsupportedError("gives a field of the invariant another type than records")
+    return hint

@@ -16,7 +16,10 @@ from typing import NamedTuple
 from poqi_checker.poqi_protocol.conformance.guards import (
     CONDITIONS,
     GUARDS,
+    ONCE,
+    VALID,
     Conjunction,
+    Formula,
     is_true,
 )
 from poqi_checker.poqi_protocol.conformance.invariant import (
@@ -47,14 +50,21 @@ from poqi_core.node.state import NodeState
 ACTIONS = tuple(action for action in GUARDS if action != "certify")
 """The actions that a single node takes."""
 
-_PARTS = {
-    action: tuple(
-        (part, f"misses the condition of {action} that {CONDITIONS[part]}")
-        for part in (guard.parts if isinstance(guard, Conjunction) else (guard,))
-    )
-    for action, guard in GUARDS.items()
-    if action in ACTIONS
-}
+
+def _in_words(action: str, parts: Sequence[Formula]) -> tuple[tuple[Formula, str], ...]:
+    """Return each part of a guard with the words for a node that misses it."""
+    return tuple((one, f"misses the condition of {action} that {CONDITIONS[one]}") for one in parts)
+
+
+def _parts_of(guard: Formula) -> Sequence[Formula]:
+    return guard.parts if isinstance(guard, Conjunction) else (guard,)
+
+
+_PARTS = {action: _in_words(action, _parts_of(GUARDS[action])) for action in ACTIONS}
+"""Action -> the conditions that a step must meet to take it."""
+
+_ONCE_AND_VALID = _in_words("prepare-first", (ONCE, VALID))
+"""What remains of all guards if quorums and locks are left to a search."""
 
 
 def ballots_to_try(known: Sequence[int]) -> Collection[int]:
@@ -209,10 +219,9 @@ def in_ballots(
     reports += [one for one in signatures.made if isinstance(one, LockReport)]
     for action, signature, values in actions(signatures, before, event, sent, settled):
         knowledge = _Knowledge(signatures, before, reports, signature)
-        # Without agreement, it remains that a node prepares once in a ballot, and valid evidence.
-        parts = (
-            _PARTS[action] if signatures.agrees else _PARTS[action][: 2 * (action == ACTIONS[0])]
-        )
+        parts = _PARTS[action]
+        if not signatures.agrees:
+            parts = _ONCE_AND_VALID if action == "prepare-first" else ()
         for part, failure in parts:
             yield failure, is_true(part, values, knowledge)
     if settled:

@@ -1,40 +1,77 @@
-"""The entry of the conformance check: which steps are proved at which size, and their cache."""
+"""The entry of the conformance check: what is proved at which size, and when it is repeated."""
 
 import os
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator, Sequence
 from contextlib import closing, nullcontext
 from dataclasses import replace
-from functools import cache
-from typing import TYPE_CHECKING, NamedTuple
+from functools import cache, reduce
+from importlib import import_module
+from typing import NamedTuple, TypeAlias
 
 from poqi_checker.budget import bounded_by, check_budget
-from poqi_checker.poqi_protocol.results.cache import has_passed, note_passes, until_edited
+from poqi_checker.poqi_protocol.conformance.kinds import (
+    Proved,
+    StepKind,
+    actions_of,
+    direct_kinds,
+    retried_kinds,
+)
+from poqi_checker.poqi_protocol.conformance.obligations import RETRY, STEP_MODULE
+from poqi_checker.poqi_protocol.conformance.shipped import is_proved_as_shipped
+from poqi_checker.poqi_protocol.results.cache import (
+    has_passed,
+    note_passes,
+    note_proof,
+    recall_proof,
+    until_edited,
+)
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
+from poqi_checker.symbolic.fingerprint import ReadSet, name_of
 from poqi_common.parallel import in_order
 from poqi_core.config import Config
+from poqi_core.messages.events import Received
+from poqi_core.messages.message_types import SignedPrediction
+from poqi_core.messages.prediction import Batch
 from poqi_core.messages.valid_evidence import is_quorum
-from poqi_core.node.state import initial
-
-if TYPE_CHECKING:
-    from poqi_checker.poqi_protocol.conformance.steps import Proved, StepKind
+from poqi_core.node.node_in_step import Node
+from poqi_core.node.state import NodeState, initial
+from poqi_core.protocols.outcome_from_evidence import SampleOutcome
+from poqi_core.step import step
 
 MOST_NODES = 10
 """The largest N whose steps z3 proves within about a minute."""
 _STAND_IN = 7
 """The N that is proved in place of a larger one, and the largest for the outcome."""
 _FEWEST_NODES = 4
-"""The N for the buffer of early messages, and the last that is tried if z3 runs out of work."""
+"""The N for retries and batches, and the last that is tried if z3 runs out of work."""
 MOST_PROOFS = 2
 """The most decision proofs that a node keeps in the proof."""
+LONGEST_BATCH = 2
+"""The most inputs of a batch whose outcome is proved."""
 _WORK = 1_000_000_000
 """The limit of z3's counted work for one question, about ten times what the shipped rules need."""
+_OUT_OF_WORK = "has rules that z3 does not decide within its limit of work"
+
+_ENTRIES = step, Node, NodeState, Received, SampleOutcome, SignedPrediction, Batch
+"""What the formulas take from the core by themselves, so that the executor does not look it up."""
 
 
-class _Depth(NamedTuple):
-    """Whether quorums and locks are proved, and whether the buffer of early messages is."""
+class _StartKind(NamedTuple):
+    """All states with which a node begins or resumes."""
 
+    config: Config
     agrees: bool
-    with_buffer: bool
+
+
+class _VoteKind(NamedTuple):
+    """All outcomes of ``size`` predictions about ``batch`` inputs; 0 stands for single labels."""
+
+    config: Config
+    size: int
+    batch: int
+
+
+_Kind: TypeAlias = _StartKind | StepKind | _VoteKind
 
 
 def _at_most(config: Config, nodes: int) -> Config:
@@ -59,31 +96,39 @@ def forbidden_step(
 ) -> ForbiddenStep | None:
     """Return a step of the code that the proofs may not allow; None if there is none.
 
-    A check that has passed is remembered on disk until the code changes.  ``with_buffer`` may be
-    False for a statement about nodes that keep no early messages.
+    What is proved is remembered on disk until the code that it has read changes.  ``with_buffer``
+    may be False for a statement about nodes that keep no early messages.
 
     Raises:
         ExhaustedError: the budget of the running search is used up.
     """
-    reason = next(_wrong_thresholds(config), None)
+    threshold = _wrong_threshold(config)
     # A step shows more than a threshold, but fewer nodes may not show it at all.
-    if reason is None or config.nodes <= MOST_NODES:
-        if (
-            found := wrong_outcome(config)
-            or _of_steps(config, _Depth(True, with_buffer), workers)[1]
-        ):
-            return found
-    return None if reason is None else ForbiddenStep(config, initial(config, 0), (), reason)
+    if threshold is not None and config.nodes > MOST_NODES:
+        return threshold
+    steps = _general(config, keep_early=with_buffer)
+    return wrong_outcome(config) or _of_steps(steps, True, workers)[1] or threshold
+
+
+def forbidden_step_if_edited(config: Config, workers: int = 1) -> ForbiddenStep | None:
+    """Return :func:`forbidden_step` without a buffer, but take the shipped rules as proved.
+
+    Raises:
+        ExhaustedError: the budget of the running search is used up.
+    """
+    if is_proved_as_shipped(config):
+        return _wrong_threshold(config)
+    return forbidden_step(config, workers, with_buffer=False)
 
 
 def wrong_outcome(config: Config) -> ForbiddenStep | None:
     """Return only the part of :func:`forbidden_step` that is about :mod:`.outcome`."""
-    return _of_outcome(_general(config))
+    return _of_outcome(replace(_general(config, keep_early=False), proofs=0))
 
 
 def proved_config(config: Config) -> Config:
     """Return the size at which the steps are proved on behalf of ``config``, which has passed."""
-    return _of_steps(config, _Depth(True, True), 1)[0]
+    return _of_steps(_general(config, keep_early=True), True, 1)[0]
 
 
 def treats_samples_alone(config: Config) -> bool:
@@ -95,104 +140,137 @@ def treats_samples_alone(config: Config) -> bool:
     Raises:
         ExhaustedError: the budget of the running search is used up.
     """
-    return _of_steps(_at_most(config, _STAND_IN), _Depth(False, False), 1)[1] is None
+    small = _general(_at_most(config, _STAND_IN), keep_early=config.keep_early)
+    return _of_steps(small, False, 1)[1] is None
 
 
-def _general(config: Config) -> Config:
+def _general(config: Config, *, keep_early: bool) -> Config:
     """Return ``config`` without what the proofs leave open; one node alone would send nothing."""
-    proofs = min(config.proofs, MOST_PROOFS)
-    return Config(max(config.nodes, 2), config.faults, config.readings, proofs=proofs)
+    nodes, proofs = max(config.nodes, 2), min(config.proofs, MOST_PROOFS)
+    return Config(nodes, config.faults, config.readings, keep_early=keep_early, proofs=proofs)
 
 
 @until_edited
 @cache
-def _results() -> dict[tuple[Config, _Depth], tuple[Config, ForbiddenStep | None]]:
+def _results() -> dict[tuple[Config, bool], tuple[Config, ForbiddenStep | None]]:
     return {}
 
 
-def _of_steps(config: Config, depth: _Depth, workers: int) -> tuple[Config, ForbiddenStep | None]:
+def _of_steps(config: Config, agrees: bool, workers: int) -> tuple[Config, ForbiddenStep | None]:
     """Return the largest size for which z3's work is enough, and what it has found there."""
-    first = _general(config if config.nodes <= MOST_NODES else _at_most(config, _STAND_IN))
-    if (first, depth) not in _results():
-        for size in dict.fromkeys(
-            _at_most(first, n) for n in (MOST_NODES, _STAND_IN, _FEWEST_NODES)
-        ):
-            is_decided, found = _at_size(size, depth, workers)
-            if is_decided:
+    if config.nodes > MOST_NODES:
+        config = _at_most(config, _STAND_IN)
+    if (config, agrees) not in _results():
+        sizes = config, _at_most(config, _STAND_IN), smallest_config(config)
+        for size in dict.fromkeys(sizes):
+            found = _at_size(size, agrees, workers)
+            if found is None or found.reason != _OUT_OF_WORK:
                 break
-        _results()[first, depth] = size, found
-    return _results()[first, depth]
+        _results()[config, agrees] = size, found
+    return _results()[config, agrees]
 
 
-def _at_size(config: Config, depth: _Depth, workers: int) -> tuple[bool, ForbiddenStep | None]:
-    agrees, with_buffer = depth
-    if has_passed(("steps", config, depth)):
-        return True, None
-    # Lazy import: the result is usually in the cache, and z3 takes a while to load.
-    from poqi_checker.poqi_protocol.conformance import steps
-    from poqi_checker.symbolic.solver import OutOfWorkError
-
-    if (found := steps.wrong_start(config, agrees)) is not None:
-        return True, found
-    buffered = replace(smallest_config(config), keep_early=True)
-    direct = "steps", config, _Depth(agrees, False)
-    kinds = [] if has_passed(direct) else [*steps.kinds_of(config, agrees)]
-    missing = set(steps.actions_of(config) if agrees and kinds else ())
-    if with_buffer:
-        kinds += (one for one in steps.kinds_of(buffered, agrees) if not has_passed(one))
+def _at_size(config: Config, agrees: bool, workers: int) -> ForbiddenStep | None:
+    kinds = list(direct_kinds(config, agrees))
+    if config.keep_early:
+        if not hasattr(STEP_MODULE, RETRY):
+            reason = f"cannot be followed, as {STEP_MODULE.__file__} has no {RETRY}; keep that name"
+            return _doubt(config, reason)
+        kinds += retried_kinds(smallest_config(config), agrees)
     # A refutation is found soonest among the small formulas.
     kinds.sort(key=lambda kind: (kind.is_slow, kind.is_slow and kind.config.nodes))
-    parent = os.getpid()
-
-    def prove(kind: "StepKind") -> "Proved | ForbiddenStep | None":
-        with nullcontext() if os.getpid() == parent else bounded_by(None):
-            try:
-                return steps.check(kind, _WORK)
-            except OutOfWorkError:
-                return None
-
-    with closing(in_order(prove, kinds, workers, meanwhile=check_budget)) as results:
-        for kind, result in zip(kinds, results, strict=False):
-            if result is None:
-                return False, _out_of_work(kind.config)
-            if isinstance(result, ForbiddenStep):
-                return True, result
-            missing -= result.actions
-            if kind.config.keep_early:
-                note_passes(kind)
-    if missing:
+    found = _all_of([_StartKind(config, agrees), *kinds], workers)
+    if isinstance(found, ForbiddenStep):
+        return found
+    if agrees and (missing := set(actions_of(config)) - found.actions):
         reason = f"never takes the action {min(missing)}, and neither does another node"
-        return True, ForbiddenStep(config, initial(config, 0), (), reason)
-    note_passes(direct, ("steps", config, depth))
-    return True, None
+        return ForbiddenStep(config, initial(config, 0), (), reason)
+    return None
 
 
 @until_edited
 @cache
 def _of_outcome(config: Config) -> ForbiddenStep | None:
-    proved = outcome_config(config)
-    if proved is None or has_passed(("outcome", config)):
+    if (proved := outcome_config(config)) is None:
         return None
-    from poqi_checker.poqi_protocol.conformance import votes  # Lazy import, as above.
+    if not has_passed(("random votes", config)):
+        from poqi_checker.poqi_protocol.conformance.votes import in_random_votes  # As in _prove.
+
+        if (wrong := in_random_votes(config)) is not None:
+            return wrong
+        note_passes(("random votes", config))
+    kinds = []
+    for batch in range(LONGEST_BATCH + 1):
+        at = smallest_config(config) if batch else proved
+        kinds += [_VoteKind(at, size, batch) for size in range(at.nodes - at.faults, at.nodes + 1)]
+    found = _all_of(kinds, 1)
+    return found if isinstance(found, ForbiddenStep) else None
+
+
+def _all_of(kinds: Sequence[_Kind], workers: int) -> Proved | ForbiddenStep:
+    """Prove the ``kinds`` that the cache does not have, up to the first that fails."""
+    # The cache finds functions by their names, in the modules that are loaded.
+    for module in ("first_state", "outcome"):
+        import_module(f"{__package__}.{module}")
+    if (together := _recalled(tuple(kinds))) is not None:
+        return together  # One digest is quicker than one for each kind.
+    parent = os.getpid()
+
+    def recall_or_prove(kind: _Kind) -> Proved | ForbiddenStep:
+        with nullcontext() if os.getpid() == parent else bounded_by(None):
+            return _recalled(kind) or _prove(kind)
+
+    all_reads, actions = list[ReadSet | None](), frozenset[str]()
+    with closing(in_order(recall_or_prove, kinds, workers, meanwhile=check_budget)) as results:
+        for result in results:
+            if isinstance(result, ForbiddenStep):
+                return result
+            all_reads.append(result.reads)
+            actions |= result.actions
+    if None in all_reads:
+        return Proved(None, actions)
+    reads = reduce(ReadSet.union, filter(None, all_reads))
+    note_proof(_key_of(tuple(kinds)), reads, actions)
+    return Proved(reads, actions)
+
+
+def _recalled(subject: Hashable) -> Proved | None:
+    kept = recall_proof(_key_of(subject))
+    return None if kept is None else Proved(kept.reads, frozenset(kept.notes))
+
+
+def _key_of(subject: Hashable) -> Hashable:
+    return subject, tuple(name_of(one) for one in _ENTRIES)
+
+
+def _prove(kind: _Kind) -> Proved | ForbiddenStep:
+    # Lazy import: the result is usually in the cache, and z3 takes a while to load.
+    from poqi_checker.poqi_protocol.conformance import refutation, start, votes
     from poqi_checker.symbolic.solver import OutOfWorkError
 
-    if found := votes.in_random_votes(config):
-        return found
     try:
-        for size in range(proved.nodes - proved.faults, proved.nodes + 1):
-            if not has_passed(("votes", proved, size)):
-                if found := votes.in_all_votes(proved, size, _WORK):
-                    return found
-                note_passes(("votes", proved, size))
+        if isinstance(kind, StepKind):
+            found = refutation.check(kind, _WORK)
+        elif isinstance(kind, _StartKind):
+            found = start.check_start(kind.config, kind.agrees, _WORK)
+        else:
+            found = votes.in_all_votes(kind.config, kind.size, kind.batch, _WORK)
     except OutOfWorkError:
-        return _out_of_work(proved)
-    note_passes(("outcome", config))
-    return None
+        return _doubt(kind.config, _OUT_OF_WORK)
+    if isinstance(found, Proved):
+        note_proof(_key_of(kind), found.reads, found.actions)
+    return found
 
 
-def _out_of_work(config: Config) -> ForbiddenStep:
-    reason = "has rules that z3 does not decide within its limit of work"
+def _doubt(config: Config, reason: str) -> ForbiddenStep:
     return ForbiddenStep(config, initial(config, 0), (), reason, is_confirmed=False)
+
+
+def _wrong_threshold(config: Config) -> ForbiddenStep | None:
+    """Return the first threshold that is too low at the very N and f of ``config``."""
+    for reason in _wrong_thresholds(config):
+        return ForbiddenStep(config, initial(config, 0), (), reason)
+    return None
 
 
 def _wrong_thresholds(config: Config) -> Iterator[str]:

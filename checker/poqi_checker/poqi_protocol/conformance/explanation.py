@@ -1,7 +1,13 @@
 """A step that a proof does not allow, and what the conformance check proves, in words."""
 
-from poqi_checker.poqi_protocol.conformance.check import outcome_config, proved_config
+from poqi_checker.poqi_protocol.conformance.check import (
+    LONGEST_BATCH,
+    outcome_config,
+    proved_config,
+    smallest_config,
+)
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
+from poqi_common.words import joined
 from poqi_core.config import Config
 from poqi_core.node.state import initial
 from poqi_core.runs.run import Delivery, Run
@@ -34,17 +40,33 @@ def proved_of_the_code(config: Config) -> str:
     rounds = "ballots" if config.has_ballots else "rounds"
     is_same = outcome is not None and outcome.nodes == steps.nodes
     what = "every step and outcome" if is_same else "every step"
-    proved = f"{what} at N={steps.nodes}, for all {rounds}, samples and labels"
-    if outcome is None or is_same:
-        return proved
-    return f"{proved}, and every outcome at N={outcome.nodes}"
+    proved = f"{what} at N={steps.nodes}, for all {rounds}, samples and labels, and any buffer"
+    if outcome is not None and not is_same:
+        proved += f"; every outcome at N={outcome.nodes}"
+    small, at_small = smallest_config(steps), []
+    if small.nodes < steps.nodes:
+        at_small.append("the retries from the buffer")
+    if outcome is not None:
+        at_small.append(f"the outcome of a batch of up to {LONGEST_BATCH} inputs")
+    if at_small:
+        proved += f"; {joined(at_small)} at N={small.nodes}"
+    return proved
+
+
+def is_proved_at_its_size(config: Config) -> bool:
+    """Return whether the steps are proved at the N of ``config``, and not at a smaller one."""
+    return proved_config(config).nodes >= config.nodes
 
 
 def only_tested_of_the_code(config: Config) -> str:
-    """Say what the conformance check has tested in place of a proof; empty if nothing."""
+    """Say what the conformance check leaves to tests."""
     outcome, parts = outcome_config(config), []
-    if proved_config(config).nodes < config.nodes:
-        parts.append("the thresholds")
+    if not is_proved_at_its_size(config):
+        parts += ["the steps", "the thresholds"]
+    elif smallest_config(config).nodes < config.nodes:
+        parts.append("the retries")
     if outcome is None or outcome.nodes < config.nodes:
         parts.append("the outcome")
-    return f"{' and '.join(parts)} at N={config.nodes}" if parts else ""
+    else:
+        parts.append("the outcome of other batches")
+    return f"{joined(parts)} at N={config.nodes}"

@@ -1,49 +1,86 @@
-"""Turn demands on the protocol's code into formulas, and problems of the executor into words."""
+"""Turn obligations on the protocol's code into formulas, and the executor's problems into words."""
 
 from collections.abc import Iterable
 
 from poqi_checker.symbolic.executor import Executor
 from poqi_checker.symbolic.paths import Problem
+from poqi_checker.symbolic.remedies import remedy_for
 from poqi_checker.symbolic.solver import Assignment
-from poqi_checker.symbolic.terms import Bool, and_, forget_terms, fresh, implies, lt, or_
-from poqi_checker.symbolic.values import Native, Struct, Value, merge
+from poqi_checker.symbolic.terms import (
+    Bool,
+    Int,
+    and_,
+    forget_terms,
+    fresh,
+    implies,
+    lt,
+    or_,
+    predicate,
+)
+from poqi_checker.symbolic.values import Either, Native, Struct, Value, is_number, merge
 from poqi_core.config import Config
 
 
 class Formulas:
-    """The formulas of one proof; those of earlier proofs must no longer be used."""
+    """The formulas of one proof; those of earlier proofs must no longer be used.
+
+    Attributes:
+        given: what is true of :meth:`any_config`.
+        signed: a function that says whether a signature exists; z3 may choose any such function.
+    """
 
     def __init__(self, nodes: int) -> None:
         forget_terms()
         self.executor = Executor(nodes)
         self._samples = fresh()
         self.given = lt(0, self._samples)
-        """What is true of :meth:`any_config`."""
+        self.signed = Native(self._is_signed)
 
     def any_config(self, config: Config) -> Struct:
         """Return ``config`` with any number of samples, and with or without a buffer."""
-        samples = merge(fresh(is_bool=True), self._samples, None)
-        fields = self.record(self.executor.lift(config)).fields
-        return Struct(
-            Config, fields | {"samples": samples, "keep_early": fresh(is_bool=True)}, fresh()
-        )
+        fields = dict(self.record(self.executor.lift(config)).fields)
+        fields["samples"] = merge(fresh(is_bool=True), self._samples, None)
+        fields["keep_early"] = fresh(is_bool=True)
+        return Struct(Config, fields, fresh())
+
+    def _is_signed(self, *left: Value, name: str = "?signed", args: tuple[Int, ...] = ()) -> Value:
+        """Return an unknown predicate for each form of statement, of the numbers in it.
+
+        The parts that are ``left`` are taken apart one by one.  Their classes go into the ``name``
+        of the predicate, and their numbers into its ``args``.
+        """
+        if not left:
+            return predicate(name, *args)
+        x, *rest = left
+        if isinstance(x, Either):
+            return self.executor.each(x, lambda y: self._is_signed(y, *rest, name=name, args=args))
+        if isinstance(x, Struct):
+            name += f".{x.cls.__name__}"
+            return self._is_signed(*x.fields.values(), *rest, name=name, args=args)
+        if is_number(x):
+            name, number = f"{name}.int", self.executor.integer(x)
+        else:
+            name, number = f"{name}.tuple", self.executor.number(x)
+        return self._is_signed(*rest, name=name, args=(*args, number))
 
     def run(self, function: object, *args: Value) -> tuple[Value, Bool]:
         """Return the result of a call, and the condition under which it cannot be followed."""
         executor, known = self.executor, len(self.executor.problems)
         found = executor.under(True, lambda: executor.call(function, args, {}))
-        stuck = or_(*(one.condition for one in executor.problems[known:]))
-        return (found[0][1], stuck) if found else (None, True)
+        if not found:
+            return None, True
+        return found[0][1], or_(*(one.condition for one in executor.problems[known:]))
 
     def obligations(self, function: object, *args: Value) -> tuple[dict[str, Bool], Bool]:
         """Return :meth:`run` for a generator of ``Obligations``, each under its words."""
         executor, named = self.executor, dict[str, Bool]()
 
         def collect() -> None:
-            for there, pair in executor.singles(executor.call(function, args, {})):
+            for is_due, pair in executor.singles(executor.call(function, args, {})):
                 words, holds = executor.fixed(pair)
-                for _, truth in executor.mapped([(there, holds)], executor.truth):
-                    named[str(words)] = and_(named.get(str(words), True), implies(there, truth))
+                for _, truth in executor.mapped([(is_due, holds)], executor.truth):
+                    earlier = named.get(str(words), True)
+                    named[str(words)] = and_(earlier, implies(is_due, truth))
 
         return named, self.run(Native(collect))[1]
 
@@ -58,5 +95,10 @@ def problem_in_words(problems: Iterable[Problem], model: Assignment) -> str:
     """Say why the proof fails, if the real code does not confirm the counterexample of z3."""
     for condition, what, file, line in problems:
         if model[condition]:
-            return f"cannot be followed in {file}, line {line}, where it {what}"
+            return cannot_be_followed(what, f" in {file}, line {line}")
     return "may leave the proof, though the real code does not confirm z3's example"
+
+
+def cannot_be_followed(what: str, place: str = "") -> str:
+    """Say that the code does ``what``, which is outside the subset, and what to do about it."""
+    return f"cannot be followed{place}, where it {what}; {remedy_for(what)}"

@@ -67,8 +67,8 @@ def _never(variables: str, *parts: Formula) -> Formula:
 _CHANGED = Atom("changed", "mb")
 _COMMITTED_BEFORE = Atom("below", "bc"), Atom("committed", "nbv")
 
-_ONCE = _never("w", Atom("prepared", "nbw"))
-_VALID = Atom("valid", "v")
+ONCE = _never("w", Atom("prepared", "nbw"))
+VALID = Atom("valid", "v")
 _FIRST = _never("c", Atom("below", "cb"))
 _NO_LOCK_REPORTED = InQuorum(_all(_CHANGED, _never("d", Atom("reported", "mbd"))))
 _LOCK = Atom("certified", "ev")
@@ -83,8 +83,8 @@ _COMMITS = InQuorum(Atom("committed", "mbv"))
 _UNDECIDED = _never("cw", Atom("decided", "ncw"))
 
 CONDITIONS: Mapping[Formula, str] = {
-    _ONCE: "it has prepared nothing in this ballot",
-    _VALID: "the evidence is valid",
+    ONCE: "it has prepared nothing in this ballot",
+    VALID: "the evidence is valid",
     _FIRST: "this is the first ballot",
     _NO_LOCK_REPORTED: "a quorum has changed to this ballot, and reports no lock",
     _LOCK: "a quorum has prepared the evidence in an earlier ballot",
@@ -99,9 +99,9 @@ CONDITIONS: Mapping[Formula, str] = {
 """The parts of the guards, in words."""
 
 GUARDS: Mapping[str, Formula] = {
-    "prepare-first": _all(_ONCE, _VALID, _FIRST),
-    "prepare-free": _all(_ONCE, _VALID, _NO_LOCK_REPORTED),
-    "prepare-locked": _all(_ONCE, _LOCK, _NO_LATER_LOCK_REPORTED),
+    "prepare-first": _all(ONCE, VALID, _FIRST),
+    "prepare-free": _all(ONCE, VALID, _NO_LOCK_REPORTED),
+    "prepare-locked": _all(ONCE, _LOCK, _NO_LATER_LOCK_REPORTED),
     "certify": InQuorum(Atom("prepared", "mbv")),
     "commit": _all(_CERTIFIED, _NOT_LEFT),
     "change-free": _NO_COMMIT,

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import pairwise
 from typing import NamedTuple, TypeAlias, TypeVar
 
+from poqi_checker.poqi_protocol.conformance.layout import field_at, layout_of
 from poqi_core.config import Config
 from poqi_core.messages.events import Event, Received, Sample
 from poqi_core.messages.message_limits import MOST_INPUTS
@@ -22,7 +23,7 @@ from poqi_core.messages.message_types import (
 )
 from poqi_core.messages.prediction import ABSTAINS, Batch, LabelOrBatch, Prediction, Softmax
 from poqi_core.messages.quoted_signatures import Statement, quoted
-from poqi_core.node.state import Answered, BallotLog, BroadcastLog, NodeState, ViewLog
+from poqi_core.node.state import Answered, BallotLog, BroadcastLog, NodeState
 
 Item = TypeVar("Item")
 
@@ -185,35 +186,53 @@ class Signatures(NamedTuple):
 
 def invariant(signatures: Signatures, state: NodeState) -> Obligations:
     """Yield what is assumed of the state before a step, and shown of the state after it."""
-    config, sample, log, rounds = signatures.config, state.sample, state.ballots, state.broadcast
-    yield "has a number that does not exist", 0 <= state.node < config.nodes and sample >= 0
-    has_no_ballots = log == BallotLog() and not state.proofs and not state.answered
-    yield (
-        "uses the state of another protocol",
-        not (state.decided or state.conflicts or state.log != ViewLog())
-        and (rounds == BroadcastLog() if config.has_ballots else has_no_ballots),
-    )
-    if state.prediction is None:
-        is_idle = log == BallotLog() and rounds == BroadcastLog()
-        yield "has ballots or rounds before it has its prediction", is_idle
-    else:
-        own = SignedPrediction(state.node, sample, answer_of(state.prediction))
-        is_own = is_answer(config, own.label) and signatures.signed(own)
-        yield "holds a prediction that its model has not given", is_own
-        held = log.collected if config.has_ballots else rounds.accepted
-        are_signed = _are_signed(config, sample, signatures.signed, held, own.label)
-        yield "stores a prediction that is malformed, or not signed", are_signed
+    config = signatures.config
+    yield "has a number that does not exist", 0 <= state.node < config.nodes and state.sample >= 0
+    yield from _of_layout(config, state)
+    yield from _of_predictions(signatures, state)
     if config.has_ballots:
         yield from _of_ballots(signatures, state)
     else:
-        yield (
-            "has a round or an equivocator that does not exist",
-            0 <= rounds.round <= config.faults + 1
-            and rounds.equivocators >> config.nodes == 0
-            and not any(
-                one.node in members(config, rounds.equivocators) for one in rounds.accepted
-            ),
-        )
+        yield from _of_rounds(config, state.broadcast)
+    for kept in each_of(state.early):
+        is_checked = is_kept_verified(signatures.signed, state, kept)
+        yield "keeps a message whose signatures nobody has verified", is_checked
+
+
+def _of_layout(config: Config, state: NodeState) -> Obligations:
+    layout = layout_of(config)
+    for path, value in layout.constants:
+        yield "changes a field that its protocol does not use", field_at(state, path) == value
+    for path in layout.by_node:
+        records = field_at(state, path)
+        is_in_order = isinstance(records, tuple) and _is_by_node(config, records)
+        yield "stores two records of one node, or a record of no node", is_in_order
+    for path, most in layout.bounded:
+        records = field_at(state, path)
+        is_within = isinstance(records, tuple) and len(records) <= most
+        yield "stores more records than its limit allows", is_within
+
+
+def _of_predictions(signatures: Signatures, state: NodeState) -> Obligations:
+    config, sample, log = signatures.config, state.sample, state.ballots
+    if state.prediction is None:
+        # It may have a ballot, ballot changes and a lock: a node resumes with these.
+        is_idle = log.candidate is None and not log.collected and state.broadcast == BroadcastLog()
+        yield "votes or counts rounds before it has its prediction", is_idle
+        return
+    own = SignedPrediction(state.node, sample, answer_of(state.prediction))
+    is_own = is_answer(config, own.label) and signatures.signed(own)
+    yield "holds a prediction that its model has not given", is_own
+    held = log.collected if config.has_ballots else state.broadcast.accepted
+    are_signed = _are_signed(config, sample, signatures.signed, held, own.label)
+    yield "stores a prediction that is malformed, or not signed", are_signed
+
+
+def _of_rounds(config: Config, log: BroadcastLog) -> Obligations:
+    yield "has a round that does not exist", 0 <= log.round <= config.faults + 1
+    yield "has an equivocator that does not exist", log.equivocators >> config.nodes == 0
+    caught = members(config, log.equivocators)
+    yield "accepts an equivocator's prediction", all(one.node not in caught for one in log.accepted)
 
 
 def _of_ballots(signatures: Signatures, state: NodeState) -> Obligations:
@@ -222,7 +241,6 @@ def _of_ballots(signatures: Signatures, state: NodeState) -> Obligations:
     leads = config.leader(sample, log.ballot) == me
     yield "collects predictions without being the leader", leads or not log.collected
     yield "stores an invalid lock", signatures.is_lock(log.lock, sample, last_prepared(log))
-    yield "stores two ballot changes of a node, or none's", _is_by_node(config, log.changes)
     for change in log.changes:
         is_sent = change.sample == sample and signatures.has(report_of(change))
         yield "stores a ballot change that was not sent", is_sent
@@ -236,12 +254,8 @@ def _of_ballots(signatures: Signatures, state: NodeState) -> Obligations:
             and signatures.have_voted(votes.prepares, EvidencePrepare, *about)
             and signatures.have_voted(votes.commits, EvidenceCommit, *about),
         )
-    yield (
-        "keeps a proof that is invalid",
-        _is_by_node(config, state.answered)
-        and len(state.proofs) <= config.proofs
-        and all(proof.node == me and signatures.is_proof(proof) for proof in state.proofs),
-    )
+    for proof in state.proofs:
+        yield "keeps a proof that is invalid", proof.node == me and signatures.is_proof(proof)
 
 
 def is_verified(signed: Signed, state: NodeState, event: Event) -> bool:
@@ -258,3 +272,12 @@ def is_verified(signed: Signed, state: NodeState, event: Event) -> bool:
     if isinstance(own, Statement | LockReport) and own.node == event.sender and not signed(own):
         return False
     return all(signed(one) for one in quoted(message))
+
+
+def is_kept_verified(signed: Signed, state: NodeState, kept: Received) -> bool:
+    """Return :func:`is_verified` for a message in the buffer.
+
+    For z3, that is true of the step's event and of the messages that were kept before, since a
+    signature never ceases to exist, and of no other message.
+    """
+    return is_verified(signed, state, kept)

@@ -1,9 +1,9 @@
-"""What ``compute_outcome`` may make of evidence about one input, with any view and any rewards.
+"""What ``compute_outcome`` may make of evidence, with any view and any rewards.
 
 The results depend only on how often each label occurs, except that any tied label may win, or none.
 Validity, unanimity and ``poqi certify`` rest on that.  It is said of the plurality and the median;
 the paper's views (``outcome=vote``) depend on the order of the nodes, and are searched instead.
-The executor reads this module.
+The inputs of a batch are decided one after the other.  The executor reads this module.
 """
 
 from collections.abc import Iterator, Sequence
@@ -12,7 +12,7 @@ from fractions import Fraction
 from poqi_checker.poqi_protocol.conformance.invariant import Obligations
 from poqi_core.config import Config
 from poqi_core.messages.message_types import Evidence
-from poqi_core.messages.prediction import ABSTAINS, Label
+from poqi_core.messages.prediction import ABSTAINS, Batch, Label, LabelOrBatch
 from poqi_core.node.step_outputs import Conflicted, Decided, DecisionRule, Undecided
 from poqi_core.protocols.outcome_from_evidence import Fact, compute_outcome
 
@@ -67,16 +67,30 @@ def allowed_results(
 def outcome_obligations(
     config: Config, view: int, rewards: tuple[Fraction, ...], sample: int, evidence: Evidence
 ) -> Obligations:
-    """Call ``compute_outcome`` for evidence of single labels, and yield what it must meet."""
+    """Call ``compute_outcome``, and yield what it must meet."""
     outcome = compute_outcome(config, view, rewards, sample, evidence)
-    labels = [one.label for one in evidence if isinstance(one.label, int)]
-    label = next((one.label for one in outcome.facts if isinstance(one, Decided)), None)
-    if label is None:
-        yield "decides no label though one wins", _may_stay_open(config, labels)
-    else:
-        yield "decides a label that does not win, or lacks support", _may_win(config, labels, label)
-    facts, following = _results(config, view, sample, labels, label)
-    is_right = outcome.facts == facts and outcome.view == following
+    decisions = [one for one in outcome.facts if isinstance(one, Decided)]
+    due: tuple[Fact, ...] = ()
+    votes = zip(*[_labels_in(one.label) for one in evidence], strict=True)
+    for number, labels in enumerate(votes, sample):
+        label = next((one.label for one in decisions if one.sample == number), None)
+        if label is None:
+            yield "decides no label though one wins", _may_stay_open(config, labels)
+        else:
+            wins = _may_win(config, labels, label)
+            yield "decides a label that does not win, or lacks support", wins
+        facts, view = _results(config, view, number, labels, label)
+        due += facts
+    is_right = outcome.facts == due and outcome.view == view
     yield "reports other results than those of its vote", is_right
-    are_fractions = all(one.denominator == one.denominator for one in outcome.rewards)
+    are_fractions = all(_is_fraction(reward) for reward in outcome.rewards)
     yield "loses the reward of a node", len(outcome.rewards) == config.nodes and are_fractions
+
+
+def _labels_in(answer: LabelOrBatch) -> tuple[Label, ...]:
+    return answer.labels if isinstance(answer, Batch) else (answer,)
+
+
+def _is_fraction(reward: Fraction) -> bool:
+    """Return True, or else raise: nothing but a fraction has a denominator for the executor."""
+    return isinstance(reward.denominator, int)

@@ -29,14 +29,15 @@ from poqi_core.messages.message_types import (
     SignedPrediction,
     author,
 )
-from poqi_core.node.state import NodeState, initial
+from poqi_core.node.state import BallotLog, NodeState, initial
 from poqi_core.step import step
 
 
 def usual(config: Config, state: NodeState) -> Obligations:
-    """Yield what makes a state easy to reach; z3 takes these as wishes for its counterexample."""
+    """Yield what makes a state easy to reach; z3 takes these as soft constraints."""
     log, me = state.ballots, state.node
     yield "a limit or a buffer", config.samples is None and not config.keep_early
+    yield "a resumed node", state.prediction is not None or log == BallotLog()
     later = [one for one in log.changes if one.ballot > log.ballot]
     yield "changes that it would have followed", len(later) <= config.faults
     yield "stale changes", all(one.ballot > last_prepared(log) for one in log.changes)

@@ -19,6 +19,8 @@ from poqi_checker.poqi_protocol.conformance.check import (
     proved_config,
     smallest_config,
 )
+from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
+from poqi_checker.poqi_protocol.conformance.shipped import are_rules_shipped
 from poqi_checker.poqi_protocol.evidence.broadcast_search import (
     broadcast_holds,
     searches_broadcast,
@@ -130,6 +132,8 @@ class Stages:
         # The runs go beyond any bound, and also watch what the proof is about.
         watched = dict.fromkeys((*question.properties, _SAME_EVIDENCE))
         runs = RandomRuns(replace(question, drawn=True), tuple(watched))
+        if not are_rules_shipped():
+            self._tell_of_unproved_python()
         # Most runs come after the check, since a step that it refutes can steer them.
         self._play(runs, 1 + runs_for(question) // 3)
         with bounded_by(self._budget_for("checking the code against the proof")):
@@ -165,6 +169,21 @@ class Stages:
         is_unproved = self._open() or proved_config(question.config).nodes < question.nodes
         if is_unproved and question.instances_count > MOST_INSTANCES:
             self._play(runs, _EXTRA_RUNS_FACTOR * runs_for(question))
+
+    def _tell_of_unproved_python(self) -> None:
+        """Check edited rules at a small size, and say at once if the proof cannot follow them."""
+        # Most of a time limit is left to the runs, which may find a violation sooner.
+        spared = 2 / 3 * (self._limits.seconds or 0)
+        try:
+            with bounded_by(self._budget_for("checking the code against the proof", -spared)):
+                step = forbidden_step(smallest_config(self._question.config), self._limits.workers)
+        except ExhaustedError:
+            if self._budget.exhausted is not Resource.SECONDS:
+                raise
+            return
+        if step is not None and not step.is_confirmed:
+            notice = f"{step_in_words(step)}\nrandom runs now look for a violation"
+            self._tell(replace(self._progress, notice=notice))
 
     # The other questions
 

@@ -2,23 +2,28 @@
 
 A pass belongs to the rules in memory, and not to their files.  In a notebook, a file can be edited
 while the old rules still run, and a rule can be replaced while its file stays as it is.
+
+A test is kept under all of the core, as nobody knows what it has read.  A proof is kept under just
+what the executor has read, wherever that is defined, so that it outlasts edits of other rules.
 """
 
-import re
+import json
 import sys
-from collections.abc import Callable, Hashable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import suppress
-from enum import Enum
-from functools import cache, cached_property, lru_cache, wraps
+from functools import cache, lru_cache, wraps
 from hashlib import sha256
 from importlib import import_module
+from importlib.resources import files
+from importlib.resources.abc import Traversable
 from pathlib import Path
-from types import CodeType, FunctionType, ModuleType
-from typing import Protocol, TypeVar
+from types import FunctionType, ModuleType
+from typing import NamedTuple, Protocol, TypeVar
 
-import poqi_checker
-import poqi_core
+from poqi_checker.symbolic.fingerprint import Fingerprint, Name, ReadSet, text_of
 from poqi_common.fileio import cache_folder
+
+_CORE = "poqi_core"
 
 
 class _Memo(Protocol):
@@ -38,8 +43,9 @@ def until_edited(memo: Memo) -> Memo:
 
 
 def notice_edits() -> None:
-    """Forget what this process knows of the rules, if they have been replaced in memory."""
-    if _known_code.cache_info().currsize and _known_code() != _running_code():
+    """Forget what this process knows of the rules, if they may have been replaced in memory."""
+    is_known = _known_code.cache_info().currsize > 0
+    if is_known and (_known_code() is None or _known_code() != _running_code()):
         for memo in _memos:
             memo.cache_clear()
 
@@ -79,20 +85,77 @@ def note_passes(*checks: Hashable) -> None:
 
 
 def _file_of(check: Hashable) -> Path:
-    name = sha256(f"{_known_code()} {_text_of(check)}".encode())
-    return cache_folder() / "core-checks" / name.hexdigest()
+    return cache_folder() / "core-checks" / _hash(f"{_known_code()} {text_of(check)}")
 
 
-def _text_of(value: object) -> str:
-    """Return ``repr(value)`` without addresses, which differ in each process."""
-    return re.sub(r" at 0x[0-9a-fA-F]+", "", repr(value))
+class KeptProof(NamedTuple):
+    """What a proof has read of the code, and what its author has noted with it."""
+
+    reads: ReadSet
+    notes: list[str]
+
+
+def recall_proof(key: Hashable) -> KeptProof | None:
+    """Return a proof under ``key``, which its ``repr`` identifies, if all that it read is the same.
+
+    A folder has a file for each list of reads, and one for each digest with which that has passed.
+    """
+    _known_code()  # From here on, an edit is noticed.
+    with suppress(OSError, RuntimeError):
+        for file in sorted(_folder_of(key).glob("*.reads")):
+            with suppress(OSError, TypeError, ValueError):  # No such pass, or a damaged file.
+                lists = json.loads(file.read_bytes())
+                reads = ReadSet(*(frozenset(map(tuple, names)) for names in lists))
+                notes = file.with_name(_name_of_pass(reads)).read_bytes()
+                return KeptProof(reads, list(json.loads(notes)))
+    return None
+
+
+def note_proof(key: Hashable, reads: ReadSet | None, notes: Iterable[str] = ()) -> None:
+    """Keep a proof that has just read ``reads``; without those or a cache folder, do nothing."""
+    if reads is None:
+        return
+    with suppress(OSError, RuntimeError):
+        folder, listed = _folder_of(key), _as_json(reads)
+        folder.mkdir(parents=True, exist_ok=True)
+        # A file that is cut short is not JSON, and so counts as missing.
+        (folder / f"{_hash(listed)}.reads").write_text(listed)
+        (folder / _name_of_pass(reads)).write_text(json.dumps(sorted(notes)))
+
+
+def _folder_of(key: Hashable) -> Path:
+    return cache_folder() / "core-proofs" / _hash(f"{sys.version} {_CHECKER} {text_of(key)}")
+
+
+def _name_of_pass(reads: ReadSet) -> str:
+    return _hash(f"{_as_json(reads)} {reads.fingerprint().digest}")
+
+
+def _as_json(reads: ReadSet) -> str:
+    return json.dumps([sorted(names) for names in reads])
+
+
+def _hash(text: str) -> str:
+    return sha256(text.encode()).hexdigest()
+
+
+def _modules_in(folder: Traversable, package: str) -> Iterator[tuple[str, Traversable]]:
+    """Yield the name and file of each module in a package, which may be in a zip file."""
+    for entry in sorted(folder.iterdir(), key=lambda one: one.name):
+        stem, _, suffix = entry.name.partition(".")
+        # An editor's copies, such as "hardened (old).py", are not modules.
+        if not stem.isidentifier() or stem == "__pycache__":
+            continue
+        if suffix in ("py", "pyc"):
+            yield f"{package}.{stem}".removesuffix(".__init__"), entry
+        elif not suffix and entry.is_dir():
+            yield from _modules_in(entry, f"{package}.{stem}")
 
 
 def _digest_of_checker() -> str:
     read = sha256()
-    for folder in poqi_checker.__path__:
-        for file in sorted(Path(folder).rglob("*.py")):
-            read.update(file.read_bytes())
+    for _, file in _modules_in(files("poqi_checker"), "poqi_checker"):
+        read.update(file.read_bytes())
     return read.hexdigest()
 
 
@@ -108,22 +171,18 @@ def _known_code() -> str | None:
 
 def _running_code() -> str | None:
     """Return a digest of the rules in memory and of the checker; None if that would not say all."""
-    description = _Description()
+    description = Fingerprint(_is_of_core)
     for module in _core_modules():
-        description.add(module)
-        description.add_members(vars(module))
-    if description.has_foreign_code or _holds_replaced_rules():
+        description.add_module(module)
+    # Code from elsewhere, such as a notebook's cell or a module of constants, is not described.
+    if any(_is_foreign(module) for module in description.modules) or _holds_replaced_rules():
         return None
-    return sha256("\n".join([sys.version, _CHECKER, *description.lines]).encode()).hexdigest()
+    return _hash(f"{sys.version} {_CHECKER} {description.digest}")
 
 
 @cache
 def _core_modules() -> list[ModuleType]:
-    root = Path(poqi_core.__path__[0])
-    files = (file.relative_to(root.parent).with_suffix("") for file in sorted(root.rglob("*.py")))
-    # An editor's copies, such as "hardened (old).py", are not modules.
-    names = (".".join(file.parts) for file in files if all(map(str.isidentifier, file.parts)))
-    return [import_module(name.removesuffix(".__init__")) for name in names]
+    return [import_module(name) for name, _ in _modules_in(files(_CORE), _CORE)]
 
 
 def _holds_replaced_rules() -> bool:
@@ -133,80 +192,15 @@ def _holds_replaced_rules() -> bool:
         for name, module in list(sys.modules.items())
         if name.startswith("poqi_checker.")
         for value in vars(module).values()
-        if isinstance(value, FunctionType) and _is_of_core(value)
+        if isinstance(value, FunctionType) and _is_of_core((str(value.__module__), ""))
     )
 
 
-def _is_of_core(value: FunctionType | type) -> bool:
-    return str(value.__module__).partition(".")[0] == poqi_core.__name__
+def _is_of_core(name: Name) -> bool:
+    return name[0].partition(".")[0] == _CORE
 
 
-class _Description:
-    """The functions, classes and constants of the rules as text.
-
-    Attributes:
-        has_foreign_code: True if a rule is a function from elsewhere, such as a notebook's cell,
-            which can use values that are not described.
-    """
-
-    def __init__(self) -> None:
-        self.lines: list[str] = []
-        self.has_foreign_code = False
-        self._seen: set[int] = set()
-
-    def add_members(self, members: Mapping[str, object]) -> None:
-        for name, value in members.items():
-            # Python keeps its own caches and paths under such names.
-            if not (name.startswith("_") and name.endswith("_")) or isinstance(value, FunctionType):
-                self.lines.append(name)
-                self.add(value)
-
-    def add(self, value: object) -> None:
-        if value is None or isinstance(value, (int, str, Enum)):
-            self.lines.append(repr(value))
-        elif isinstance(value, ModuleType):
-            self.lines.append(value.__name__)
-        elif isinstance(value, (FunctionType, type)):
-            self._add_definition(value)
-        elif isinstance(value, CodeType):
-            code = value.co_code + value.co_exceptiontable
-            self.lines += code.hex(), *value.co_names, *value.co_varnames
-            self.add(value.co_consts)
-        elif isinstance(value, (set, frozenset)):
-            self.lines.append(str(sorted(map(_text_of, value))))
-        else:
-            self.lines.append(type(value).__name__)
-            for part in _parts_of(value):
-                self.add(part)
-            self.lines.append("end")
-
-    def _add_definition(self, value: FunctionType | type) -> None:
-        self.lines.append(f"{value.__module__}.{value.__qualname__}")
-        if id(value) in self._seen:
-            return
-        self._seen.add(id(value))
-        if not _is_of_core(value):
-            package = str(value.__module__).partition(".")[0]
-            is_standard = package in sys.stdlib_module_names or package.startswith("namedtuple_")
-            self.has_foreign_code |= not is_standard
-        elif isinstance(value, type):
-            self.add(value.__bases__)
-            self.add_members(vars(value))
-        else:
-            self.add((value.__code__, value.__defaults__, value.__kwdefaults__))
-            if not value.__code__.co_filename.startswith("<"):  # Dataclasses generate some methods.
-                self.add([cell.cell_contents for cell in value.__closure__ or ()])
-
-
-def _parts_of(value: object) -> Iterator[object]:
-    """Yield what a container or a decorator holds, or else the text of ``value``."""
-    if isinstance(value, (tuple, list)):
-        yield from value
-    elif isinstance(value, Mapping):
-        yield from value.items()
-    elif isinstance(value, property):
-        yield from (value.fget, value.fset)
-    elif isinstance(value, cached_property):
-        yield value.func
-    else:
-        yield getattr(value, "__wrapped__", None) or _text_of(value)
+def _is_foreign(module: str) -> bool:
+    package = module.partition(".")[0]
+    is_standard = package in sys.stdlib_module_names or package.startswith("namedtuple_")
+    return package != _CORE and not is_standard

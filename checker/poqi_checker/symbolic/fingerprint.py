@@ -1,0 +1,310 @@
+"""A digest of functions, classes and constants as they are in memory, and what a proof has read.
+
+The digest starts from some objects, and follows all that the executor could reach from them: the
+globals that a function names, its defaults and closure, the members and type hints of a class, and
+the items of a container.  It never follows a module by itself, as a function does not name the
+attributes that it reads of one.  :class:`ReadSet` lists those.
+"""
+
+import ast
+import dataclasses
+import inspect
+import logging
+import re
+import sys
+import typing
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from enum import Enum
+from functools import cached_property
+from hashlib import sha256
+from types import CodeType, FunctionType, ModuleType, UnionType
+from typing import NamedTuple, TypeAlias
+
+from poqi_checker.symbolic import source
+from poqi_checker.symbolic.source import UnsupportedError, is_of_python, is_record
+
+Name: TypeAlias = tuple[str, str]
+"""The name of a module, and a qualified name in it."""
+
+_MISSING = "no such name"
+
+
+class ReadSet(NamedTuple):
+    """The names of what an execution has read, from which another process can compute its digest.
+
+    Attributes:
+        definitions: the functions that were called, and the classes that were looked into.
+        attributes: the attributes of modules that were read.
+    """
+
+    definitions: frozenset[Name] = frozenset()
+    attributes: frozenset[Name] = frozenset()
+
+    def union(self, other: "ReadSet") -> "ReadSet":
+        """Return what either execution has read."""
+        return ReadSet(self.definitions | other.definitions, self.attributes | other.attributes)
+
+    def fingerprint(self) -> "Fingerprint":
+        """Describe what these names stand for now; of other functions, only the name counts."""
+        found = Fingerprint(self.definitions.__contains__, self.attributes)
+        for module, name in sorted(self.definitions):
+            members = getattr(sys.modules.get(module), "__dict__", {})
+            found.add(members.get(name.partition(".")[0], _MISSING))
+        for module, _ in sorted(self.attributes):
+            found.add(sys.modules.get(module, _MISSING))
+        return found
+
+
+class ReadLog:
+    """The functions, classes and attributes of modules that one executor has read so far."""
+
+    def __init__(self) -> None:
+        self.definitions: set[FunctionType | type] = set()
+        self.attributes: set[Name] = set()
+
+    def names(self) -> ReadSet | None:
+        """Return the log as names; None if they do not lead to all of it, as in a deleted class."""
+        reads = ReadSet(frozenset(map(name_of, self.definitions)), frozenset(self.attributes))
+        if self.definitions <= reads.fingerprint().opened:
+            return reads
+        return None
+
+
+def name_of(definition: Callable[..., object]) -> Name:
+    """Return where a function or class was defined, whatever name a decorator has given it."""
+    if isinstance(definition, FunctionType):
+        return str(definition.__globals__.get("__name__")), definition.__code__.co_qualname
+    return str(definition.__module__), definition.__qualname__
+
+
+def text_of(value: object) -> str:
+    """Return ``repr(value)`` without addresses, which differ in each process."""
+    return re.sub(r" at 0x[0-9a-fA-F]+", "", repr(value))
+
+
+class Fingerprint:
+    """A growing description of objects, in which functions count by their bytecode.
+
+    Attributes:
+        opened: the functions and classes that are described in full.
+        modules: the modules that were met, and those of the functions and classes that were.
+    """
+
+    def __init__(self, opens: Callable[[Name], bool], attributes: Iterable[Name] = ()) -> None:
+        """Describe the body of each function that ``opens`` accepts, and these ``attributes``."""
+        self.opened: set[FunctionType | type] = set()
+        self.modules: set[str] = set()
+        self._opens, self._attributes = opens, sorted(attributes)
+        self._lines: list[str] = []
+        self._waiting: deque[object] = deque()
+        self._seen: dict[int, tuple[int, object]] = {}
+        """The identity of an object -> its number, and the object, so that it stays alive."""
+
+    @property
+    def digest(self) -> str:
+        """A hash of the description."""
+        return sha256("\n".join(self._lines).encode(errors="backslashreplace")).hexdigest()
+
+    def add(self, value: object) -> None:
+        """Describe ``value``, and all that can be reached from it."""
+        self._mention(value)
+        # A queue, as a recursion would go as deep as the longest chain of calls.
+        while self._waiting:
+            self._mention_all("object", self._parts_of(self._waiting.popleft()))
+
+    def add_module(self, module: ModuleType) -> None:
+        """Describe all members of a module."""
+        self.add((module.__name__, *_own_members(vars(module))))
+
+    def _mention(self, value: object) -> None:
+        """Write out a plain value; give any other object a number, and describe it later."""
+        if value is None or type(value) in (bool, int, str):
+            self._lines.append(repr(value))
+        elif type(value) is tuple:
+            self._mention_all("tuple", value)
+        elif isinstance(value, set | frozenset):
+            self._mention_all(type(value).__name__, sorted(value, key=text_of))
+        elif isinstance(value, CodeType):
+            self._mention_all("code", _parts_of_code(value))
+        elif arguments := typing.get_args(value):
+            # Python has several classes for a type hint, which differ between its versions.
+            origin = typing.get_origin(value)
+            kind = "union" if origin in (typing.Union, UnionType) else origin
+            self._mention_all("hint", (kind, *arguments))
+        else:
+            if id(value) not in self._seen:
+                self._seen[id(value)] = len(self._seen), value
+                self._waiting.append(value)
+            # The number also records which names stand for the same object.
+            self._lines.append(f"object {self._seen[id(value)][0]}")
+
+    def _mention_all(self, kind: str, parts: Iterable[object]) -> None:
+        self._lines.append(kind)
+        for part in parts:
+            self._mention(part)
+        self._lines.append("end")
+
+    def _parts_of(self, value: object) -> Iterator[object]:
+        if isinstance(value, FunctionType):
+            yield from self._parts_of_function(value)
+        elif isinstance(value, type):
+            yield from self._parts_of_class(value)
+        elif isinstance(value, ModuleType):
+            self.modules.add(value.__name__)
+            yield value.__name__
+            for module, name in self._attributes:
+                if module == value.__name__:
+                    yield name, vars(value).get(name, _MISSING)
+        else:
+            yield type(value)
+            yield from _parts_of_instance(value)
+
+    def _parts_of_function(self, function: FunctionType) -> Iterator[object]:
+        name = name_of(function)
+        self.modules.add(name[0])
+        yield name
+        if is_of_python(function) or not self._opens(name):
+            return
+        self.opened.add(function)
+        body, names = self._body_of(function)
+        yield body, function.__defaults__, function.__kwdefaults__
+        for cell in function.__closure__ or ():
+            try:
+                yield cell.cell_contents
+            except ValueError:  # The variable is not bound yet.
+                yield _MISSING
+        builtins = getattr(function, "__builtins__")  # noqa: B009
+        for one in sorted(names):
+            if one in function.__globals__:
+                yield one, function.__globals__[one]
+            elif one in builtins:
+                yield one, builtins[one]
+
+    def _body_of(self, function: FunctionType) -> tuple[object, set[str]]:
+        """Return what stands for the code of ``function``, and all globals that it may read."""
+        codes = function.__code__, *source.nested_code(function.__code__)
+        return function.__code__, {name for code in codes for name in code.co_names}
+
+    def _parts_of_class(self, cls: type) -> Iterator[object]:
+        name = name_of(cls)
+        self.modules.add(name[0])
+        yield name
+        self.opened.add(cls)
+        if name[0].partition(".")[0] in sys.stdlib_module_names and not is_record(cls):
+            return  # The standard library counts by its names and its version.
+        yield cls.__bases__, _refusal_of(cls)
+        members = dict(vars(cls))
+        if issubclass(cls, Enum):
+            yield tuple(cls.__members__.items())
+            members = {key: one for key, one in members.items() if key not in cls.__members__}
+        if is_record(cls):
+            yield from _parts_of_record(cls)
+        yield from _own_members(members)
+
+
+class SourceFingerprint(Fingerprint):
+    """A description that is the same in every version of Python: functions count by their syntax.
+
+    Adding a function raises ``UnsupportedError`` if no source is that of its code.
+    """
+
+    def _body_of(self, function: FunctionType) -> tuple[object, set[str]]:
+        names: set[str] = set()
+        return _syntax_of(source.definition_of(function), names), names
+
+
+_WITHOUT_EFFECT = "annotation", "ctx", "decorator_list", "kind", "returns", "type_comment"
+"""The fields of a syntax tree on which the result of a call does not depend."""
+
+
+def _syntax_of(node: object, names: set[str]) -> str:
+    """Return a tree as text, and add its variables to ``names``; ``ast.dump`` has versions."""
+    if isinstance(node, list):
+        return f"[{', '.join(_syntax_of(one, names) for one in node if not _is_docstring(one))}]"
+    if not isinstance(node, ast.AST):
+        return repr(node)
+    if isinstance(node, ast.Name):
+        names.add(node.id)
+    fields = []
+    for name, value in ast.iter_fields(node):
+        # A field that a later Python adds is empty in code that does not use it.
+        if name not in _WITHOUT_EFFECT and value is not None and value != []:
+            fields.append(f"{name}={_syntax_of(value, names)}")
+    return f"{type(node).__name__}({', '.join(fields)})"
+
+
+def _is_docstring(node: object) -> bool:
+    return isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)
+
+
+def _parts_of_code(code: CodeType) -> Iterator[object]:
+    """Yield all of the bytecode but its file and lines, which an edit elsewhere changes."""
+    yield code.co_code.hex(), code.co_exceptiontable.hex(), code.co_flags, code.co_consts
+    yield code.co_argcount, code.co_posonlyargcount, code.co_kwonlyargcount
+    yield code.co_names, code.co_varnames, code.co_cellvars, code.co_freevars
+
+
+def _own_members(members: Mapping[str, object]) -> Iterator[tuple[str, object]]:
+    """Yield the members of a class or module, without those that Python has put there."""
+    for name, member in sorted(members.items()):
+        if name in source.ANNOTATION_METHODS:
+            continue
+        if name in ("__match_args__", "__slots__") or not name[0] == name[-1] == "_":
+            is_own = name not in ("_asdict", "_make", "_replace") or not is_of_python(member)
+        else:
+            # Python keeps caches and paths under such names, and generates methods.
+            is_function = isinstance(getattr(member, "__func__", member), FunctionType | property)
+            is_own = is_function and not is_of_python(member)
+        if is_own:
+            yield name, member
+
+
+def _refusal_of(cls: type) -> str:
+    """Return why the executor refuses the instances of ``cls``; empty if it does not."""
+    try:
+        if is_record(cls):
+            source.fields_of(cls)
+        else:
+            source.check_plain(cls, "__init__")
+    except UnsupportedError as error:
+        return str(error)
+    return ""
+
+
+def _parts_of_record(cls: type) -> Iterator[object]:
+    """Yield how a record is built and compared, which its generated methods follow, and hints."""
+    for one in inspect.signature(cls).parameters.values():
+        yield one.name, one.kind.name, one.default
+    if dataclasses.is_dataclass(cls):
+        for field in dataclasses.fields(cls):
+            yield field.name, field.compare, field.hash
+            if callable(field.default_factory):
+                yield field.default_factory
+    try:
+        yield typing.get_type_hints(cls)
+    except NameError as error:  # Such as a name that only a type checker imports.
+        yield str(error)
+
+
+def _parts_of_instance(value: object) -> Iterator[object]:
+    """Yield what a container, record or decorator holds, or else the text of ``value``."""
+    if isinstance(value, Enum):
+        yield value.name, value.value
+    elif isinstance(value, tuple | list):
+        yield from value
+    elif isinstance(value, Mapping):
+        yield from value.items()
+    elif dataclasses.is_dataclass(value):
+        yield from (getattr(value, one.name, _MISSING) for one in dataclasses.fields(value))
+        for name in getattr(value, "__dict__", ()):
+            if not isinstance(getattr(type(value), name, None), cached_property):
+                yield name
+    elif isinstance(value, property):
+        yield value.fget, value.fset
+    elif isinstance(value, cached_property):
+        yield value.func
+    elif (wrapped := getattr(value, "__wrapped__", None)) is not None:
+        yield wrapped
+    elif not isinstance(value, logging.Logger):  # Its text has its level, on which nothing depends.
+        yield text_of(value)
