@@ -6,6 +6,7 @@ from poqi.checking.scope_table import scope_table
 from poqi_checker.budget import STOP_REASONS, Resource
 from poqi_checker.instance import pattern_text
 from poqi_checker.poqi_protocol.conformance.explanation import (
+    is_proved_at_its_size,
     only_tested_of_the_code,
     proved_of_the_code,
 )
@@ -38,10 +39,6 @@ _SEARCHED = {
 """Method -> what it has searched; the other methods go through the runs of each case."""
 
 
-_BEYOND_THE_PROOF = "the outcomes of batches, and several kept messages"
-"""What nodes of a cluster have, and the conformance check leaves to random runs at every size."""
-
-
 def scope_of(profile: str, question: Question, answer: QuestionResult) -> str:
     """Return a sentence that says which runs a search has covered."""
     sentence = f"Scope: {_extent(answer)} {subject_of(profile, question, answer)}"
@@ -55,6 +52,8 @@ def scope_of(profile: str, question: Question, answer: QuestionResult) -> str:
 def table_of_scope(profile: str, question: Question, answer: QuestionResult) -> str:
     """Return what :func:`scope_of` says, as a table."""
     trusted = [_REDUCTIONS] if _has_holds(answer) else []
+    if _assumes_agreement(question, answer):
+        trusted.insert(0, f"that the code keeps to the proof at N={question.nodes} too")
     rows = [
         ("searched", searched(question, answer)),
         ("proved", proved_part(question, answer)),
@@ -106,7 +105,7 @@ def proved_part(question: Question, answer: QuestionResult) -> str:
     if not answer.rests_on_proof:
         return ""
     of_the_code = f"of the code: {proved_of_the_code(question.config)}"
-    if CheckMethod.PROOF not in answer.methods:
+    if CheckMethod.PROOF not in answer.methods or not is_proved_at_its_size(question.config):
         return of_the_code
     if question.config.has_ballots:
         return f"{of_the_code}; so nodes agree on the predictions, by poqi prove"
@@ -128,8 +127,7 @@ def tested(question: Question, answer: QuestionResult) -> str:
     runs += " found no violation"
     if any(result.verdict is Verdict.VIOLATED for result in answer.results):
         runs += " of what holds"
-    beyond = _BEYOND_THE_PROOF if answer.rests_on_proof else ""
-    return "; ".join(filter(None, [tested_part(question, answer), beyond, runs]))
+    return "; ".join(filter(None, [tested_part(question, answer), runs]))
 
 
 def _proved_in_a_sentence(question: Question, answer: QuestionResult) -> str:
@@ -138,12 +136,20 @@ def _proved_in_a_sentence(question: Question, answer: QuestionResult) -> str:
         how = "which is proved of a model for every N and f (poqi prove)"
     elif CheckMethod.BROADCAST in answer.methods:
         how = "which was searched with all nodes together, by sample and author"
-    rest = ", ".join(filter(None, [tested_part(question, answer), _BEYOND_THE_PROOF]))
+    agree = "honest nodes agree"
+    if _assumes_agreement(question, answer):
+        agree = "it is assumed that honest nodes agree"
     return (
-        f"; honest nodes agree on a set of predictions, {how}, and the search covers what follows "
+        f"; {agree} on a set of predictions, {how}, and the search covers what follows "
         f"from each set; proved of the code: {proved_of_the_code(question.config)}"
-        f"; only tested: {rest}"
+        f"; only tested: {tested_part(question, answer)}"
     )
+
+
+def _assumes_agreement(question: Question, answer: QuestionResult) -> bool:
+    """Return whether a verdict uses a proof of agreement for more nodes than the code is proved."""
+    uses_proof = answer.rests_on_proof and CheckMethod.PROOF in answer.methods
+    return uses_proof and not is_proved_at_its_size(question.config)
 
 
 def _has_holds(answer: QuestionResult) -> bool:
