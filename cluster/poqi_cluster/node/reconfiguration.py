@@ -26,6 +26,7 @@ from poqi_cluster.membership.keys import read_new_node
 from poqi_cluster.models.worker import Labels, ModelProcess
 from poqi_cluster.monitoring.log import LOG
 from poqi_cluster.network.sockets import CLOSING, listen_for_clients, listen_for_nodes
+from poqi_cluster.network.strangers import Strangers
 from poqi_cluster.network.tls import tls_context
 from poqi_cluster.network.wire import MALFORMED, StateFrame
 from poqi_cluster.node.replica import CoreAndJournal
@@ -162,13 +163,14 @@ async def wait_to_join(
             closing.enter_context(listener)  # Others check that the port is open.
         application = web.Application()
         application.add_routes([web.get("/v1/status", _status), web.get("/health", _health)])
+        strangers = Strangers(application)
         runner = web.AppRunner(application, access_log=None, shutdown_timeout=CLOSING)
         await runner.setup()
         context = tls_context(folder, server=True)
         context.verify_mode = ssl.CERT_NONE
         try:
             for listener in await asyncio.to_thread(listen_for_clients, folder):
-                await web.SockSite(runner, listener, ssl_context=context).start()
+                await strangers.listen(runner, listener, context)
             LOG.info("waiting to become a member of the cluster")
             while True:
                 try:

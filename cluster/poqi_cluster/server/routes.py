@@ -5,7 +5,8 @@ inputs can also be an :class:`.InputsFrame` in MessagePack, which is quicker.  `
 /v1/members?since=2`` returns the membership changes since epoch 2, and ``POST /v1/members``
 proposes a change.  ``GET /v1/history/...`` answers the questions of :mod:`.queries`, and ``GET
 /v1/tlog/...`` serves the history as C2SP's ``tlog-tiles``.  Every route except ``GET /health``
-needs a token in the header ``Authorization: Bearer ...``.
+needs a token in the header ``Authorization: Bearer ...``, and a connection without one is closed
+(:mod:`.strangers`).
 """
 
 import asyncio
@@ -29,6 +30,7 @@ from poqi_cluster.membership.changes import TooFewError
 from poqi_cluster.monitoring.log import LOG
 from poqi_cluster.monitoring.metrics import Latency, metrics
 from poqi_cluster.network.sockets import CLOSING, listen_for_clients
+from poqi_cluster.network.strangers import Strangers
 from poqi_cluster.network.tls import tls_context
 from poqi_cluster.network.wire import WireError
 from poqi_cluster.node.loop import ClusterNode
@@ -87,6 +89,7 @@ class HttpApi:
                 web.get("/metrics", self._metrics),
             ]
         )
+        self._strangers = Strangers(application)
         application.on_cleanup.append(self._close)
         runner = web.AppRunner(
             application,
@@ -100,7 +103,7 @@ class HttpApi:
         context = self._tls = tls_context(folder, server=True)
         context.verify_mode = ssl.CERT_NONE  # Clients show a token instead of a certificate.
         for listener in await asyncio.to_thread(listen_for_clients, folder):
-            await web.SockSite(runner, listener, ssl_context=context).start()
+            await self._strangers.listen(runner, listener, context)
         return runner
 
     def renew(self) -> None:
@@ -113,7 +116,11 @@ class HttpApi:
     @web.middleware
     async def _authorise(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         client, is_history = self._client_of(request), request.path.startswith((_HISTORY, TLOG))
-        if is_history and is_member(self._node.folder, request.headers.get("Authorization", "")):
+        shown = request.headers.get("Authorization", "")
+        is_of_member = is_history and is_member(self._node.folder, shown)
+        if client is not None or is_of_member:
+            self._strangers.admit(request)
+        if is_of_member:
             return await handler(request)
         if needs_token(request.path) and client is None:
             return _refusal(401, "the token of the cluster is missing or wrong")
