@@ -20,6 +20,7 @@ class ClusterClock:
 
     def __init__(self, cluster: ClusterDescription, connections: Connections) -> None:
         self._faults, self._connections = cluster.faults, connections
+        self._nodes = len(cluster.members)
         self._offsets: dict[int, float] = {}
         """Peer -> its clock minus this node's monotonic clock."""
 
@@ -36,9 +37,23 @@ class ClusterClock:
 
     def _trusted(self) -> list[float]:
         """Return the known clocks in order, without the f earliest and the f latest."""
-        steady, peers = time.monotonic(), self._offsets.keys() & self._connections.connected
-        clocks = sorted([time.time(), *(steady + self._offsets[peer] for peer in peers)])
+        clocks = self._known()
         return clocks[self._faults : len(clocks) - self._faults]
+
+    def _known(self) -> list[float]:
+        """Return the clocks of this node and of its connected peers, in order."""
+        steady, peers = time.monotonic(), self._offsets.keys() & self._connections.connected
+        return sorted([time.time(), *(steady + self._offsets[peer] for peer in peers)])
+
+    @property
+    def is_disputed(self) -> bool:
+        """Whether more than f clocks are unknown or differ from this node's, so an honest one does.
+
+        Two nodes whose clocks are not disputed accept each other's times.
+        """
+        own = time.time()
+        agreeing = sum(abs(clock - own) < TOLERANCE / 4 for clock in self._known())
+        return agreeing < self._nodes - self._faults
 
     @property
     def is_confirmed(self) -> bool:

@@ -75,6 +75,8 @@ class Request:
         queue_time: the queue priority, as a time in seconds; the earliest goes first.  A small
             request can overtake a large one.
         received_by: the peers that have received the request; tracked only for large requests.
+        wanted_by: further nodes that have sent or listed the request, so that it stays if the
+            source withdraws it.
         labels: the label that this node's model gave each input; None until the model has answered.
         tries: the number of retries so far.  The nodes retry a request if some of its inputs got no
             label, because too few models answered.
@@ -92,6 +94,7 @@ class Request:
     client: str = ""
     queue_time: float = 0.0
     received_by: set[int] = field(default_factory=set)
+    wanted_by: set[int] = field(default_factory=set)
     labels: Labels | None = None
     tries: int = 0
     must_be_alone: bool = False
@@ -167,7 +170,6 @@ class ModelQueue:
 
     Attributes:
         model: the model that has given the labels of all waiting requests.
-        busy_seconds: the duration of all its successful calls so far.
         failures: how often the model has failed for some or all inputs of a call.
         last_failure: the reason of the model's latest failure.
         has_answered: True if the latest call gave labels.
@@ -195,7 +197,6 @@ class ModelQueue:
         """True if the model is to be started again before its next call."""
         self._slow_call: _Call | None = None
         """Model call in progress for slow clients, or None."""
-        self.busy_seconds = 0.0
         self.failures, self._warning = 0, RepeatedWarning()
         self.last_failure, self.has_answered = "", True
         self._seconds, self._inputs = _LONG, MOST_INPUTS
@@ -236,6 +237,11 @@ class ModelQueue:
     def latest_seconds(self) -> float:
         """The duration of the model's latest successful call."""
         return self._seconds
+
+    def busy_for(self) -> set[int]:
+        """Return the numbers of the nodes whose requests are in the model's calls in progress."""
+        calls = (call for call in (self._call, self._slow_call) if call is not None)
+        return {source for call in calls for source, _ in call.clients}
 
     @property
     def problem(self) -> str:
@@ -323,7 +329,6 @@ class ModelQueue:
                 else:
                     if call.shows_speed:
                         self._seconds, self._inputs = call.seconds, call.inputs
-                        self.busy_seconds += call.seconds
                     self._end(call)
 
     async def _answer_slow_clients(self) -> None:

@@ -170,6 +170,9 @@ class AwaitedFrame(Struct, array_like=True, frozen=True, tag=8):
     stuck_at: int = -1
     """Sample at which the sender has voted in vain.  A recipient at that sample decides the ready
     requests again, even if it has their answers.  PoQI 0.7 and earlier ignore this."""
+    delayed_by: tuple[int, ...] = ()
+    """Nodes that hold up the sender's turn as leader, by its own word: it waits for their votes, or
+    its model works for their clients.  PoQI 0.9 and earlier ignore this."""
 
 
 class MemberChangesFrame(Struct, array_like=True, frozen=True, tag=9):

@@ -27,6 +27,7 @@ from poqi_cluster.node.peers import SpeedOfNodes
 from poqi_cluster.node.replica import CoreAndJournal
 from poqi_cluster.node.requests import RequestPool
 from poqi_cluster.storage.records import ClassifiedEntry, TimerEntry
+from poqi_core.messages.message_types import BallotChange
 from poqi_core.messages.prediction import ABSTAINS, Batch
 from poqi_core.node.state import has_begun
 
@@ -59,7 +60,8 @@ class _Offer:
     Attributes:
         count: the number of batches that it has announced.
         parts: the latest of them.
-        is_on_time: True if its time was right when it arrived.
+        is_on_time: True if its time was right when the node had both it and its inputs.
+        has_inputs: True once the node has had all of its inputs.
         is_open: True while the node waits for its inputs or their labels.
         is_refused: True if the node will not vote on it.
     """
@@ -68,6 +70,7 @@ class _Offer:
     count: int = 0
     parts: tuple[BatchPart, ...] = ()
     is_on_time: bool = False
+    has_inputs: bool = False
     is_open: bool = False
     is_refused: bool = False
 
@@ -130,6 +133,11 @@ class CurrentBatch:
         return self._core.state.sample, self._offer.ballot, self._offer.count
 
     @property
+    def is_announced(self) -> bool:
+        """Whether another node leads the ballot, and has announced a batch."""
+        return bool(self._offer.parts)
+
+    @property
     def is_refused(self) -> bool:
         """Whether the node does not vote on the batch of this ballot's leader."""
         return self._offer.is_refused and self._offer.ballot == self._core.state.ballots.ballot
@@ -137,8 +145,8 @@ class CurrentBatch:
     def follow(self, leader: int, is_on_time: _Check, names_model: _Check) -> None:
         """Adopt the batch of this ballot's ``leader``, once this node's model has answered it.
 
-        The node refuses a batch with wrong sizes.  It also refuses one with a wrong time, or
-        without its new model, until every node has led in vain: wrong clocks cannot stop a cluster.
+        The node refuses a batch with wrong sizes or a wrong time.  It also refuses one without its
+        new model, until every node has led in vain.
         """
         self._enter_ballot()
         announced, state = self.announced.get(leader), self._core.state
@@ -149,11 +157,15 @@ class CurrentBatch:
                 # The others may decide it even if this node does not vote.
                 self._core.batches[batch_digest(offer.parts)] = offer.parts
                 self._current.began = self._current.began or time.monotonic()
-                offer.is_open, offer.is_on_time = True, is_on_time(offer.parts)
+                offer.is_open = True
         if not offer.is_open:
             return
-        is_any = offer.ballot >= self._core.config.nodes or offer.parts == self.parts
-        is_wrong = not is_any and not (offer.is_on_time and names_model(offer.parts))
+        if not offer.has_inputs:  # A leader that sent them late could choose how old the time is.
+            offer.is_on_time = is_on_time(offer.parts)
+            offer.has_inputs = not self.lacks(offer.parts)
+        may_omit_model = offer.ballot >= self._core.config.nodes
+        is_right = offer.is_on_time and (may_omit_model or names_model(offer.parts))
+        is_wrong = not is_right and offer.parts != self.parts
         if is_wrong or self._requests.has_wrong_size(offer.parts):
             offer.is_open, offer.is_refused = False, True
         elif self._labels(offer.parts) is None:
@@ -257,7 +269,7 @@ class RequestPause:
     """
 
     def __init__(self) -> None:
-        self._last = self._usual = 0.0
+        self.began = self._usual = 0.0
         """The time of the latest decision, and the moving average of a decision's duration."""
         self._lately_waiting = self._just_answered = 0
         """Two counts that tell how many requests to expect during the pause.
@@ -267,13 +279,14 @@ class RequestPause:
         answered.
         """
 
-    def seconds_left(self, times: int) -> float:
-        """Return the seconds left in the pause; 0 or less if it is over.
+    @property
+    def seconds(self) -> float:
+        """The usual length of the pause."""
+        return min(self._usual, _LONGEST_PAUSE)
 
-        The usual length of the pause is multiplied by ``times``.
-        """
-        since = time.monotonic() - self._last
-        return times * min(self._usual, _LONGEST_PAUSE) - since
+    def _is_over(self, times: int) -> bool:
+        """Return whether the pause has lasted so many ``times`` its usual length."""
+        return time.monotonic() >= self.began + times * self.seconds
 
     def all_have_asked(self, requests: int) -> bool:
         """Return whether the node should now forward its clients' new requests to its peers.
@@ -282,7 +295,7 @@ class RequestPause:
         as they get an answer.  So if the last decision answered three requests of this node's
         clients, the node waits for three new ones, but for at most 25 ms.
         """
-        return requests >= self._just_answered or self.seconds_left(1) <= 0
+        return requests >= self._just_answered or self._is_over(1)
 
     def all_are_waiting(self, requests: int) -> bool:
         """Return whether the leader should choose a batch now, rather than wait for more requests.
@@ -291,7 +304,7 @@ class RequestPause:
         soon as they get an answer, so the leader waits up to 50 ms for ``requests`` to reach its
         recent peak.
         """
-        return requests >= self._lately_waiting or self.seconds_left(2) <= 0
+        return requests >= self._lately_waiting or self._is_over(2)
 
     def note_decision(self, requests: int, answered: int, began: float) -> None:
         """Begin the pause after a decision.
@@ -304,7 +317,7 @@ class RequestPause:
             self._usual += (min(time.monotonic() - began, 2 * _LONGEST_PAUSE) - self._usual) / 8
         self._lately_waiting = max(requests, self._lately_waiting // 2)
         self._just_answered = answered
-        self._last = time.monotonic()
+        self.began = time.monotonic()
 
 
 class Leadership:
@@ -350,6 +363,21 @@ class Leadership:
         suspects = self._speed.late_leaders.current() if is_early else ()
         return self.leader() in self._speed.absent(self._connected(), suspects)
 
+    def peers_ahead(self) -> set[int]:
+        """Return the peers that have gone on to a later ballot than this node's."""
+        state = self._core.state
+        known = (*state.ballots.changes, *(kept.message for kept in state.early))
+        return {
+            change.node
+            for change in known
+            if isinstance(change, BallotChange) and change.ballot > state.ballots.ballot
+        }
+
+    @property
+    def is_left_behind(self) -> bool:
+        """Whether f+1 peers have left the ballot.  This node can follow them once it has voted."""
+        return len(self.peers_ahead()) >= self._core.config.nodes_to_follow
+
     @property
     def lacks_votes(self) -> bool:
         """Whether this node leads the first ballot, and has its own vote but too few others."""
@@ -358,6 +386,22 @@ class Leadership:
         is_first = log.ballot == 0 and log.candidate is None and state.prediction is not None
         is_few = len(log.collected) < config.evidence_size
         return is_first and is_few and self.leader() == self._number
+
+    @property
+    def owes_proposal(self) -> bool:
+        """Whether this node leads the first ballot, and requests wait for its proposal."""
+        log = self._core.state.ballots
+        is_open = log.ballot == 0 and log.candidate is None and len(self._requests) > 0
+        return is_open and self.leader() == self._number
+
+    def delayed_by(self) -> tuple[int, ...]:
+        """Return the peers for whose votes this leader waits, or for which its model is busy."""
+        if not self.owes_proposal:
+            return ()
+        if self._batch.has_voted:
+            heard = {signed.node for signed in self._core.state.ballots.collected}
+            return tuple(node for node in range(self._core.config.nodes) if node not in heard)
+        return tuple(sorted(self._requests.model_queue.busy_for() - {self._number}))
 
     def measure_waits(self) -> None:
         """Measure how long this node waits for its peers in its own turns."""

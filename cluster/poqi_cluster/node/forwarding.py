@@ -3,13 +3,14 @@
 A client sends its request to one node, which forwards the inputs to its peers.  Periodically
 (:mod:`.timeouts`), the node also sends a list of the requests that its clients still wait for.  For
 each listed request, a peer sends the answer if it has one, or fetches the inputs if it lacks them.
-The peer drops any request that came from the list's sender but is not on the list.
+The peer drops any request that only the list's sender has wanted, and that is not on the list.
 
 A node that has no cached answer, as after a restart, votes on a repeated request alone.  It cannot
 take that vote back, so it then asks its peers to decide the request again.
 
 A *long* request, one above 64 KiB, is kept out of batches until enough peers have received its
-inputs, so that the transfer does not delay short requests.
+inputs, so that the transfer does not delay short requests.  Each node whose clients send it
+forwards it and counts for itself, so no client depends on the node that was asked first.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator
@@ -37,8 +38,11 @@ class InputSender:
         relayed: names of the requests in a batch that this node began without the leader, because
             the leader was late.  Peers may lack these requests, so :meth:`announce` lists them too.
         stuck_at: the latest sample at which too few peers have joined this node's vote.
+        delayed_by: the peers that hold up this node's turn as leader, as it has last told them.
         must_update: True if a client has stopped waiting for its answer, so the peers need a new
             list of waiting requests.
+        has_sent_long: True if a long request has been sent that is ready to be decided.  The peer
+            holds it until a list says so, which is therefore due at once.
     """
 
     def __init__(
@@ -61,7 +65,8 @@ class InputSender:
         self.unsent: list[ForwardedFrame] = []
         self.relayed: list[bytes] = []
         self.stuck_at = -1
-        self.must_update = False
+        self.delayed_by: tuple[int, ...] = ()
+        self.must_update = self.has_sent_long = False
         self._asked_again: dict[int, frozenset[bytes]] = {}
         """Peer -> the requests for which it needs a decision, and not a cached answer."""
         self._arriving: dict[int, frozenset[bytes]] = {}
@@ -74,13 +79,13 @@ class InputSender:
 
         A short request (up to 64 KiB) is queued for :meth:`send_short`.  For a long request, the
         peers at once get a new list of waiting requests.  They also get the long request's inputs
-        if ``is_new`` is True, which means that it was not already waiting or answered at this node.
+        if it ``is_new``, or if this node still holds it and has not sent it to them.
         """
         if len(forwarded.inputs) <= PIECE:
             self.unsent.append(forwarded)
             return
-        if is_new:
-            self._send_inputs([name], self._peers)
+        lacking = self._peers if is_new else self._requests.not_yet_sent(name, self._peers)
+        self._send_inputs([name], lacking)
         self.announce()
 
     def send_short(self) -> None:
@@ -97,14 +102,16 @@ class InputSender:
     def announce(self, *peers: int) -> None:
         """Tell ``peers`` (by default all) which requests this node's clients still wait for."""
         self.send_short()
-        self.must_update = False
+        if not peers:
+            self.must_update = self.has_sent_long = False
         awaited = dict.fromkeys([*self._answers.awaited(), *self.relayed])
         for peer in peers or self._peers:
             if self._connections.understands(peer, SECOND_FORMAT):
                 lists: tuple[list[bytes], list[bytes]] = [], []
                 for name in awaited:
                     lists[self._is_sending(name, peer)].append(name)
-                frame = AwaitedFrame(tuple(lists[0]), tuple(lists[1]), self.stuck_at)
+                ready, coming = map(tuple, lists)
+                frame = AwaitedFrame(ready, coming, self.stuck_at, self.delayed_by)
                 self._connections.send(peer, packed(frame))
             else:  # Nodes of release 0.1 do not understand the frame, and need the inputs.
                 self._send_inputs(awaited, [peer])
@@ -122,7 +129,7 @@ class InputSender:
 
     def end_batch(self) -> None:
         """Forget what concerned only the batch that has been decided."""
-        self.relayed = []
+        self.relayed, self.delayed_by = [], ()
         self._asked_again.clear()
 
     def _is_sending(self, name: bytes, peer: int) -> bool:
@@ -154,11 +161,11 @@ class InputSender:
             knows = self._connections.understands(peer, THIRD_FORMAT)
             is_long = len(forwarded.inputs) > PIECE
             yield packed(forwarded) if knows else forwarded.inputs
-        if self._requests.arrived(name, peer, self._needed):
-            self.announce()
-            self._wake()
-        elif is_long:  # The peer holds the request until a list comes, even if it is answered.
-            self.must_update = True
+        is_released = self._requests.arrived(name, peer, self._needed)
+        is_waiting_for_list = is_long and self._connections.understands(peer, SECOND_FORMAT)
+        if is_released or (is_waiting_for_list and not self._requests.is_held(name)):
+            # A list that was sent from here would still call this transfer unfinished.
+            self.has_sent_long = True
             self._wake()
 
     # Requests of other nodes' clients
@@ -209,6 +216,9 @@ class InputSender:
         return [name for name in names if name not in coming]
 
     def fetch(self, names: Collection[bytes], leader: int) -> None:
-        """Ask the ``leader`` for the inputs of some requests."""
-        if names:
-            self._connections.send(leader, packed(FetchFrame(tuple(names))))
+        """Ask the ``leader`` for the inputs of some requests.
+
+        Even without ``names``, the leader learns that this node lacks inputs, and so does not take
+        the wait for its vote as usual.
+        """
+        self._connections.send(leader, packed(FetchFrame(tuple(names))))

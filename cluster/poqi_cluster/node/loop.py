@@ -77,11 +77,12 @@ from poqi_cluster.network.wire import (
 from poqi_cluster.node.batching import CurrentBatch, Leadership, RequestPause
 from poqi_cluster.node.catchup import JournalCheck, Lag, MissedDecisions
 from poqi_cluster.node.forwarding import InputSender
-from poqi_cluster.node.peers import LeaderTurns, SpeedOfNodes
+from poqi_cluster.node.peers import SpeedOfNodes
 from poqi_cluster.node.reconfiguration import SENDING_LAST_MESSAGES, VotesOnChanges
 from poqi_cluster.node.replica import CoreAndJournal
 from poqi_cluster.node.replies import AfterDecision, ClientAnswers, OldClients
 from poqi_cluster.node.requests import BusyError, KeptForOthers, RequestPool
+from poqi_cluster.node.slow_leaders import LeaderTurns, SlowTurn
 from poqi_cluster.node.timeouts import DelayedActions, Timeouts
 from poqi_core.node.state import NodeState
 
@@ -126,7 +127,6 @@ class ClusterNode:
             self._peers, others, self.connections, self._requests, self._answers, self._wake
         )
         self._speed = SpeedOfNodes(self.number, self.config)
-        self._turns = LeaderTurns(self.config, self._requests.model_queue)
         self._pause = RequestPause()
         self._timers = DelayedActions(self._run_steps, self._wake)
         self._core = CoreAndJournal(folder, self._send, self._on_decision, kept)
@@ -143,9 +143,10 @@ class ClusterNode:
             self._speed,
             lambda: self.connections.connected,
             self._completed,
-            lambda parts: self.history is None or self.history.clock.accepts(parts),
+            self._is_on_time,
             self._names_model,
         )
+        self._turns = LeaderTurns(self._core, self._requests, self._batch, self._leadership)
         self._timeouts = Timeouts(
             number=self.number,
             core=self._core,
@@ -263,9 +264,7 @@ class ClusterNode:
             self._missed.answer()
             self._timers.run(self._timeouts.needed())
             self._leadership.measure_waits()
-            self._turns.note_waiting(
-                requests=len(self._requests) > 0, own_clients=bool(self._answers.awaited())
-            )
+            self._turns.note_progress(self._answers.awaited())
             has_voted = self.state.prediction is not None and len(self._requests) > 0
             self._waits_since = (self._waits_since or time.monotonic()) if has_voted else None
         except Exception as error:
@@ -290,6 +289,8 @@ class ClusterNode:
             self._declare_model()
         if self._pause.all_have_asked(len(self._sender.unsent)):
             self._sender.send_short()
+        if self._sender.has_sent_long:
+            self._sender.announce()
         if batch := self._leadership.choose_batch():
             self._sender.send_short()
             self._send_frame(batch)
@@ -306,7 +307,10 @@ class ClusterNode:
         waiting, sources = len(self._requests), self._requests.sources(decision.parts)
         answers = decision.answers(self.config)
         if not self.lag.samples:
-            self._after_decision.note_lateness(self.config, decision, self._turns.waited)
+            # The others have begun with the announcement, even if a peer sent the inputs late.
+            began = self._batch.began or time.monotonic()
+            waited = max(self._turns.waited, time.monotonic() - began)
+            self._after_decision.note_lateness(self.config, decision, waited)
         self._after_decision.count_and_sign(self._core, decision, answers)
         # A vote that was withheld for the history's sake says nothing about the model.
         self._after_decision.has_voted |= self._is_misnamed(decision.sample, decision.parts)
@@ -327,6 +331,13 @@ class ClusterNode:
         if not self.history or len(able) < min(len(self._running(1)), self.config.nodes_needed):
             return parts
         return self.history.clock.dated(self._declarations.attached_to(parts))
+
+    def _is_on_time(self, parts: tuple[BatchPart, ...]) -> bool:
+        """Return whether this node may vote on a batch with the time that its leader gave it."""
+        if self.history is None or self.history.clock.accepts(parts):
+            return True
+        # Wrong clocks must not stop a cluster.  Failed ballots alone do not show wrong clocks.
+        return self.state.ballots.ballot >= self.config.nodes and self.history.clock.is_disputed
 
     def _names_model(self, parts: tuple[BatchPart, ...]) -> bool:
         """Return False if the leader has left out this node's new model, so it could not vote."""
@@ -419,7 +430,8 @@ class ClusterNode:
             known = before._requests.find(name)
             if known is not None and not known.needs_no_model:
                 self._answers.take_over(name, before._answers)
-                own = replace(known, source=self.number, received_by=set(), backs_off=False)
+                own = replace(known, source=self.number, backs_off=False)
+                own.received_by, own.wanted_by = set(), set()
                 self._requests.add(name, own)
 
     def give_up(self, certificate: asyncio.Future[Certificate]) -> None:
@@ -532,6 +544,7 @@ class ClusterNode:
             case ForwardedFrame(client, inputs):
                 self._store_inputs(sender, inputs, client)
             case AwaitedFrame():
+                self._turns.note_excuse(sender, frame.delayed_by)
                 names, sample = self._batch.names, self.state.sample
                 for answer in self._sender.update_awaited(sender, frame, names, sample):
                     self._send_written((sender,), packed(answer))
@@ -606,10 +619,10 @@ class ClusterNode:
         return f"{told}; this node's model: {own}" if own else told
 
     @property
-    def slow_leaders(self) -> dict[int, float]:
-        """Connected peer -> seconds by which it delays its turns as leader, if it does."""
+    def slow_leaders(self) -> dict[int, SlowTurn]:
+        """Connected peer -> the delay in its turns as leader, if they take too long."""
         connected = self.connections.connected
-        return {peer: seconds for peer, seconds in self._turns.slow().items() if peer in connected}
+        return {peer: delay for peer, delay in self._turns.slow().items() if peer in connected}
 
     @property
     def has_started(self) -> bool:

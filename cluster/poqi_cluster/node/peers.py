@@ -4,11 +4,9 @@ Nothing here follows from what a peer says, and f faulty peers cannot lengthen a
 """
 
 import time
-from collections import defaultdict, deque
 from collections.abc import Collection
 
 from poqi_cluster.decision import DecidedBatch
-from poqi_cluster.models.queue import ModelQueue
 from poqi_core import Config
 from poqi_core.node.state import BallotLog
 
@@ -63,7 +61,7 @@ class Wait:
         """Add the time since :meth:`begin` to the average, if the node was waiting."""
         if self._since is not None:
             most = 2 * self.average + _OUTLIER_MARGIN if may_rise else self.average
-            self.average += (min(_seconds_since(self._since), most) - self.average) / 2
+            self.average += (min(time.monotonic() - self._since, most) - self.average) / 2
         self.cancel()
 
     def cancel(self) -> None:
@@ -127,71 +125,3 @@ class SpeedOfNodes:
         if leader == self._number:
             for vote in decision.evidence:
                 self.late_voters.clear(vote.node)
-
-
-_TURNS_TO_JUDGE = 2
-"""Number of slow turns in a row after which a member is named."""
-
-
-class LeaderTurns:
-    """How long requests have waited at this node in the latest turns of each member as leader."""
-
-    def __init__(self, config: Config, model: ModelQueue) -> None:
-        self._config, self._model = config, model
-        self._busy_before = 0.0
-        self._seconds = defaultdict[int, deque[float]](lambda: deque(maxlen=_TURNS_TO_JUDGE))
-        self._any_since: float | None = None
-        self._own_since: float | None = None
-        self._long = 0.0
-
-    def note_waiting(self, *, requests: bool, own_clients: bool) -> None:
-        """Note whether any ``requests`` wait for a decision, and whether ``own_clients`` do."""
-        now = time.monotonic()
-        if self._any_since is None:
-            self._busy_before = self._model.busy_seconds
-        self._any_since = (self._any_since or now) if requests else None
-        self._own_since = (self._own_since or now) if requests and own_clients else None
-
-    @property
-    def waited(self) -> float:
-        """Seconds for which requests have waited since the last decision."""
-        return _seconds_since(self._any_since)
-
-    def note_decision(
-        self, decision: DecidedBatch, timeout: float, connected: Collection[int]
-    ) -> None:
-        """End the turn of a batch's first leader; ``timeout`` is that of a first ballot."""
-        # An honest leader's model needs about as long as this one, which may be in a call already.
-        model = min(self._model.busy_seconds - self._busy_before, 2 * self._model.latest_seconds)
-        seconds, self._long = self.waited - model, timeout / 2
-        leader = self._config.leader(decision.sample, 0)
-        earlier = self._seconds[leader]
-        if decision.proof.ballot and seconds <= self._long:  # The nodes have skipped this leader.
-            seconds, is_telling = earlier[-1] if earlier and leader in connected else 0.0, True
-        elif decision.proof.ballot:
-            is_telling = True
-        elif self._own_since:
-            seconds, is_telling = _seconds_since(self._own_since) - model, True
-        else:  # A faulty peer may have kept its requests from the leader, to get it named.
-            is_telling = seconds <= self._long
-        if is_telling and self._any_since:
-            earlier.append(seconds)
-        self._any_since = self._own_since = None
-
-    def slow(self) -> dict[int, float]:
-        """Return member -> delay in seconds, for those whose turns take long, and twice as long.
-
-        They are compared with each other: if all are long, as on busy machines, nobody is to blame.
-        """
-        least = {member: min(seconds, default=0.0) for member, seconds in self._seconds.items()}
-        others = sorted(least.values(), reverse=True)[self._config.faults :]
-        return {
-            member: seconds
-            for member, seconds in least.items()
-            if len(self._seconds[member]) == _TURNS_TO_JUDGE
-            and seconds > max(self._long, 2 * max(others, default=seconds))
-        }
-
-
-def _seconds_since(moment: float | None) -> float:
-    return 0.0 if moment is None else time.monotonic() - moment

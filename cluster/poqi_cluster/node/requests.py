@@ -13,7 +13,6 @@ from msgspec import msgpack
 from poqi_cluster.inputs import read_inputs
 from poqi_cluster.models.queue import ClientId, ModelQueue, Request, in_order
 from poqi_cluster.models.worker import Labels, ModelProcess
-from poqi_cluster.network.transport import PIECE
 from poqi_cluster.network.wire import BatchPart, ForwardedFrame, inputs_frame
 
 _MOST, _OVERHEAD = 1 << 26, 350
@@ -154,7 +153,10 @@ class RequestPool:
         Raises:
             BusyError: too many requests from the same client or the same node are already waiting.
         """
-        if name in self._waiting or name in self._held:
+        if known := self._waiting.get(name) or self._held.get(name):
+            self._share(known, request)
+            if not held:
+                self.release([name])
             return False
         # A client's total may not exceed the free space, so it gets about half the limit at most.
         free = _MOST_BYTES - self._bytes[request.source]
@@ -166,6 +168,24 @@ class RequestPool:
         else:
             self._begin(name, request)
         return True
+
+    def _share(self, known: Request, again: Request) -> None:
+        """Let a request that has come ``again`` fare no worse than if it had come only that way."""
+        queue = self.model_queue
+        if again.source != known.source:
+            known.wanted_by.add(again.source)
+        if queue.is_slow(known) and not queue.is_slow(again):
+            self._hand_over(known, again.source, again.client)
+            queue.wake()
+        inputs = self._inputs[again.client] + len(again.inputs)
+        known.queue_time = min(known.queue_time, queue.queue_time(inputs))
+
+    def _hand_over(self, request: Request, source: int, client: str) -> None:
+        """Count a request as that of another ``source``; the earlier source still wants it."""
+        self._count_bytes(request, -1)
+        request.wanted_by = (request.wanted_by | {request.source}) - {source}
+        request.source, request.client = source, client
+        self._count_bytes(request)
 
     def _count_bytes(self, request: Request, times: int = 1) -> None:
         self._inputs[request.client] += times * len(request.inputs)
@@ -185,26 +205,31 @@ class RequestPool:
         """Return whether a request must still wait until enough other nodes have received it."""
         return name in self._held
 
+    def not_yet_sent(self, name: bytes, peers: Iterable[int]) -> list[int]:
+        """Return the ``peers`` to which this node has not sent a held request; none for others."""
+        request = self._held.get(name)
+        return [peer for peer in peers if request and peer not in request.received_by]
+
     def arrived(self, name: bytes, peer: int, needed: int) -> bool:
         """Record that ``peer`` has received the request ``name``.
 
         A request above 64 KiB becomes eligible for decision once ``needed`` peers have received it.
 
         Returns:
-            True if the request is above 64 KiB and can be decided now.
+            True if this arrival has made the request eligible.
         """
         request = self._held.get(name)
-        if request is not None:
-            request.received_by.add(peer)
-            if len(request.received_by) >= needed:
-                self.release([name])
-        return name in self._waiting and len(self._waiting[name].frame) > PIECE
+        if request is None:
+            return False
+        request.received_by.add(peer)
+        if len(request.received_by) >= needed:
+            self.release([name])
+        return name in self._waiting
 
     def release(self, names: Iterable[bytes], source: int | None = None) -> list[bytes]:
         """Make the named requests eligible for decision; return the names that are unknown.
 
-        A request that had been dropped now belongs to the peer ``source`` that wants it, so that
-        the peer that has withdrawn it cannot do so again.
+        ``source`` is the peer that wants them.  No other peer can withdraw them from then on.
         """
         lacking = []
         for name in names:
@@ -217,13 +242,24 @@ class RequestPool:
                     lacking.append(name)
                 else:
                     self._begin(name, request)
+            known = self._waiting.get(name)
+            if known is not None and source is not None and source != known.source:
+                known.wanted_by.add(source)
         return lacking
 
     def drop_unwanted(self, source: int, wanted: Container[bytes]) -> None:
-        """Drop the requests that came from node ``source``, except the ``wanted`` ones."""
+        """Note that the node ``source`` wants only the ``wanted`` requests any more.
+
+        Its other requests are dropped, unless another node wants them.
+        """
         for requests in self._waiting, self._held:
             for name, request in list(requests.items()):
-                if request.source == source and name not in wanted:
+                if name in wanted:
+                    continue
+                if request.source == source and request.wanted_by:
+                    self._hand_over(request, min(request.wanted_by), request.client)
+                request.wanted_by.discard(source)
+                if request.source == source:
                     del requests[name]
                     self._keep(name, request)
                     if requests is self._waiting:
@@ -251,6 +287,10 @@ class RequestPool:
         """Return the numbers of the nodes whose clients sent the requests of a batch."""
         known = (self._waiting.get(part.request) for part in parts)
         return [request.source for request in known if request is not None]
+
+    def all_sources(self) -> set[int]:
+        """Return the numbers of the nodes from which the waiting requests came."""
+        return {request.source for request in self._waiting.values()}
 
     def labels(self, parts: Sequence[BatchPart]) -> Labels | None:
         """Return the model's labels for a batch; None while it has not answered all requests.

@@ -3,10 +3,15 @@
 For example, a node asks the leader for inputs that have not arrived, and gives up its ballot if
 they do not come.  No timeout can lead to a wrong answer, because the protocol was model-checked
 with timers that can expire at any moment.  Each timeout follows from two times that no faulty peer
-chooses: the latest call of the node's own model, and :attr:`.SpeedOfNodes.usual`.
+chooses: the latest call of the node's own model, and :attr:`.SpeedOfNodes.usual`.  When these
+change, the running timers change with them.
+
+:mod:`poqi_core.step` lists what a node must do so that the nodes decide.  It runs its timers for as
+long as it has voted, and after a failed ballot it gives its peers the inputs of its vote.
 """
 
 import asyncio
+import time
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from functools import partial
@@ -20,15 +25,19 @@ from poqi_cluster.node.replica import CoreAndJournal
 from poqi_cluster.node.replies import ClientAnswers
 from poqi_cluster.node.requests import RequestPool
 
-_LEAST_PATIENCE, _MOST_PATIENCE, _LATEST_BALLOT = 0.3, 60.0, 6
-"""Minimum and maximum ballot timeout in seconds, and the ballot number at which the timeout stops
-doubling."""
+_LEAST_PATIENCE, _MOST_PATIENCE, _LATEST_BALLOT = 0.3, 60.0, 8
+"""Minimum and maximum ballot timeout in seconds, and the number of doublings from one to the other.
+In the end all nodes have the same timeout, so none gives up a leader that is still collecting."""
 
 _COLLECTION = 1 / 3
 """Fraction of the ballot timeout for which a leader with enough votes waits for the others."""
 
 _WAIT_FOR_INPUTS = 0.02
-"""Seconds to wait for the inputs of an announced batch before fetching them from the leader."""
+"""Seconds to wait for the inputs of an announced batch before fetching them from the leader, and
+for the decision of a later ballot before offering the inputs to all peers."""
+
+_EXPLAIN_AFTER = 0.05
+"""Seconds of its turn after which a leader says who holds it up (:mod:`.slow_leaders`)."""
 
 _ASK_FOR_DECISIONS_AFTER = 0.1
 """Seconds to wait before asking peers for missed decisions, and between retries."""
@@ -65,6 +74,16 @@ class DelayedAction(NamedTuple):
     waits_for: object
     """A value that identifies what the node is waiting for.  A new value restarts the timer."""
     seconds: float
+    """The time from the start of the timer.  A new value moves its end, and does not restart it."""
+    began: float | None = None
+    """The time of the start, if that is not the moment when the timer is first needed."""
+
+
+class _RunningTimer(NamedTuple):
+    waits_for: object
+    began: float
+    seconds: float
+    handle: asyncio.TimerHandle
 
 
 class DelayedActions:
@@ -77,19 +96,27 @@ class DelayedActions:
         If that does not cancel the timer, its action is called, and then ``wake``.
         """
         self._look, self._wake = look, wake
-        self._running: dict[Callable[[], object], tuple[object, asyncio.TimerHandle]] = {}
+        self._running: dict[Callable[[], object], _RunningTimer] = {}
 
     def run(self, needed: Iterable[DelayedAction]) -> None:
-        """Start the ``needed`` timers that are not running yet, and cancel all others."""
-        wanted = {timer.action: timer for timer in needed}
-        for action, (waits_for, handle) in list(self._running.items()):
-            if action not in wanted or wanted[action].waits_for != waits_for:
-                handle.cancel()
-                del self._running[action]
-        for action, timer in wanted.items():
-            if action not in self._running:
-                handle = self._call_later(timer.seconds, partial(self._run_out, action))
-                self._running[action] = timer.waits_for, handle
+        """Run the ``needed`` timers with their present lengths, and cancel all others."""
+        timers, before = list(needed), self._running
+        self._running = {}
+        for timer in timers:
+            running = before.get(timer.action)
+            if running is None or running.waits_for != timer.waits_for:
+                self._start(timer, timer.began or time.monotonic())
+            elif running.seconds != timer.seconds:
+                self._start(timer, running.began)
+            else:
+                self._running[timer.action] = before.pop(timer.action)
+        for running in before.values():
+            running.handle.cancel()
+
+    def _start(self, timer: DelayedAction, began: float) -> None:
+        left = max(began + timer.seconds - time.monotonic(), 0.0)
+        handle = self._call_later(left, partial(self._run_out, timer.action))
+        self._running[timer.action] = _RunningTimer(timer.waits_for, began, timer.seconds, handle)
 
     def _call_later(self, seconds: float, call: Callable[[], object]) -> asyncio.TimerHandle:
         return asyncio.get_running_loop().call_later(seconds, call)
@@ -131,6 +158,12 @@ class Timeouts:
     _fetched: object = None
     _fetched_all: object = None
     """The latest announcements for which :meth:`_fetch` and :meth:`_fetch_all` have run."""
+    _invited: object = None
+    """The latest sample and ballot for which :meth:`_invite` has run."""
+    _explained: int = -1
+    """The latest sample for which :meth:`_explain` has run."""
+    _first_request: tuple[int, int] = (-1, 0)
+    """The latest sample for which a request has waited, and the ballot in which it first did."""
 
     def timeout(self, ballot: int = 0) -> float:
         """Return the seconds after which this node gives up a ``ballot``."""
@@ -143,32 +176,68 @@ class Timeouts:
             yield DelayedAction(sender.announce, core.change_decision, _ASK_FOR_PROOF_AFTER)
             return
         state, waiting = core.state, len(self.requests) > 0
-        where, seconds = (state.sample, state.ballots.ballot), self.timeout(state.ballots.ballot)
+        idle_ballots = self._idle_ballots(waiting)
+        where = state.sample, state.ballots.ballot
+        seconds = self.timeout(state.ballots.ballot - idle_ballots)
         is_absent = leadership.is_leader_absent or batch.is_refused
         if sender.unsent or leadership.is_pausing:
-            pauses = 1 if sender.unsent else 2
-            yield DelayedAction(self.wake, (state.sample, pauses), self.pause.seconds_left(pauses))
+            pause = self.pause.seconds * (1 if sender.unsent else 2)
+            yield DelayedAction(self.wake, state.sample, pause, self.pause.began)
         if waiting and not batch.has_voted and not batch.is_overdue:
-            yield DelayedAction(self._stop_waiting, (where, is_absent), 0 if is_absent else seconds)
+            at_once = is_absent or leadership.is_left_behind
+            yield DelayedAction(self._stop_waiting, where, 0 if at_once else seconds)
         if batch.lacking and self._fetched != batch.offer:
             yield DelayedAction(self._fetch, batch.offer, _WAIT_FOR_INPUTS)
         if batch.lacking and self._fetched_all != batch.offer:
             yield DelayedAction(self._fetch_all, batch.offer, _COLLECTION * seconds)
-        # If nothing waits and every node has led in vain, all may have lost the inputs of their
-        # votes.  Further ballots would only lengthen the timeouts of the next request.
-        if state.prediction is not None and (waiting or state.ballots.ballot < core.config.nodes):
+        if state.ballots.ballot and self._invited != where:
+            yield DelayedAction(self._invite, state.sample, _WAIT_FOR_INPUTS)
+        if state.prediction is not None:
             can_leave = leadership.can_leave
             leads = leadership.leader() == self.number
             if leads and can_leave and state.ballots.candidate is None:
-                yield DelayedAction(self._propose, where, _COLLECTION * seconds)
+                yield DelayedAction(self._propose, (where, idle_ballots), _COLLECTION * seconds)
             at_once = is_absent and can_leave and not core.checks_journal
-            yield DelayedAction(
-                self._leave_ballot, (where, can_leave, at_once), 0 if at_once else seconds
-            )
+            waits_for = where, idle_ballots, can_leave
+            yield DelayedAction(self._leave_ballot, waits_for, 0 if at_once else seconds)
+        if self._explained != state.sample and leadership.owes_proposal:
+            yield DelayedAction(self._explain, state.sample, _EXPLAIN_AFTER)
+        elif self._explained == state.sample and leadership.delayed_by() != sender.delayed_by:
+            yield DelayedAction(self._explain, state.sample, 0)
         if self.missed.must_ask:
             yield DelayedAction(self.missed.ask, state.sample, _ASK_FOR_DECISIONS_AFTER)
         if sender.must_update or self.answers.awaited():
             yield DelayedAction(sender.announce, True, min(max(1.0, seconds), _LIST_EVERY))
+
+    def _idle_ballots(self, waiting: bool) -> int:
+        """Return the number of ballots that had failed when a request was first ``waiting``.
+
+        After a restart, all nodes may have lost the inputs of their votes.  The ballots that fail
+        for this reason must not lengthen the timeouts of the next request.
+        """
+        state = self.core.state
+        if waiting and self._first_request[0] != state.sample:
+            self._first_request = state.sample, state.ballots.ballot
+        sample, ballot = self._first_request
+        return ballot if sample == state.sample else 0
+
+    def _invite(self) -> None:
+        """Offer the peers the requests of this node's batch, since a ballot has failed.
+
+        A peer without a request cannot vote, and so takes no part in ballots.  A faulty node could
+        otherwise stand in for that peer, and let one ballot after the other fail.
+        """
+        state = self.core.state
+        self._invited = state.sample, state.ballots.ballot
+        held = [part.request for part in self.batch.parts if part.request in self.requests]
+        self.sender.ask_to_join(held, state.sample)
+
+    def _explain(self) -> None:
+        """Tell the peers who holds up this node's turn, so that they do not blame it alone."""
+        self._explained = self.core.state.sample
+        if (peers := self.leadership.delayed_by()) != self.sender.delayed_by:
+            self.sender.delayed_by = peers
+            self.sender.announce()
 
     def _stop_waiting(self) -> None:
         """Stop waiting for the leader's batch, its inputs or their labels."""

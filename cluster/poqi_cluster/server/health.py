@@ -13,6 +13,7 @@ from poqi_cluster.config import TLS_FILE, NodeFolder
 from poqi_cluster.monitoring.metrics import NodeStatus
 from poqi_cluster.network.transport import Unreached
 from poqi_cluster.node.loop import ClusterNode
+from poqi_cluster.node.slow_leaders import SlowTurn
 from poqi_cluster.storage.journal import JOURNAL
 from poqi_traces.text.words import node_names
 
@@ -29,7 +30,7 @@ PROBLEMS = {
     CERTIFICATE: "Its tls.pem is not the certificate that cluster.toml names.",
     MODEL: "Its model gives no label for inputs that other models label.",
     _LABELS: "The latest inputs got no label, as too few models gave one.",
-    _LEADER: "Another node delays its turns as leader.",
+    _LEADER: "Requests wait too long when one of the other nodes leads.",
     _OUTVOTED: "The others outvote its model most of the time.",
     _STUCK: "Requests are waiting, but nothing is being decided.",
     DISK: "Its disk is nearly full.",
@@ -124,8 +125,7 @@ def problems_of(node: ClusterNode) -> dict[str, str]:
     if node.labels_problem is not None:
         found[_LABELS] = node.labels_problem
     if slow := node.slow_leaders:
-        told = (f"node {one} delays its turns as leader by {slow[one]:.1f} s" for one in slow)
-        found[_LEADER] = f"{', '.join(told)}; check its model and its machine, or replace it"
+        found[_LEADER] = ".  ".join(_delay_in_words(one, slow[one]) for one in sorted(slow))
     if node.lag.is_catching_up:
         found[_LAG] = f"catching up: {node.lag.samples:,} samples behind the other nodes"
     if node.has_lost_journal:
@@ -140,6 +140,20 @@ def problems_of(node: ClusterNode) -> dict[str, str]:
     if free < _LEAST_ROOM:
         found[DISK] = f"only {free / 1e6:.0f} MB are free on the disk of {node.folder.path}"
     return found
+
+
+def _delay_in_words(leader: int, delay: SlowTurn) -> str:
+    """Describe a member's slow turns; advise to replace it only if no other can be at fault."""
+    if not delay.others:
+        return (
+            f"node {leader} delays its turns as leader by {delay.seconds:.1f} s; check its model "
+            "and its machine, or replace it"
+        )
+    others = " or ".join(f"node {other}" for other in sorted(delay.others))
+    return (
+        f"requests wait {delay.seconds:.1f} s too long when node {leader} leads; either it is at "
+        f"fault, or {others} holds it up; compare the status and the load of these nodes"
+    )
 
 
 def has_own_certificate(folder: NodeFolder) -> bool:
