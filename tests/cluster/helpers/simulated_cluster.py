@@ -5,6 +5,7 @@ test can assert how long an answer takes, however busy the machine is.
 """
 
 import asyncio
+import math
 import os
 import selectors
 import time
@@ -15,10 +16,12 @@ from functools import partial
 import pytest
 from cluster_world import run_lab
 
+from poqi_cluster.history.keeper import HistoryKeeper
 from poqi_cluster.models import worker
 from poqi_cluster.network import transport
 from poqi_cluster.network.wire import WireError
 from poqi_cluster.node import loop, replies
+from poqi_cluster.server import service
 
 _PASS = 0.000_01
 """Seconds that one pass of the event loop takes, so that a loop that never waits ends too."""
@@ -41,11 +44,13 @@ class Network:
 
     Attributes:
         tamper: gets ``(sender, peer, data)``, and returns the frames that are sent instead.
+        bytes_per_second: the speed of a frame above 64 KiB, which shorter frames overtake.
     """
 
     def __init__(self):
         self.clock, self.latency, self.ends = Clock(), 0.001, {}
         self.tamper = lambda sender, peer, data: [data]
+        self.bytes_per_second = math.inf
         self._on_the_way = deque()
 
     def send(self, sender, peer, data):
@@ -65,6 +70,7 @@ class _Connections(transport.Connections):
     def __init__(self, network, folder, *callbacks):
         super().__init__(folder, *callbacks)
         self._network, self._number = network, folder.number
+        self._transfers = set()
 
     async def open(self):
         self._network.ends[self._number] = self
@@ -94,13 +100,33 @@ class _Connections(transport.Connections):
                 self._network.send(self._number, peer, data)
 
     def send_long(self, peer, key, frames):
-        for frame in frames:
+        if peer in self.connected and not self.is_sending(peer, key):
+            self._transfers.add((peer, key))
+            self._transfer(peer, key, iter(frames))
+
+    def _transfer(self, peer, key, frames, *sent):
+        for frame in sent:
             _Connections.send(self, peer, frame)
+        for frame in frames if peer in self.connected else ():
+            seconds = len(frame) / self._network.bytes_per_second
+            if len(frame) > transport.PIECE and seconds:
+                later = asyncio.get_running_loop().call_later
+                later(seconds, self._transfer, peer, key, frames, frame)
+                return
+            _Connections.send(self, peer, frame)
+        self._transfers.remove((peer, key))
+
+    def is_sending(self, peer, key):
+        return (peer, key) in self._transfers
+
+
+async def _no_changes(folder):
+    return ()
 
 
 def run_simulated(folder, scenario, nodes=range(4)):
     """Do as :func:`.run_lab` does, but with a controlled clock; ``lab.network`` is the network."""
-    network, began = Network(), time.time()
+    network, began = Network(), float(int(time.time()))
 
     def run(whole):
         with asyncio.Runner(loop_factory=partial(asyncio.SelectorEventLoop, network.clock)) as one:
@@ -114,6 +140,9 @@ def run_simulated(folder, scenario, nodes=range(4)):
         for module in time, transport, replies, worker:
             patch.setattr(module, "monotonic", lambda: network.clock.now)
         patch.setattr(time, "time", lambda: began + network.clock.now - Clock.now)
+        # The search for damage is paced by the real time that it takes.
+        patch.setattr(HistoryKeeper, "find_damage", lambda _: asyncio.Event().wait())
+        patch.setattr(service, "missed_changes", _no_changes)  # It would use a real connection.
         patch.setattr(loop, "Connections", partial(_Connections, network))
         patch.setattr(os, "fdatasync", lambda _: None)
         return run_lab(folder, with_network, nodes, run)

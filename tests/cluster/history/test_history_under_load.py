@@ -32,6 +32,7 @@ KILLS = scaled(ci=1, soak=5)
 """The number of kills before, between and after the changes."""
 ROOT, WITHOUT_HISTORY, WITHOUT_TIMES = Path(__file__).parents[3], "7d2d6f3d", "2c0ba706"
 WITHOUT_NOTED_LIMITS, WITHOUT_SIGNED_REPORTS = "d921bf19", "92c7ecd5"
+KEEPING_FIRST_VOTES = "0c69ca82"
 
 
 class Processes:
@@ -170,7 +171,8 @@ def code_of(commit, folder):
 
 
 @pytest.mark.parametrize(
-    "release", [WITHOUT_TIMES, *in_soak(WITHOUT_NOTED_LIMITS, WITHOUT_SIGNED_REPORTS)]
+    "release",
+    [WITHOUT_TIMES, *in_soak(WITHOUT_NOTED_LIMITS, WITHOUT_SIGNED_REPORTS, KEEPING_FIRST_VOTES)],
 )
 def test_a_history_is_continued_by_an_upgrade_under_load(nodes, tmp_path, release):
     released = code_of(release, tmp_path / "released")

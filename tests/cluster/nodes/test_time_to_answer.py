@@ -1,216 +1,265 @@
-"""Honest nodes answer rightly and in a bounded time, whatever one peer does to its frames.
+"""Honest nodes answer rightly and in a bounded time beside a peer with one chosen fault.
 
-Node 3 is the faulty one.  ``docs/guide/cluster.md`` states the bound.
+Node 3 is the faulty one.  ``docs/guide/cluster.md`` states the bound, and ``test_drawn_faults.py``
+draws the faults.
 """
 
 import asyncio
 import time
-from contextlib import suppress
 from functools import partial
-from itertools import count, islice
+from itertools import count
 from random import Random
 from statistics import median
-from typing import get_args
 
 import numpy as np
 import pytest
-from cluster_world import QuickModel, inputs
-from msgspec import json, structs
-from mutations import mutated
+from cluster_world import QuickModel
+from drawn_clusters import timeout
+from faulty_member import KINDS, FaultyMember, Habit, kind_of
+from msgspec import json
 from simulated_cluster import run_simulated
-from soaking import in_soak
 
-from poqi_cluster.history.transfer import entries_after
+from poqi_cluster.history.clock import TOLERANCE
+from poqi_cluster.history.entry import signed_time
 from poqi_cluster.inputs import request_of
 from poqi_cluster.network import wire
-from poqi_cluster.network.signatures import WireFormat
-from poqi_cluster.network.wire import BatchPart, packed, unpacked
+from poqi_cluster.network.wire import packed, unpacked
 from poqi_cluster.node import catchup
 from poqi_cluster.server.health import problems_of
-from poqi_core.messages.message_types import EVIDENCE_MESSAGES, BallotChange, SignedPrediction
+from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.messages.prediction import ABSTAINS, Batch
 
-KINDS = [
-    kind.__name__
-    for kind in (*get_args(wire.Frame), *EVIDENCE_MESSAGES)
-    if kind is not wire.MessageFrame
-]
-HOW = "withholds", "withholds from some", "delays", "repeats", "damages", "lies"
+REQUESTS, HONEST = ("ForwardedFrame", "AwaitedFrame"), (0, 1, 2)
 
 
-def timeout(model):
-    """Return the guide's T, for models that take ``model`` seconds."""
-    return max(0.3, 4 * model)
-
-
-def kind_of(frame):
-    return frame.kind if isinstance(frame, wire.MessageFrame) else type(frame).__name__
-
-
-class FaultyPeer:
-    """Makes node 3 treat its frames of some ``kinds`` in one of the ways in :data:`HOW`.
+class FaultyPeer(FaultyMember):
+    """Node 3, which withholds its frames of some ``kinds`` from some ``peers``.
 
     Attributes:
-        unlabelled: the requests on which an honest node has abstained, or has signed "undecided".
+        unlabelled: the frames in which an honest node has abstained, or has signed "undecided".
     """
 
-    def __init__(self, lab, kinds=(), how=""):
-        self.kinds, self.how, self.unlabelled = kinds, how, []
-        self._lab, self._node, self._random = lab, lab.nodes[3], Random(0)
-        self._signer = WireFormat(self._node.folder.cluster, self._node.folder.key)
-        self._names = [bytes(32)]
-        self._damaged = set()
-        """Names of damaged inputs, on which a model may well fail."""
-        lab.network.tamper = self._tamper
+    def __init__(self, lab, kinds=(), peers=HONEST):
+        super().__init__(lab, 3, Random(0))
+        self.habits, self.unlabelled = dict.fromkeys(kinds, Habit("withholds", peers)), []
+        lab.network.tamper = self._on_frame
 
-    def _tamper(self, sender, peer, data):
-        frame = unpacked(data)
-        if isinstance(frame, wire.ForwardedFrame):
-            self._names = [*self._names[-5:], wire.hashed(frame.inputs)]
+    def _on_frame(self, sender, peer, data):
         if sender == 3:
-            return self._changed(peer, frame) if kind_of(frame) in self.kinds else [data]
-        node, lacking = self._lab.nodes[sender], []
+            return self.tamper(peer, data)
+        frame = unpacked(data)
         if kind_of(frame) == "SignedPrediction":
-            digest, labels = json.decode(frame.message, type=SignedPrediction).label
-            said = iter(labels)
-            for part in node._core.batches.get(digest, ()) if ABSTAINS in labels else ():
-                lacking += [part.request] * (ABSTAINS in [*islice(said, part.inputs)])
+            labels = json.decode(frame.message, type=SignedPrediction).label.labels
+            self.unlabelled += [frame] * (ABSTAINS in labels)
         elif isinstance(frame, wire.AnswerFrame):
-            lacking = [name for name, labels in frame.answers if None in labels]
-        self.unlabelled += [name for name in lacking if name not in self._damaged]
+            self.unlabelled += [frame for _, labels in frame.answers if None in labels]
         return [data]
-
-    def _changed(self, peer, frame):
-        data, random = packed(frame), self._random
-        if self.how in ("delays", "repeats"):
-            seconds = random.uniform(0, 1.2) * timeout(self._lab.models[0].seconds)
-            asyncio.get_running_loop().call_later(seconds, self._lab.network.send, 3, peer, data)
-        match self.how:
-            case "withholds from some":
-                return [data] * random.randrange(2)
-            case "repeats":
-                return [data] * 3
-            case "damages":
-                damaged = mutated(data, random)
-                with suppress(wire.WireError):
-                    sent = getattr(unpacked(damaged), "inputs", damaged)
-                    self._damaged |= {wire.hashed(sent)} - set(self._names)
-                return [damaged]
-            case "lies":
-                return [packed(self._lie(frame))]
-        return []
-
-    def _lie(self, frame):
-        """Return a frame that is well-formed and signed, but wrong."""
-        random, names = self._random, tuple(self._names)
-        match frame:
-            case wire.BatchFrame(sample, parts):
-                name, size = random.choice(
-                    [(random.randbytes(32), 4096), (parts[0].request, 4096), (names[0], 1)]
-                )
-                return wire.BatchFrame(sample, (BatchPart(name, size, parts[0].models),))
-            case wire.MessageFrame("SignedPrediction", sample):
-                said = json.decode(frame.message, type=SignedPrediction).label
-                other = said._replace(labels=(random.choice([ABSTAINS, 200]),) * len(said.labels))
-                lie = random.choice([other, Batch(7, (1,))])
-                return self._signer.frame(SignedPrediction(3, sample, lie))
-            case wire.MessageFrame("BallotChange", sample):
-                return self._signer.frame(BallotChange(3, sample, random.randint(1, 99), None))
-            case wire.MessageFrame():
-                return structs.replace(frame, parts=(), sample=frame.sample + random.randrange(2))
-            case wire.AnswerFrame(sample, answers):
-                none = tuple((name, (None,) * len(labels)) for name, labels in answers)
-                return self._node._answers.sign(sample, none)
-            case wire.AwaitedFrame():
-                lists = [(names, ()), ((), names), ((), ())]
-                return wire.AwaitedFrame(*random.choice(lists), self._node.state.sample)
-            case wire.ForwardedFrame(client) | wire.InputsFrame(client):
-                return wire.ForwardedFrame(client, request_of(inputs(random.randrange(256)))[1])
-            case wire.ClockFrame(milliseconds):
-                return wire.ClockFrame(milliseconds + random.choice([-1, 1]) * 10**7)
-        if "sample" in frame.__struct_fields__:
-            return structs.replace(frame, sample=random.choice([0, 10**9]))
-        return frame
-
-    def send_rare_frames(self):
-        """Send those kinds of frames, too, that a node does not send for every batch."""
-        node, sample = self._node, self._node.state.sample
-        rare = (
-            unpacked(request_of(inputs(9))[1]),
-            wire.FetchFrame(tuple(self._names)),
-            wire.AwaitedFrame(tuple(node._answers.awaited()), ()),
-            wire.CatchUpFrame(sample),
-            wire.StateFrame(sample + 500, 3, ("1",) * 4),
-            wire.MemberChangesFrame(b"[]"),
-            wire.KnownSignaturesFrame((), sample),
-            wire.ClockFrame(int(1000 * time.time())),
-            wire.FetchEntriesFrame(0),
-            node._declarations.latest[3],
-            self._signer.frame(BallotChange(3, sample, 1, None)),
-        )
-        if "EntriesFrame" in self.kinds:
-            rare += (entries_after(node.history.recorder.store, 0),)
-        for frame in rare:
-            if kind_of(frame) in self.kinds:
-                node._send_frame(frame)
 
 
 _NUMBERS = count()
 
 
-def new_input(label):
-    return np.array([[label, next(_NUMBERS)]])
+def new_input(label, numbers=2):
+    shown = np.full((1, numbers), next(_NUMBERS))
+    shown[0, 0] = label
+    return shown
 
 
-async def seconds_to_answer(lab, label, at):
+async def seconds_to_answer(lab, label, at, shown=None):
     began = time.monotonic()
-    certificate = await asyncio.wait_for(lab.nodes[at].classify(new_input(label)), 200)
+    asked = lab.nodes[at].classify(new_input(label) if shown is None else shown)
+    certificate = await asyncio.wait_for(asked, 200)
     assert certificate.labels == (label,)
     return time.monotonic() - began
 
 
-async def times_beside(faulty, lab, batches):
-    """Return the seconds that each request to an honest node takes; node 3 has clients too."""
-    random, times = Random(1), []
-    for number in range(batches):
-        asked = lab.nodes[3].classify(new_input(1))
-        faulty.send_rare_frames()
-        await asyncio.sleep(random.choice([0, 0, 0.005, 0.1]))
-        times.append(await seconds_to_answer(lab, number, at=random.randrange(3)))
-        lab.nodes[3].give_up(asked)
-    return times
-
-
-async def with_few_classes(classify, shown):
-    """Refuse the labels that damaged inputs lead to, as a real model's process does."""
-    labels = await classify(shown)
-    return labels if all(label in range(256) for label in labels) else "there is no such class"
-
-
 async def with_models(lab, *seconds):
     for model, one in zip(lab.models, seconds, strict=False):
-        model.seconds, model.classify = one, partial(with_few_classes, model.classify)
+        model.seconds = one
     await seconds_to_answer(lab, 0, at=0)
 
 
-def _cases():
-    yield "BatchFrame", "lies", 0.01
-    for how in HOW:
-        yield pytest.param("every", how, 0.6, marks=pytest.mark.slow)
-        yield from in_soak(("every", how, 0.01))
+async def until_turn_of(lab, leader):
+    await lab.caught_up()
+    while lab.nodes[1].state.sample % 4 != leader:
+        await seconds_to_answer(lab, 0, at=1)
+        await lab.caught_up()
 
 
-@pytest.mark.parametrize(("kind", "how", "model"), list(_cases()))
-def test_every_request_gets_its_label_within_five_timeouts(tmp_path, kind, how, model):
+def signed_times(node):
+    """Return a list that gets, for each decision, the seconds by which its time is wrong."""
+    record, errors = node.history.record, []
+
+    def noted(decision, answers):
+        errors.append(abs(signed_time(decision.parts) - time.time()))
+        record(decision, answers)
+
+    node.history.record = noted
+    return errors
+
+
+@pytest.mark.parametrize("leader", [0, 1, 3])
+def test_a_picture_that_a_peer_never_calls_ready_is_answered(tmp_path, leader):
+    async def scenario(lab):
+        await with_models(lab, *[0.01] * 4)
+        await until_turn_of(lab, leader)
+        FaultyPeer(lab, set(KINDS) - {"ForwardedFrame"})
+        picture = new_input(5, numbers=10_000)
+        lab.nodes[3].classify(picture)
+        await asyncio.sleep(1)
+        assert await seconds_to_answer(lab, 5, 1, picture) < 5 * timeout(0.01)
+
+    run_simulated(tmp_path, scenario)
+
+
+def test_a_picture_is_decided_at_once_if_the_leader_gets_it_last(tmp_path):
+    async def scenario(lab):
+        await with_models(lab, *[0.01] * 4)
+        await lab.kill(3)
+        await until_turn_of(lab, 2)
+        lab.network.bytes_per_second = 1e7
+        assert await seconds_to_answer(lab, 5, 0, new_input(5, numbers=10_000)) < 0.1
+
+    run_simulated(tmp_path, scenario)
+
+
+def test_a_failed_ballot_brings_in_a_node_that_has_no_request(tmp_path):
+    """Node 3 keeps its batch from node 2, and would go through the ballots in its place."""
+
+    async def scenario(lab):
+        await with_models(lab, *[0.25] * 4)
+        await until_turn_of(lab, 3)
+        faulty, sample = (
+            FaultyPeer(lab, ["SignedPrediction", "Proposal"]),
+            lab.nodes[0].state.sample,
+        )
+        faulty.habits |= dict.fromkeys([*REQUESTS, "BatchFrame"], Habit("withholds", [2]))
+        lab.nodes[3].classify(new_input(1))
+        await asyncio.sleep(3 * timeout(0.25))
+        assert all(lab.nodes[number].state.sample > sample for number in HONEST)
+
+    run_simulated(tmp_path, scenario)
+
+
+def test_a_running_timer_shrinks_with_the_timeout(tmp_path):
+    """The timers start after a call of 3 s, and the next call is quick."""
+
+    async def scenario(lab):
+        await until_turn_of(lab, 2)
+        await with_models(lab, *[3] * 4)
+        FaultyPeer(lab, KINDS)
+        for model in lab.models:
+            model.seconds = 0.01
+        assert await seconds_to_answer(lab, 1, at=0) < 5 * timeout(0.01)
+
+    run_simulated(tmp_path, scenario)
+
+
+def test_a_leader_cannot_backdate_a_decision_by_sending_its_inputs_late(tmp_path):
+    async def scenario(lab):
+        await with_models(lab, *[0.01] * 4)
+        await until_turn_of(lab, 3)
+        faulty, errors = FaultyPeer(lab), signed_times(lab.nodes[0])
+        faulty.habits["ForwardedFrame"] = Habit("delays", HONEST, seconds=12)
+        asked = lab.nodes[3].classify(new_input(1))
+        await lab.until(lambda: asked.done() and errors)
+        assert max(errors) < TOLERANCE
+
+    run_simulated(tmp_path, scenario)
+
+
+def test_a_leader_cannot_choose_the_time_after_many_failed_ballots(tmp_path):
+    async def scenario(lab):
+        await with_models(lab, *[0.01] * 4)
+        await until_turn_of(lab, 3)
+        faulty, errors = FaultyPeer(lab), signed_times(lab.nodes[0])
+        faulty.clock_error, deliver = 86_400, lab.network.tamper
+
+        def tamper(sender, peer, data):
+            is_lost = lab.nodes[sender].state.ballots.ballot < 4 and b"Proposal" in data
+            return [] if is_lost else deliver(sender, peer, data)
+
+        lab.network.tamper = tamper
+        await seconds_to_answer(lab, 1, at=0)
+        assert max(errors) < TOLERANCE
+
+    run_simulated(tmp_path, scenario)
+
+
+def test_clocks_that_all_differ_cannot_stop_a_cluster(tmp_path):
+    """Each node hears other clocks, and so would refuse the time of every other leader."""
+
+    async def scenario(lab):
+        for number, node in lab.nodes.items():
+            clock = node.history.clock
+            clock.now = lambda number=number: time.time() + 1000 * (number + 1)
+            clock._known = lambda: [time.time() + 100 * peer for peer in range(4)]
+        await seconds_to_answer(lab, 1, at=0)
+        assert lab.nodes[0].counts.ballots >= 3
+
+    run_simulated(tmp_path, scenario)
+
+
+@pytest.mark.parametrize("model", [0.01, pytest.param(0.3, marks=pytest.mark.slow)])
+def test_a_leader_from_which_a_peer_keeps_requests_is_not_named_alone(tmp_path, model):
     async def scenario(lab):
         await with_models(lab, *[model] * 4)
-        faulty = FaultyPeer(lab, KINDS if kind == "every" else [kind], how)
-        times = await times_beside(faulty, lab, 50)
-        assert not faulty.unlabelled
-        assert max(times) < 5 * timeout(model)
-        assert sum(times[-20:]) / 20 < sum(times[:20]) / 20 + timeout(model) / 2
-        for number in range(3):
-            assert lab.nodes[number].slow_leaders.keys() <= {3}
+        FaultyPeer(lab, REQUESTS, peers=[0])
+        for _ in range(3):
+            await until_turn_of(lab, 0)
+            await seconds_to_answer(lab, 1, at=3)
+        for number in 1, 2:
+            told = problems_of(lab.nodes[number])["leader"]
+            assert "when node 0 leads; either it is at fault, or node 3 holds" in told
+            assert "replace" not in told
+
+    run_simulated(tmp_path, scenario)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("busy", [0, 2])
+def test_a_leader_is_not_named_alone_if_a_peer_secretly_keeps_a_model_busy(tmp_path, busy):
+    """Node 3 gives one node a slow input, withdraws it, and does not vote in the turn of node 0."""
+
+    async def scenario(lab):
+        await with_models(lab, *[0.03] * 4)
+        faulty = FaultyPeer(lab)
+        for _ in range(2):
+            faulty.habits = {}
+            await asyncio.sleep(5)
+            await until_turn_of(lab, 0)
+            faulty.habits["SignedPrediction"] = Habit("withholds", HONEST)
+            lab.models[busy].seconds = 0.8
+            lab.network.send(3, busy, request_of(new_input(1))[1])
+            await asyncio.sleep(0.002)
+            lab.models[busy].seconds = 0.03
+            lab.network.send(3, busy, packed(wire.AwaitedFrame((), ())))
+            await seconds_to_answer(lab, 1, at=1)
+        told = problems_of(lab.nodes[1])["leader"]
+        assert "when node 0 leads; either it is at fault, or " in told
+        assert "node 3 holds it up" in told
+
+    run_simulated(tmp_path, scenario)
+
+
+@pytest.mark.slow
+def test_a_peer_cannot_lengthen_timeouts_by_announcing_inputs_and_sending_them_late(tmp_path):
+    """The inputs reach the leader at once, and the others just before they would fetch them."""
+
+    async def scenario(lab):
+        await with_models(lab, *[0.01] * 4)
+        FaultyPeer(lab, KINDS)
+        for _ in range(8):
+            await until_turn_of(lab, 0)
+            name, data = request_of(new_input(1))
+            lab.network.send(3, 0, data)
+            for peer in 1, 2:
+                lab.network.send(3, peer, packed(wire.AwaitedFrame((), (name,))))
+            await asyncio.sleep(0.3 * lab.nodes[1]._timeouts.timeout())
+            for peer in 1, 2:
+                lab.network.send(3, peer, data)
+            await asyncio.sleep(1)
+        assert lab.nodes[0]._timeouts.timeout() == timeout(0.01)
 
     run_simulated(tmp_path, scenario)
 
@@ -218,7 +267,7 @@ def test_every_request_gets_its_label_within_five_timeouts(tmp_path, kind, how, 
 def test_a_node_that_keeps_its_inputs_gets_no_vote_on_them(tmp_path):
     async def scenario(lab):
         await with_models(lab, *[0.01] * 4)
-        faulty = FaultyPeer(lab, ["ForwardedFrame"], "withholds")
+        faulty = FaultyPeer(lab, ["ForwardedFrame"])
         asked = lab.nodes[3].classify(new_input(4))
         for label in range(8):
             await asyncio.sleep(1)
@@ -250,9 +299,7 @@ def test_models_that_take_longer_than_usual_are_waited_for_without_work(tmp_path
 
 def test_a_leader_cannot_make_nodes_abstain_by_leaving_out_their_new_models(tmp_path):
     async def scenario(lab):
-        while lab.nodes[0].state.sample % 4 != 3:
-            await seconds_to_answer(lab, 0, at=0)
-            await lab.caught_up()
+        await until_turn_of(lab, 3)
         faulty = FaultyPeer(lab)
         lab.nodes[3]._declarations.attached_to = lambda parts: parts
         for number in range(3):
@@ -268,10 +315,8 @@ def test_a_leader_cannot_make_nodes_abstain_by_leaving_out_their_new_models(tmp_
 @pytest.mark.slow
 def test_a_peer_cannot_withdraw_the_request_of_another_node_for_good(tmp_path):
     async def scenario(lab):
-        while lab.nodes[0].state.sample % 4 != 3:
-            await seconds_to_answer(lab, 0, at=0)
-            await lab.caught_up()
-        FaultyPeer(lab, KINDS, "withholds")
+        await until_turn_of(lab, 3)
+        FaultyPeer(lab, KINDS)
         shown = new_input(5)
         for peer in 1, 2:  # Its copy arrives first.
             lab.network.send(3, peer, request_of(shown)[1])
@@ -291,7 +336,7 @@ def test_a_peer_cannot_lengthen_timeouts_by_delaying_honest_votes(tmp_path):
 
     async def scenario(lab):
         await with_models(lab, *[0.01] * 4)
-        FaultyPeer(lab, KINDS, "withholds")
+        FaultyPeer(lab, KINDS)
         times = []
         for label in range(50):
             await lab.caught_up()
@@ -313,7 +358,8 @@ def test_a_peer_cannot_lengthen_timeouts_by_delaying_honest_votes(tmp_path):
 def test_useless_votes_clear_no_suspicion(tmp_path):
     async def scenario(lab):
         await with_models(lab, *[0.6] * 4)
-        faulty = FaultyPeer(lab, ["SignedPrediction"], "lies")
+        faulty = FaultyPeer(lab)
+        faulty.habits["SignedPrediction"] = Habit("lies", HONEST)
         faulty._lie = lambda old: faulty._signer.frame(
             SignedPrediction(3, old.sample, Batch(7, (1,)))
         )
@@ -378,14 +424,17 @@ def test_an_outage_does_not_lengthen_the_next_timeouts(tmp_path):
         await asyncio.sleep(20)
         lab.heal()
         await asked
-        FaultyPeer(lab, KINDS, "withholds")
+        FaultyPeer(lab, KINDS)
         times = [await seconds_to_answer(lab, label, at=1) for label in range(4)]
         assert max(times) < 5 * timeout(0.01)
 
     run_simulated(tmp_path, scenario)
 
 
-def test_nodes_that_have_lost_the_inputs_of_their_votes_answer_the_next_request(tmp_path):
+@pytest.mark.parametrize("is_leader_silent", [pytest.param(False, marks=pytest.mark.slow), True])
+def test_nodes_that_have_lost_the_inputs_of_their_votes_answer_the_next_request(
+    tmp_path, is_leader_silent
+):
     async def scenario(lab):
         await with_models(lab, *[0.01] * 4)
         lab.network.tamper = lambda *_: []
@@ -395,8 +444,13 @@ def test_nodes_that_have_lost_the_inputs_of_their_votes_answer_the_next_request(
         await lab.kill(0, 1, 2, 3)
         lab.network.tamper = lambda sender, peer, data: [data]
         lab.start(0, 1, 2, 3)
-        await asyncio.sleep(30)
-        assert await seconds_to_answer(lab, 2, at=0) < 1
+        await asyncio.sleep(100)
+        state = lab.nodes[0].state
+        assert state.ballots.ballot > 4  # The timers run, although no request waits.
+        leader = (state.sample + state.ballots.ballot) % 4
+        if is_leader_silent:
+            lab.network.tamper = lambda sender, peer, data: [data] * (sender != leader)
+        assert await seconds_to_answer(lab, 2, at=(leader + 1) % 4) < 1
 
     run_simulated(tmp_path, scenario)
 
