@@ -102,6 +102,7 @@ class Containers(Integers):
             slots = [
                 ItemSlot(lt(at, length), shape.item(x.number, at)) for at in range(shape.known)
             ]
+            # All further items are one block, whose one item is that at any index.
             rest = shape.item(x.number, fresh())
             return Items([*slots, ItemSlot(lt(shape.known, length), rest, True, x.number)])
         if isinstance(x, Mutable) and x.cls in _CONTAINERS:
@@ -183,23 +184,26 @@ class Containers(Integers):
             return as_integer(self.each(x, self.length))
         if isinstance(x, Vector):
             return natural(term("?length", x.number))
+        # A block counts as one item and some more.  A set may have fewer than its source.
         name = f"?more_in_{class_of(x).__name__}"
-        slots = self.slots(x, in_order=False)
-        more = (
-            ite_int(and_(one.there, one.many), natural(term(name, one.origin)), 0) for one in slots
-        )
+        slots, more = self.slots(x, in_order=False), []
+        for slot in slots:
+            is_block = and_(slot.there, slot.many)
+            more.append(ite_int(is_block, natural(term(name, slot.origin)), 0))
         return add(count(slot.there for slot in slots), *more)
 
     # Indexing
 
     def hits(self, cases: Sequence[Case], index: Value) -> list[Bool]:
         """Return for each item of a sequence the condition that it has this index."""
-        at, theres = self.integer(index), [there for there, _ in cases]
-        if isinstance(at, int) and at < 0:
+        at, present = self.integer(index), [there for there, _ in cases]
+        if isinstance(at, int) and at < 0:  # To count from the end needs no length.
             return self.hits(cases[::-1], -1 - at)[::-1]
-        at = ite_int(lt(at, 0), add(at, count(theres)), at)
-        self.problem(or_(lt(at, 0), le(count(theres), at)), "uses an index that is out of range")
-        return [and_(there, eq(count(theres[:i]), at)) for i, there in enumerate(theres)]
+        length = count(present)
+        at = ite_int(lt(at, 0), add(at, length), at)
+        self.problem(or_(lt(at, 0), le(length, at)), "uses an index that is out of range")
+        # The index of an item is the number of items that are there before it.
+        return [and_(there, eq(count(present[:place]), at)) for place, there in enumerate(present)]
 
     def subscript(self, x: Value, index: Value) -> Value:
         """Return ``x[index]``."""
@@ -301,9 +305,13 @@ class Containers(Integers):
             return x.number
         if not (isinstance(x, Items) and x.cls is tuple):
             raise UnsupportedError(f"takes a {class_of(x).__name__} for a tuple")
-        if x not in self.numbers:
-            c, a, b = x.merged or (True, x, x)
-            self.numbers[x] = ite_int(c, self.number(a), self.number(b)) if x.merged else fresh()
+        if x in self.numbers:
+            return self.numbers[x]
+        if x.merged is None:
+            self.numbers[x] = fresh()  # It may equal any other tuple, or none.
+        else:
+            condition, a, b = x.merged
+            self.numbers[x] = ite_int(condition, self.number(a), self.number(b))
         return self.numbers[x]
 
     def equal(self, a: Value, b: Value) -> Bool:
@@ -321,15 +329,12 @@ class Containers(Integers):
         one, other = class_of(a), class_of(b)
         if isinstance(a, Struct) and isinstance(b, Struct) and one is other:
             return and_(*map(self.equal, a.fields.values(), b.fields.values()))
+        # A named tuple equals any other tuple with the same items.
         if (issubclass(one, tuple) and issubclass(other, tuple)) or one is other is list:
             return self._equal_sequences(a, b)
-        left, right = (
-            object()
-            if is_number(x) or _is_sequence(x) or isinstance(x, Struct)
-            else self._constant(x)
-            for x in (a, b)
-        )
-        return left == right
+        # What remains are values of different kinds, which are unequal, and constants.
+        constants = [self._constant(x) for x in (a, b) if not _is_data(x)]
+        return len(constants) == 2 and constants[0] == constants[1]
 
     def _equal_numbers(self, a: Value, b: Value) -> Bool:
         if is_truth(a) and is_truth(b):
@@ -349,12 +354,15 @@ class Containers(Integers):
         classes = {getattr(one.item, "cls", None) for one in left + right}
         if are_tuples and left and right and classes.issubset(self.numbered):
             return eq(self.number(a), self.number(b))
-        theres = [[slot.there for slot in side] for side in (left, right)]
-        alike = [eq(*map(count, theres))]
+        # Both have as many filled slots, and two slots at the same index hold the same.
+        in_left, in_right = [slot.there for slot in left], [slot.there for slot in right]
+        alike = [eq(count(in_left), count(in_right))]
         for (i, x), (j, y) in product(enumerate(left), enumerate(right)):
-            meet = and_(x.there, y.there, eq(count(theres[0][:i]), count(theres[1][:j])))
-            singly = self.is_among(x.item, [(and_(meet, not_(x.many), not_(y.many)), y.item)])
-            alike.append(implies(meet, or_(singly, and_(x.many, y.many, eq(x.origin, y.origin)))))
+            meet = and_(x.there, y.there, eq(count(in_left[:i]), count(in_right[:j])))
+            are_single = and_(meet, not_(x.many), not_(y.many))
+            same_item = self.is_among(x.item, [(are_single, y.item)])
+            same_block = and_(x.many, y.many, eq(x.origin, y.origin))
+            alike.append(implies(meet, or_(same_item, same_block)))
         # Blocks that are not known to be equal may be so nevertheless.
         has_block = or_(*(and_(slot.there, slot.many) for slot in left + right))
         return or_(and_(*alike), and_(has_block, fresh(is_bool=True)))
@@ -388,7 +396,10 @@ class Containers(Integers):
             return eq(a.identity, b.identity)
         if a is None or isinstance(a, type | Enum | Mutable):
             return a is b
-        return self.equal(a, b) if is_truth(a) else and_(self.equal(a, b), fresh(is_bool=True))
+        if is_truth(a):
+            return self.equal(a, b)
+        # Equal integers or tuples may be one object, or two.
+        return and_(self.equal(a, b), fresh(is_bool=True))
 
     def less(self, a: Value, b: Value) -> Bool:
         """Return ``a < b`` for two numbers, or two tuples of the same constant length."""
@@ -396,6 +407,7 @@ class Containers(Integers):
             return self.truth(self.each(a, lambda x: self.each(b, lambda y: self.less(x, y))))
         if not (issubclass(class_of(a), tuple) and issubclass(class_of(b), tuple)):
             return lt(as_integer(a), as_integer(b))
+        # The first items that differ decide, so the formula is built from the last ones.
         result: Bool = False
         for x, y in reversed(list(zip(self.fixed(a), self.fixed(b), strict=True))):
             result = ite_bool(self.equal(x, y), result, self.less(x, y))
@@ -407,5 +419,8 @@ def unknown_in_block(slot: ItemSlot, found: Bool) -> Bool:
     return ite_bool(slot.many, and_(slot.there, fresh(is_bool=True)), found)
 
 
-def _is_sequence(x: Value) -> bool:
-    return isinstance(x, Items | Vector | Mutable) and class_of(x) in (tuple, list)
+def _is_data(x: Value) -> bool:
+    """Return whether ``x`` is a number, a record, a tuple or a list."""
+    if isinstance(x, Items | Vector | Mutable):
+        return class_of(x) in (tuple, list)
+    return is_number(x) or isinstance(x, Struct)

@@ -125,9 +125,9 @@ class Executor(Functions):
 
     def lift(self, x: object) -> Value:
         """Return an object of the program as a symbolic value."""
-        cls = type(x)
-        if cls in (int, bool, str) or not (cls in (tuple, list, dict, frozenset) or is_record(cls)):
+        if type(x) not in (tuple, list, dict, frozenset) and not is_record(type(x)):
             return x
+        # The same object gets the same value, for `is`.  It is kept so that its id is not reused.
         if id(x) not in self._lifted:
             self._lifted[id(x)] = x, self._lift_parts(x)
         return self._lifted[id(x)][1]
@@ -184,6 +184,7 @@ class Executor(Functions):
             if name in ("name", "value"):
                 return self.lift(getattr(x, name))
         member = next((vars(base)[name] for base in cls.__mro__ if name in vars(base)), MISSING)
+        # An object with a dictionary may have an attribute that its class does not know.
         has_dictionary = not (x is None or is_number(x) or isinstance(x, Struct | Items))
         if member is MISSING and default is not MISSING and not has_dictionary:
             return default
@@ -196,7 +197,7 @@ class Executor(Functions):
                 return Native(lambda **changes: self._replace(x, changes))
             if isinstance(member, FunctionType):
                 return Native(lambda *args, **named: self.call(member, [x, *args], named))
-            if not hasattr(member, "__get__") and not isinstance(x, Enum):
+            if not (hasattr(member, "__get__") or isinstance(x, Enum) or source.is_reserved(name)):
                 return self.lift(member)
         raise UnsupportedError(f"reads the attribute {name} of a {cls.__name__}")
 
@@ -284,6 +285,7 @@ class Executor(Functions):
         if code.co_flags & inspect.CO_GENERATOR:
             return Lazy(lambda: self._generate(body, frame))
         ends = self._run_body(body, frame)
+        # A return applies under the conditions that the call has added to the caller's path.
         returned = [(and_(*(path - self.path)), x) for path, x in frame.returns]
         return self.choose([*returned, (ends, None)])
 
@@ -327,17 +329,18 @@ class Executor(Functions):
 
     def _Name(self, node: ast.Name, frame: _Frame) -> Value:
         name, function = _unmangled(node.id), frame.function
+        # Python's order: local variables, those of enclosing scopes, globals, and builtins.
         scope: _Frame | None = frame
         while scope is not None:
             if name in scope.cells:
                 return self.read(scope.cells[name])
             scope = scope.outer
-        if name in (free := function.__code__.co_freevars):
-            return self.lift((function.__closure__ or ())[free.index(name)].cell_contents)
-        names = function.__globals__
-        return self.lift(
-            names[name] if name in names else attrgetter("__builtins__")(function)[name]
-        )
+        closure = dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
+        if name in closure:
+            return self.lift(closure[name].cell_contents)
+        if name in function.__globals__:
+            return self.lift(function.__globals__[name])
+        return self.lift(attrgetter("__builtins__")(function)[name])
 
     def _Attribute(self, node: ast.Attribute, frame: _Frame) -> Value:
         return self.attribute(self._value(node.value, frame), _unmangled(node.attr))
@@ -424,10 +427,11 @@ class Executor(Functions):
         if start == len(node.values) - 1:
             return first
         is_or, truth = isinstance(node.op, ast.Or), self.truth(first)
+        goes_on = not_(truth) if is_or else truth
+        # Where the evaluation stops, a truth value is a constant: True for `or`, False for `and`.
+        stopped = is_or if is_truth(first) else first
         rest = partial(self._BoolOp, node, frame, start + 1)
-        return self._either(
-            not_(truth) if is_or else truth, rest, lambda: is_or if is_truth(first) else first
-        )
+        return self._either(goes_on, rest, lambda: stopped)
 
     def _IfExp(self, node: ast.IfExp, frame: _Frame) -> Value:
         then, otherwise = (partial(self._value, one, frame) for one in (node.body, node.orelse))
@@ -450,10 +454,14 @@ class Executor(Functions):
             holds = self.equal(a, b)
         elif isinstance(op, ast.Is | ast.IsNot):
             holds = self.identical(a, b)
+        elif isinstance(op, ast.Lt | ast.GtE):
+            holds = self.less(a, b)
         else:
-            holds = self.less(a, b) if isinstance(op, ast.Lt | ast.GtE) else self.less(b, a)
-        is_negated = isinstance(op, ast.NotIn | ast.NotEq | ast.IsNot | ast.GtE | ast.LtE)
-        return not_(holds) if is_negated else holds
+            holds = self.less(b, a)
+        # All that the subset can order is ordered totally, so `a >= b` is `not a < b`.
+        if isinstance(op, ast.NotIn | ast.NotEq | ast.IsNot | ast.GtE | ast.LtE):
+            return not_(holds)
+        return holds
 
     def _NamedExpr(self, node: ast.NamedExpr, frame: _Frame) -> Value:
         if frame.outer is not None:
@@ -463,6 +471,7 @@ class Executor(Functions):
 
     def _Call(self, node: ast.Call, frame: _Frame) -> Value:
         function, slots = self._value(node.func, frame), self._display(node.args, frame)
+        # Arguments have their own places up to the first one that a `*` may or may not supply.
         args: list[Value] = []
         while slots and slots[0].there is True and slots[0].many is False:
             args.append(slots.pop(0).item)
@@ -500,6 +509,8 @@ class Executor(Functions):
         cells = {one.id: Binding() for one in targets if isinstance(one, ast.Name)}
         inner = _Frame(frame.function, cells, frame)
 
+        # For each `for` clause: loop_over goes through the slots, take handles one of them, and
+        # passing applies the clause's conditions to one item and then enters the next clause.
         def loop_over(depth: int, x: Value) -> Items:
             with self.iterating(x) as source:
                 found = [
@@ -562,6 +573,7 @@ class Executor(Functions):
             for node in body:
                 self.place = frame.function.__code__.co_filename, node.lineno
                 goes_on = self._visit(node, frame)
+                # A statement that cannot jump returns None.
                 goes_on = self.known(goes_on) if is_truth(goes_on) else True
                 self.assume(goes_on)
                 ends = and_(ends, goes_on)
@@ -579,17 +591,19 @@ class Executor(Functions):
             self._place_of(target, frame)[1](x)
 
     def _unpack(self, x: Value, targets: Sequence[ast.expr]) -> list[Value]:
+        """Return a value for each target of an assignment such as ``a, *rest, b = x``."""
         items = Items([ItemSlot(*case) for case in self.singles(x)])
         stars = [at for at, one in enumerate(targets) if isinstance(one, ast.Starred)]
         if not stars:
             has_length = self.equal(self.length(items), len(targets))
             self.problem(not_(has_length), "unpacks a sequence of another length")
             return [self.subscript(items, at) for at in range(len(targets))]
-        after = stars[0] + 1 - len(targets)
-        self.problem(self.less(self.length(items), len(targets) - 1), "unpacks too few items")
-        rest = Mutable(list, self.path, self.slots(self.sliced(items, stars[0], after or None)))
-        ends = [self.subscript(items, at) for at in (*range(stars[0]), *range(after, 0))]
-        return [*ends[: stars[0]], rest, *ends[stars[0] :]]
+        before, after = stars[0], len(targets) - stars[0] - 1
+        self.problem(self.less(self.length(items), before + after), "unpacks too few items")
+        rest = self.sliced(items, before, -after or None)
+        first = [self.subscript(items, at) for at in range(before)]
+        last = [self.subscript(items, at) for at in range(-after, 0)]
+        return [*first, Mutable(list, self.path, self.slots(rest)), *last]
 
     def _place_of(
         self, target: ast.expr, frame: _Frame
@@ -681,18 +695,20 @@ class Executor(Functions):
     def _loop(
         self, node: ast.For | ast.While, rounds: Iterable[Callable[[Bool], Bool]], frame: _Frame
     ) -> Bool:
-        """Run the rounds; each gets the condition that the loop goes on, and returns its own."""
-        outer, broken = frame.jumps, list[Bool]()
+        """Unroll a loop.  Each round is given that the loop goes on, and says whether it runs."""
+        outer, breaks = frame.jumps, list[Bool]()
         goes_on: Bool = True
         try:
             for begin in rounds:
-                frame.jumps = {ast.Break: broken, ast.Continue: []}
+                frame.jumps = {ast.Break: breaks, ast.Continue: []}
                 runs = begin(goes_on)
                 ends = self._branch(and_(goes_on, runs), node.body, frame)
+                # The loop goes on if this round is skipped, reaches its end, or is continued.
                 goes_on = and_(goes_on, or_(not_(runs), ends, *frame.jumps[ast.Continue]))
         finally:
             frame.jumps = outer
-        return or_(and_(goes_on, self._branch(goes_on, node.orelse, frame)), *broken)
+        ends_after_else = and_(goes_on, self._branch(goes_on, node.orelse, frame))
+        return or_(ends_after_else, *breaks)
 
     def _For(self, node: ast.For, frame: _Frame) -> Bool:
         def begin(there: Bool, item: Value, goes_on: Bool) -> Bool:
@@ -705,17 +721,18 @@ class Executor(Functions):
             return self._loop(node, [partial(begin, *one) for one in self.singles(source)], frame)
 
     def _While(self, node: ast.While, frame: _Frame) -> Bool:
-        def begin(number: int, goes_on: Bool) -> Bool:
-            found = self.under(and_(goes_on, *ran), lambda: self._test(node.test, frame))
-            ran.append(or_(*(test for _, test in found)))
-            if number < _MOST_ROUNDS:
-                return and_(*ran)
-            self.problem(and_(goes_on, *ran), f"loops more than {_MOST_ROUNDS} times")
-            return False
-
         if self.induction is not None:
             return self._while_any_length(node, self.induction, frame)
-        ran: list[Bool] = []
+        tests: list[Bool] = []  # A round runs only if its own test and all earlier ones are true.
+
+        def begin(number: int, goes_on: Bool) -> Bool:
+            found = self.under(and_(goes_on, *tests), lambda: self._test(node.test, frame))
+            tests.append(or_(*(test for _, test in found)))
+            if number < _MOST_ROUNDS:
+                return and_(*tests)
+            self.problem(and_(goes_on, *tests), f"loops more than {_MOST_ROUNDS} times")
+            return False
+
         return self._loop(node, [partial(begin, one) for one in range(_MOST_ROUNDS + 1)], frame)
 
     # Loops of any length.  One round, from any values of the variables, stands for all rounds.
@@ -914,11 +931,14 @@ def _has_star(patterns: Iterable[ast.pattern]) -> bool:
 
 def _of_block(block: ItemSlot, made: ItemSlot) -> ItemSlot:
     """Return what a comprehension makes of ``block``, if it makes ``made`` of its one item."""
-    if made.there is block.there:
-        origin = block.origin if made.item is block.item else fresh()
-        return ItemSlot(block.there, made.item, or_(block.many, made.many), origin)
-    there = ite_bool(block.many, and_(block.there, fresh(is_bool=True)), made.there)
-    return ItemSlot(there, made.item, or_(block.many, made.many), fresh())
+    many = or_(block.many, made.many)
+    if made.there is not block.there:
+        # There is a filter, and what it does to one item says nothing about the others.
+        there = ite_bool(block.many, and_(block.there, fresh(is_bool=True)), made.there)
+        return ItemSlot(there, made.item, many, fresh())
+    if made.item is block.item:  # A plain copy equals its source.
+        return ItemSlot(block.there, made.item, many, block.origin)
+    return ItemSlot(block.there, made.item, many, fresh())
 
 
 def _close(frame: _Frame) -> None:

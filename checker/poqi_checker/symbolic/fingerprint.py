@@ -71,7 +71,7 @@ class ReadLog:
         return None
 
 
-def name_of(definition: Callable[..., object]) -> Name:
+def name_of(definition: FunctionType | type) -> Name:
     """Return where a function or class was defined, whatever name a decorator has given it."""
     if isinstance(definition, FunctionType):
         return str(definition.__globals__.get("__name__")), definition.__code__.co_qualname
@@ -250,13 +250,11 @@ def _own_members(members: Mapping[str, object]) -> Iterator[tuple[str, object]]:
     for name, member in sorted(members.items()):
         if name in source.ANNOTATION_METHODS:
             continue
-        if name in ("__match_args__", "__slots__") or not name[0] == name[-1] == "_":
-            is_own = name not in ("_asdict", "_make", "_replace") or not is_of_python(member)
-        else:
-            # Python keeps caches and paths under such names, and generates methods.
+        if source.is_reserved(name):
             is_function = isinstance(getattr(member, "__func__", member), FunctionType | property)
-            is_own = is_function and not is_of_python(member)
-        if is_own:
+            if is_function and not is_of_python(member):
+                yield name, member
+        elif not (name in ("_asdict", "_make", "_replace") and is_of_python(member)):
             yield name, member
 
 

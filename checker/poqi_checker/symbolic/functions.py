@@ -219,6 +219,7 @@ class Functions(Containers):
         slots = []
         for at, (there, item) in enumerate(cases):
             self.check_hashable(item)
+            # The first of equal items is the key, and gets the count of them all.
             same = [self.is_among(item, [case]) for case in cases]
             slots.append(
                 ItemSlot(and_(there, not_(or_(*same[:at]))), tuple_of((item, count(same))))
@@ -235,6 +236,7 @@ class Functions(Containers):
         start, stop = map(self.integer, (0, *ends) if len(ends) == 1 else ends)
         if isinstance(start, int) and isinstance(stop, int) and stop - start < _LONGEST_RANGE:
             return Items([ItemSlot(True, number) for number in range(start, stop)], range)
+        # The first ``width`` numbers have a slot each, and all further ones are a block.
         slots = [ItemSlot(lt(add(start, at), stop), add(start, at)) for at in range(self.width)]
         rest = add(start, self.width)
         return Items(
@@ -275,6 +277,7 @@ class Functions(Containers):
     def _pairwise(self, x: Value) -> Items:
         cases, slots = self.singles(x), []
         for at, (there, item) in list(enumerate(cases))[1:]:
+            # An item is paired with the nearest earlier one that is there.
             has_pair = and_(there, or_(*(earlier for earlier, _ in cases[:at])))
             slots.append(ItemSlot(has_pair, tuple_of((first_of(cases[at - 1 :: -1]), item))))
         return Items(slots)
@@ -299,12 +302,12 @@ class Functions(Containers):
         return len(found) == len(cases_of(x)) or or_(*found)
 
     def _any(self, x: Value, *, is_negated: bool) -> Bool:
+        """Return whether some item is true or, with ``is_negated``, whether some item is false."""
         found = []
         for slot in self.slots(x, in_order=False):
             for there, truth in self.mapped([(slot.there, slot.item)], self.truth):
-                found.append(
-                    unknown_in_block(slot, and_(there, not_(truth) if is_negated else truth))
-                )
+                is_sought = not_(truth) if is_negated else truth
+                found.append(unknown_in_block(slot, and_(there, is_sought)))
         return or_(*found)
 
     def _sum(self, x: Value, start: Value = 0) -> Value:
@@ -344,50 +347,60 @@ class Functions(Containers):
     def _extreme(
         self, name: str, *args: Value, key: Value = None, default: Value = MISSING
     ) -> Value:
+        """Return ``min`` or ``max``, as ``name`` says."""
         x = self.contents(args[0]) if len(args) == 1 else tuple_of(args)
-        if key is None and [(one.many, is_number(one.item)) for one in x.slots] == [(True, True)]:
-            only = x.slots[0].there, term(f"?{name}", x.slots[0].origin)
-            return self._first([only], default, f"takes the {name} of nothing")
-        best: list[tuple[Bool, Value, Value]] = []
-        for there, rank, item in self._ranked(x, key):
-            for has, known_rank, known in best:
-                is_better = self.less(
-                    *((known_rank, rank) if name == "max" else (rank, known_rank))
-                )
-                takes = and_(there, or_(not_(has), is_better))
-                there = or_(there, has)
-                rank, item = merge(takes, rank, known_rank), merge(takes, item, known)
-            best = [(there, rank, item)]
-        found = [(there, item) for there, _, item in best]
-        return self._first(found, default, f"takes the {name} of nothing")
+        nothing = f"takes the {name} of nothing"
+        is_one_block = len(x.slots) == 1 and x.slots[0].many is True
+        if key is None and is_one_block and is_number(x.slots[0].item):
+            # All that is known of such a number is that equal blocks have the same.
+            block = x.slots[0]
+            return self._first([(block.there, term(f"?{name}", block.origin))], default, nothing)
+        ranked = self._ranked(x, key)
+        if not ranked:
+            return self._first([], default, nothing)
+        has_best, best_rank, best = ranked[0]
+        for there, rank, item in ranked[1:]:
+            # Only a strictly better item replaces the best, so the first of equal ones wins.
+            is_better = self.less(best_rank, rank) if name == "max" else self.less(rank, best_rank)
+            replaces = and_(there, or_(not_(has_best), is_better))
+            has_best = or_(there, has_best)
+            best_rank, best = merge(replaces, rank, best_rank), merge(replaces, item, best)
+        return self._first([(has_best, best)], default, nothing)
 
     def _sorted(self, x: Value, *, key: Value = None, reverse: Value = False) -> Mutable:
         if not isinstance(reverse, bool):
             raise UnsupportedError("sorts in a variable direction")
         x = self.contents(x)
-        if self.has_any_length(slots := self.slots(x, in_order=False)):
+        slots = self.slots(x, in_order=False)
+        if self.has_any_length(slots):
             return Mutable(list, self.path, [self._sorted_block(slots, key)])
         ranked = self._ranked(x, key)
+        # The first number of each key.  If ``width`` of these are constants, they are nodes.
         leads = [rank if is_number(rank) else self.subscript(rank, 0) for _, rank, _ in ranked]
-        if sum(type(lead) is int for lead in leads) >= self.width and not reverse:
-            if all(isinstance(item, Struct) for _, _, item in ranked):
-                return Mutable(list, self.path, self._by_buckets(ranked, leads))
-        # An insertion sort: each item moves all that are greater by one place.
-        done: list[tuple[Bool, Value]] = []
+        are_records = all(isinstance(item, Struct) for _, _, item in ranked)
+        if are_records and not reverse and sum(type(lead) is int for lead in leads) >= self.width:
+            return Mutable(list, self.path, self._by_buckets(ranked, leads))
+        return Mutable(list, self.path, self._by_insertion(ranked, reverse=reverse))
+
+    def _by_insertion(
+        self, ranked: Sequence[tuple[Bool, Value, Value]], *, reverse: bool
+    ) -> list[ItemSlot]:
+        """Sort stably: each item in turn moves all that are greater by one place."""
+        done: list[Case] = []  # For each place, whether it is filled, and its key and item.
         for there, rank, item in ranked:
-            pair, result = tuple_of((rank, item)), []
-            moved: Case = False, pair
-            for has, known in done:
-                other = self.fixed(known)[0]
-                precedes = self.less(*((other, rank) if reverse else (rank, other)))
-                is_moved = and_(there, or_(not_(has), precedes))
-                result.append(merge(is_moved, merge(*moved, pair), known))
-                moved = is_moved, known
-            result.append(merge(*moved, pair))
-            total = count([*(has for has, _, _ in ranked[: len(done)]), there])
-            done = [(lt(at, total), one) for at, one in enumerate(result)]
-        slots = [ItemSlot(has, _among(self.fixed(one)[1], ranked)) for has, one in done]
-        return Mutable(list, self.path, slots)
+            new, places = tuple_of((rank, item)), []
+            previous: Case = False, new  # Whether the previous place's pair moves up, and the pair.
+            for is_filled, pair in done:
+                other = self.fixed(pair)[0]
+                precedes = self.less(other, rank) if reverse else self.less(rank, other)
+                moves_up = and_(there, or_(not_(is_filled), precedes))
+                # A place that is vacated gets the previous pair if that moves too, or the new one.
+                places.append(merge(moves_up, merge(*previous, new), pair))
+                previous = moves_up, pair
+            places.append(merge(*previous, new))
+            total = count(is_there for is_there, _, _ in ranked[: len(places)])
+            done = [(lt(at, total), pair) for at, pair in enumerate(places)]
+        return [ItemSlot(filled, _among(self.fixed(pair)[1], ranked)) for filled, pair in done]
 
     def _sorted_block(self, slots: Sequence[ItemSlot], key: Value) -> ItemSlot:
         """Sort any number of items: the order stays open, but no comparison may raise."""

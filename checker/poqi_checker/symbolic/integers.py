@@ -50,20 +50,20 @@ class Integers(Paths):
         if isinstance(op, ast.BitOr | ast.BitAnd):
             return self._bitwise(a, b, is_or=isinstance(op, ast.BitOr))
         if isinstance(op, ast.LShift | ast.RShift):
-            self.problem(lt(by := as_integer(b), 0), "shifts by a negative number")
+            by = as_integer(b)
+            self.problem(lt(by, 0), "shifts by a negative number")
             return self._left(a, by) if isinstance(op, ast.LShift) else self._right(a, by)
         a, b = as_integer(a), as_integer(b)
-        if isinstance(op, ast.Add | ast.Sub):
-            return add(a, b if isinstance(op, ast.Add) else times(-1, b))
+        if isinstance(op, ast.Add):
+            return add(a, b)
+        if isinstance(op, ast.Sub):
+            return add(a, times(-1, b))
         if isinstance(op, ast.Mult):
-            if isinstance(a, int):
-                return times(a, b)
-            return times(b, a) if isinstance(b, int) else term("?product", a, b)
+            return _product(a, b)
         if isinstance(op, ast.FloorDiv | ast.Mod):
             self.problem(eq(b, 0), "divides by zero")
-            unknown = ite_int(eq(b, 1), a, term("?quotient", a, b)), term("?remainder", a, b)
-            results = divided(a, b) if isinstance(b, int) and b > 0 else unknown
-            return results[isinstance(op, ast.Mod)]
+            quotient, remainder = _division(a, b)
+            return remainder if isinstance(op, ast.Mod) else quotient
         raise UnsupportedError(f"uses the operator {type(op).__name__}")
 
     def inverted(self, x: Value) -> Value:
@@ -79,11 +79,15 @@ class Integers(Paths):
         if type(a) is int and type(b) is int:
             return a | b if is_or else a & b
         a, b = as_mask(a, self.width), as_mask(b, self.width)
-        alone = (b.high, a.high) if is_or else (0, 0)
-        high = ite_int(eq(a.high, 0), alone[0], ite_int(eq(b.high, 0), alone[1], fresh()))
         bits = [join(*pair) for pair in zip(a.bits, b.bits, strict=True)]
-        most = None if a.most is None or b.most is None else a.most + b.most
-        return Mask(bits, 0 if not is_or and 0 in (a.high, b.high) else high, most)
+        # The high bits are known only if those of one side are all 0.
+        if is_or:
+            high = ite_int(eq(a.high, 0), b.high, ite_int(eq(b.high, 0), a.high, fresh()))
+        else:
+            high = ite_int(or_(eq(a.high, 0), eq(b.high, 0)), 0, fresh())
+        if a.most is None or b.most is None:
+            return Mask(bits, high)
+        return Mask(bits, high, a.most + b.most)
 
     def _left(self, a: Value, by: Int) -> Value:
         if isinstance(by, int) and by < _LONGEST_SHIFT:
@@ -96,18 +100,17 @@ class Integers(Paths):
     def _right(self, a: Value, by: Int) -> Value:
         if isinstance(by, int) and by < _LONGEST_SHIFT and not isinstance(a, Mask):
             return divided(as_integer(a), 1 << by)[0]
-        a, places = as_mask(a, self.width), range(self.width)
+        a = as_mask(a, self.width)
         if by == self.width:
             return a.high
-        is_wide, bits = not_(eq(a.high, 0)), list[Bool]()
-        is_by = {step: one for step in places if (one := eq(by, step)) is not False}
-        for place in places:
-            inside = (
-                and_(is_by[step], a.bits[place + step]) for step in is_by if place + step in places
-            )
-            outside = and_(is_wide, le(self.width - place, by), fresh(is_bool=True))
-            bits.append(or_(*inside, outside))
-        return Mask(bits, ite_int(is_wide, fresh(), 0))
+        has_high_bits, bits = not_(eq(a.high, 0)), list[Bool]()
+        for place in range(self.width):
+            # This bit comes from a known bit further left, or else from the unknown high ones.
+            steps = range(self.width - place)
+            known = [and_(eq(by, step), a.bits[place + step]) for step in steps]
+            unknown = and_(has_high_bits, le(self.width - place, by), fresh(is_bool=True))
+            bits.append(or_(*known, unknown))
+        return Mask(bits, ite_int(has_high_bits, fresh(), 0))
 
     def bit_count(self, x: Value) -> Int:
         """Return ``x.bit_count()``."""
@@ -115,7 +118,10 @@ class Integers(Paths):
             return x.bit_count()
         x = as_mask(x, self.width)
         found = ite_int(eq(x.high, 0), count(x.bits), natural(fresh()))
-        return found if x.most is None else count(le(k + 1, found) for k in range(x.most))
+        if x.most is None:
+            return found
+        # The same number, in a form whose bound is plain: `found >= most + 1` is then just False.
+        return count(le(least, found) for least in range(1, x.most + 1))
 
     def bit_length(self, x: Value) -> Int:
         """Return ``x.bit_length()``."""
@@ -124,3 +130,20 @@ class Integers(Paths):
         x = as_mask(x, self.width)
         highest = [(bit, place + 1) for place, bit in enumerate(x.bits)][::-1]
         return ite_int(eq(x.high, 0), as_integer(first_of([*highest, (True, 0)])), natural(fresh()))
+
+
+def _product(a: Int, b: Int) -> Int:
+    """Return ``a * b``.  z3 decides linear formulas, so that of two variables stays unknown."""
+    if isinstance(a, int):
+        return times(a, b)
+    if isinstance(b, int):
+        return times(b, a)
+    return term("?product", a, b)
+
+
+def _division(a: Int, b: Int) -> tuple[Int, Int]:
+    """Return ``divmod(a, b)``, which is exact for a positive constant ``b``."""
+    if isinstance(b, int) and b > 0:
+        return divided(a, b)
+    # A whole number of rewards is divided by a denominator of 1, which an example should get right.
+    return ite_int(eq(b, 1), a, term("?quotient", a, b)), term("?remainder", a, b)

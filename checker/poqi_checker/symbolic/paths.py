@@ -60,6 +60,7 @@ class Paths:
             return condition is not False
         if condition.op == "not":
             return not_(self.known(not_(condition)))
+        # A conjunction is true if the path has all its parts, and false if it denies one.
         each = parts(condition) if condition.op == "and" else ()
         if each and self.path.issuperset(each):
             return True
@@ -109,6 +110,7 @@ class Paths:
         """Apply ``run`` to each alternative of ``x``, and merge the results."""
         if not isinstance(x, Either):
             return run(x)
+        # If the path has settled which alternative it is, the others need not run.
         sure = [case for case in x.cases if self.known(case[0]) is True]
         return self.choose(self.mapped(sure or x.cases, run))
 
@@ -126,8 +128,10 @@ class Paths:
         self.seen.add(cell)
         cases: list[Case] = []
         for path, x in reversed(cell.writes):
-            cases.append((path <= self.path or self.known(and_(*(path - self.path))), x))
-            if cases[-1][0] is True:
+            # A write counts if all conditions of its path are true, beyond those of this path.
+            has_happened = path <= self.path or self.known(and_(*(path - self.path)))
+            cases.append((has_happened, x))
+            if has_happened is True:
                 return x if len(cases) == 1 else self.choose(cases)
         self.problem(not_(or_(*(condition for condition, _ in cases))), "reads an unbound name")
         return self.choose(cases)

@@ -62,10 +62,10 @@ class Solver:
         self._solver.from_string(f"{self._definitions([fact])}(assert {_name(fact)})")
 
     def model(self, needed: Bool, *ranks: Collection[Bool]) -> "Assignment | None":
-        """Return values with which ``needed`` is true, and many wishes; None if there are none.
+        """Return values with which ``needed`` is true, and many soft constraints; or None.
 
-        Of wishes that contradict each other, the last is given up.  z3 also blames wishes that only
-        shorten its proof, so each of the ``ranks`` is settled before the next is added.
+        Of constraints that contradict each other, the last is given up.  z3 also blames some that
+        only shorten its proof, so each of the ``ranks`` is settled before the next is added.
 
         Raises:
             OutOfWorkError: z3 does not know.
@@ -73,7 +73,7 @@ class Solver:
         (first,) = self._switches([needed])
         rest, groups = list[z3.BoolRef](), list[Sequence[Bool]]()
         for soft_constraints in ranks or [()]:
-            # Each assumption slows down every question, so wishes go in groups until one is blamed.
+            # Each assumption slows down every question, so they go in groups until one is blamed.
             added = _in_groups([one for one in soft_constraints if isinstance(one, Expr)], 100)
             groups += added
             rest += self._switches([and_(*group) for group in added])
@@ -82,6 +82,7 @@ class Solver:
                 blamed = [place for place, one in enumerate(rest) if one.get_id() in core]
                 if not blamed:
                     return None
+                # Split the last group that is blamed; a single constraint is dropped.
                 last, size = blamed[-1], len(groups[blamed[-1]])
                 parts = _in_groups(groups[last], size // 10 or 1) if size > 1 else []
                 groups[last : last + 1] = parts

@@ -123,6 +123,11 @@ def is_of_python(member: object) -> bool:
     return is_generated or home in sys.stdlib_module_names or home.startswith("namedtuple_")
 
 
+def is_reserved(name: str) -> bool:
+    """Return whether Python may keep a cache or a path under this name in a class or module."""
+    return name[:1] == name[-1:] == "_" and name not in ("__match_args__", "__slots__")
+
+
 def is_record(cls: type) -> bool:
     """Return whether ``cls`` is a data class or a named tuple."""
     return dataclasses.is_dataclass(cls) or (issubclass(cls, tuple) and hasattr(cls, "_fields"))

@@ -79,7 +79,7 @@ def and_(*conditions: Bool) -> Bool:
             found.update(parts(one) if one.op == "and" and len(one.args) < _FLATTENED else (one,))
     if len(found) < 2:
         return found.pop() if found else True
-    if not found.isdisjoint(map(_NEGATION, found)):
+    if not found.isdisjoint(map(_NEGATION, found)):  # Some part is there with its negation.
         return False
     return term("and", *sorted(found, key=_SERIAL), is_bool=True)
 
@@ -123,6 +123,7 @@ def le(a: Int, b: Int) -> Bool:
     if a is b:
         return True
     if isinstance(b, Expr) and b.op == "unary":
+        # The k-th of these says that the count ``b`` is at least k.
         reached: list[Bool] = [True, *(one if isinstance(one, Expr) else one > 0 for one in b.args)]
         if isinstance(a, int):
             return a < len(reached) and reached[max(a, 0)]
@@ -145,6 +146,7 @@ def eq(a: Int, b: Int) -> Bool:
         return and_(le(a, b), le(b, a))
     if _has_cases(a, b):
         return _by_cases(eq, (a, b))
+    # The arguments get one order, so that ``a == b`` and ``b == a`` are the same term.
     is_swapped = isinstance(a, int) or (isinstance(b, Expr) and b.serial < a.serial)
     return term("=", *((b, a) if is_swapped else (a, b)), is_bool=True)
 
@@ -205,6 +207,7 @@ def count(conditions: Iterable[Bool]) -> Int:
 def _at_least(conditions: tuple[Bool, ...]) -> tuple[Bool, ...]:
     if not conditions:
         return (True,)
+    # At least k are true if k were before, or if k-1 were and the last one is true too.
     before = itertools.pairwise((*_at_least(conditions[:-1]), False))
     return True, *(or_(enough, and_(conditions[-1], short)) for short, enough in before)
 

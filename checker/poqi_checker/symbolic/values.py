@@ -238,9 +238,7 @@ def merge(condition: Bool, a: Value, b: Value) -> Value:
     if a is b or not isinstance(condition, Expr):
         return b if condition is False else a
     if isinstance(a, Either) or isinstance(b, Either) or _kind(a) != _kind(b):
-        left, right = ({_kind(x): ItemSlot(c, x) for c, x in cases_of(side)} for side in (a, b))
-        slots = (_merge_slot(condition, left.get(kind), right.get(kind)) for kind in left | right)
-        return Either([(slot.there, slot.item) for slot in slots])
+        return _merge_kinds(condition, a, b)
     if isinstance(a, Struct) and isinstance(b, Struct):
         fields = {name: merge(condition, x, b.fields[name]) for name, x in a.fields.items()}
         return Struct(a.cls, fields, ite_int(condition, a.identity, b.identity), (condition, a, b))
@@ -251,11 +249,24 @@ def merge(condition: Bool, a: Value, b: Value) -> Value:
         return replace(a, number=ite_int(condition, a.number, b.number))
     if is_truth(a) and is_truth(b):
         return ite_bool(condition, a, b)
-    if widths := [len(x.bits) for x in (a, b) if isinstance(x, Mask)]:
-        a, b = as_mask(a, widths[0]), as_mask(b, widths[0])
+    # Both are integers.  If one is given bit by bit, the result is too.
+    masks = [x for x in (a, b) if isinstance(x, Mask)]
+    if masks:
+        a, b = as_mask(a, len(masks[0].bits)), as_mask(b, len(masks[0].bits))
         bits = [ite_bool(condition, *pair) for pair in zip(a.bits, b.bits, strict=True)]
         return Mask(bits, ite_int(condition, a.high, b.high))
     return ite_int(condition, as_integer(a), as_integer(b))
+
+
+def _merge_kinds(condition: Bool, a: Value, b: Value) -> Either:
+    """Merge the alternatives of each kind, so that the result again has one of each."""
+    left = {_kind(x): ItemSlot(applies, x) for applies, x in cases_of(a)}
+    right = {_kind(x): ItemSlot(applies, x) for applies, x in cases_of(b)}
+    cases = []
+    for kind in left | right:
+        slot = _merge_slot(condition, left.get(kind), right.get(kind))
+        cases.append((slot.there, slot.item))
+    return Either(cases)
 
 
 def first_of(cases: Sequence[Case]) -> Value:
@@ -268,9 +279,13 @@ def first_of(cases: Sequence[Case]) -> Value:
 
 def _kind(x: Value) -> Hashable:
     """Return what two values must have in common to be merged part by part."""
-    if isinstance(x, Vector | Opaque):
-        return x.shape if isinstance(x, Vector) else x.name
-    return class_of(x) if is_number(x) or isinstance(x, Struct | Items) else id(x)
+    if isinstance(x, Vector):
+        return x.shape
+    if isinstance(x, Opaque):
+        return x.name
+    if is_number(x) or isinstance(x, Struct | Items):
+        return class_of(x)
+    return id(x)  # A constant or a mutable value is a kind of its own.
 
 
 def _merge_slot(condition: Bool, a: ItemSlot | None, b: ItemSlot | None) -> ItemSlot:

@@ -8,6 +8,7 @@ import pytest
 from edited_functions import edit
 from soaking import in_soak
 
+from poqi.checking.scope import table_of_scope
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.poqi_protocol.conformance.check import forbidden_step, wrong_outcome
@@ -16,8 +17,9 @@ from poqi_checker.poqi_protocol.conformance.kinds import Proved, StepKind, Way
 from poqi_checker.poqi_protocol.conformance.refutation import check
 from poqi_checker.poqi_protocol.conformance.start import check_start
 from poqi_checker.poqi_protocol.conformance.votes import in_all_votes
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.results.cache import notice_edits
-from poqi_checker.question import Question
+from poqi_checker.question import Question, properties_named
 from poqi_core import Config
 from poqi_core.messages import quoted_signatures, valid_evidence
 from poqi_core.messages.events import BallotTimeOut, RoundEnded
@@ -407,3 +409,32 @@ def test_no_proof_is_used_if_the_time_ends_during_the_check(tmp_path, monkeypatc
     found = answer(Question(6, 0, HARDENED, network="lossy", losses=1), Limits(seconds=0))
     assert (found.verdict.value, found.exhausted) == ("undetermined", Resource.SECONDS)
     assert not found.rests_on_proof
+
+
+@pytest.mark.slow
+def test_the_line_and_a_remedy_are_told_before_any_random_run(monkeypatch) -> None:
+    told = []
+
+    def first_run(*_):
+        told.append("a run")
+        raise KeyboardInterrupt
+
+    edit(monkeypatch, broadcast, "_is_signed", "    signers = ", "    import os\n    signers = ")
+    monkeypatch.setattr(RandomRuns, "play", first_run)
+    question = Question(5, 1, SYNCHRONOUS, "rounds", properties=properties_named(["agreement"]))
+    answer(question, Limits(), lambda progress: told.append(progress.notice))
+    notice = next(filter(None, told))
+    assert "line 7, where it uses the syntax Import; move the import to the top" in notice
+    assert told[-1] == "a run"
+
+
+@pytest.mark.slow
+def test_above_ten_nodes_the_scope_draws_no_conclusion() -> None:
+    def scope(nodes):
+        asked = properties_named(["evidence-agreement"])
+        question = Question(nodes, 1, SYNCHRONOUS, "rounds", properties=asked)
+        return " ".join(table_of_scope("synchronous", question, answer(question)).split())
+
+    assert "; so it is the broadcast of Dolev and Strong" in scope(5)
+    assert "; so " not in scope(11)
+    assert "trusted that the code keeps to the proof at N=11 too" in scope(11)

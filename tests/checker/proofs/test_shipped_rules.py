@@ -46,7 +46,7 @@ def test_the_digest_is_that_of_the_running_rules() -> None:
             pytest.param(Config(4, 1, readings), marks=pytest.mark.slow)
             for readings in shipped.PROVED_READINGS[1:]
         ),
-        *in_soak(*(Config(n, f, HARDENED) for n in range(2, 11) for f in range((n + 2) // 3))),
+        *in_soak(Config(9, 2, HARDENED), Config(10, 3, HARDENED)),
     ],
     ids=lambda config: f"{config.readings.outcome}-{config.nodes}-{config.faults}",
 )

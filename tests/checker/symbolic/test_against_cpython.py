@@ -14,15 +14,17 @@ from soaking import seed_range
 
 from poqi_checker.symbolic.executor import Executor
 from poqi_checker.symbolic.solver import Solver
-from poqi_checker.symbolic.terms import and_, eq, forget_terms, fresh, not_, or_
+from poqi_checker.symbolic.terms import and_, eq, forget_terms, fresh, not_, or_, term
+from poqi_checker.symbolic.values import Shape, Vector
 
 WIDTH = 4
 PRELUDE = """
+import logging
 from collections import Counter
 from dataclasses import dataclass, replace
 from enum import Enum, IntEnum
-from functools import cache, wraps
-from itertools import pairwise
+from functools import cache, cached_property, wraps
+from itertools import chain, pairwise
 from typing import NamedTuple
 
 class Pair(NamedTuple):
@@ -198,6 +200,17 @@ def test_random_programs_do_what_they_do_in_cpython() -> None:
     assert seen["raises"]
 
 
+def test_random_sorts_chains_and_inversions_do_what_they_do_in_cpython() -> None:
+    source = """
+        s = t = list(chain((~a, b), [k for k in (c, a) if k > 0]))
+        if b > c: s.sort(key=abs, reverse=True)
+        return t, (c % 16 | 2) & ~(1 << a % 4)
+    """
+    random = Random(0)
+    inputs = [[random.randint(-3, 3) for _ in range(3)] for _ in range(12)]
+    assert compare(program(source), inputs) == {"exact": len(inputs)}
+
+
 INPUTS = [(0, 1, 2), (3, 0, -1), (2, 2, 1)]
 EXACT = {
     "a variable is bound late in a lambda": "x = a\ng = lambda: x\nx = b\nreturn g()",
@@ -212,6 +225,17 @@ EXACT = {
     "identity of records": "p = Point(a, b)\nq = p if c > 0 else Point(a, b)\nreturn p is q",
     "members of an enum": "k = Colour.RED if a else Colour.BLUE\nreturn k is Colour.RED, k.value",
     "a stable sort": "return sorted([Pair(a, 0), Pair(b, 1), Pair(c, 2)], key=lambda p: p.key)",
+    "a list is sorted in place": "s = t = [a, b, c]\nif b: s.sort(reverse=True)\nreturn t",
+    "an inverted mask": "return ~(1 << a % 4), ~a, ~(a > 1), (a % 16 | 1) & ~(1 << b % 4)",
+    "keyword patterns": (
+        "match Point(a, b) if c > 0 else Pair(a, b):\n"
+        "    case Point(y=1, x=k): return k\n"
+        "    case Pair(3, total=k): return -k"
+    ),
+    "chains": "return list(chain.from_iterable([k, c] for k in chain((a,), [b]) if k))",
+    "a log line": (
+        "s = []\nlogging.getLogger('test').debug('%s', s.append(a), exc_info=False)\nreturn s"
+    ),
     "a sort into buckets": (
         "s = [Pair(k, b) for k in range(4) if k != a]\nreturn sorted([Pair(a, c), *s])"
     ),
@@ -244,6 +268,23 @@ OUTSIDE = {
         "class K(NamedTuple):\n    x: int\n    def __bool__(self): return False",
     ),
     "an enum of integers": ("return K.ONE == a", "class K(IntEnum):\n    ONE = 1"),
+    "a cached property that can change": (
+        "k = K(a)\nk.seen.append(b)\nreturn k.seen",
+        "@dataclass(frozen=True)\nclass K:\n    x: int\n"
+        "    @cached_property\n    def seen(self): return []",
+    ),
+    "a cached property with a part that can change": (
+        "k = K(a)\nk.seen[0].held = b\nreturn k.seen[0].held",
+        "@dataclass(frozen=True)\nclass K:\n    x: int\n"
+        "    @cached_property\n    def seen(self): return (Box(0),)",
+    ),
+    "a cached property of something that changes": (
+        "k = K([])\nk.size\nk.x.append(a)\nreturn k.size",
+        "@dataclass(frozen=True)\nclass K:\n    x: list\n"
+        "    @cached_property\n    def size(self): return len(self.x)",
+    ),
+    "an argument of a log line that raises": ("logging.debug('%d', 1 // 0)", ""),
+    "a key that reads the list that is sorted": ("s = [a, b]\ns.sort(key=lambda k: len(s))", ""),
     "a float": ("return a == 1.0", ""),
     "a shadowed function": ("return len(a)", "from math import floor as len"),
     "a generator with effects": ("s = []\nany(s.append(k) is None for k in (a, b))\nreturn s", ""),
@@ -272,6 +313,60 @@ OUTSIDE = {
 @pytest.mark.parametrize("name", OUTSIDE)
 def test_a_program_outside_the_subset_has_a_problem(name: str) -> None:
     assert compare(program(*OUTSIDE[name]), INPUTS).keys() <= {"refused", "raises"}
+
+
+LOOPS = {
+    "a flag": "found = False\nfor k in s:\n    if k == 2: found = True\nreturn found",
+    "a flag of the round before": (
+        "odd = False\nfor k in s:\n    if odd: return 1\n    odd = True\nreturn 0"
+    ),
+    "a return and an else": (
+        "for k in s:\n    if k == 1: return 1\n    if k == 3: break\nelse: return 2\nreturn 3"
+    ),
+    "a filter": "t = []\nfor k in s:\n    if k != 2: t.append(k)\nreturn len(t), 2 in t, 1 in t",
+    "a filter and a break": (
+        "t = []\nfor k in s:\n    if k == 3: break\n    t.append(k)\nreturn any(k == 1 for k in t)"
+    ),
+    "a sort": "t = sorted((*s, 2), key=lambda k: (-k, 0))\nreturn len(t), t == [*s, 2]",
+    "an item that raises": "for k in s: 1 // (k - 3)",
+    "a counter": "n = 0\nfor k in s: n += 1\nreturn n",
+    "a flag that becomes a number": "n = False\nfor k in s: n = n + 1\nreturn n",
+    "the last item": "k = 0\nfor k in s: pass\nreturn k",
+    "an item that is returned": "for k in s: return k",
+    "a list that is read as it grows": (
+        "t = []\nfor k in s:\n    if len(t) > 1: return 1\n    t.append(k)"
+    ),
+    "an object that changes": "box = Box(0)\nfor k in s: box.held += 1\nreturn box.held",
+    "an iterator in each round": "g = (j for j in (1,))\nfor k in s: next(g)",
+    "two loops over one list": (
+        "t = [k for k in s if k]\nfor k in t:\n    for j in t:\n        if j != k: return 1"
+    ),
+}
+FOLLOWED = list(LOOPS)[:6]
+
+
+@pytest.mark.parametrize("name", LOOPS)
+def test_a_loop_of_any_length_allows_what_cpython_does(name: str) -> None:
+    function = program("pass", f"def g(s):\n{textwrap.indent(LOOPS[name], '    ')}").__globals__[
+        "g"
+    ]
+    forget_terms()
+    executor, number = Executor(WIDTH), fresh()
+    items = Vector(Shape(lambda _, at: term("?item", at), 0), number)
+    found = executor.under(True, lambda: executor.call(function, [items], {}))
+    stuck = or_(*(problem.condition for problem in executor.problems))
+    solver = Solver(True, 10**8)
+    assert (solver.model(stuck) is None) == (name in FOLLOWED)
+    for real in (), (1,), (2, 2), (0, 1, 3), (3, 2, 1, 0):
+        given = [eq(term("?item", at), item) for at, item in enumerate(real)]
+        given.append(eq(executor.length(items), len(real)))
+        try:
+            result = executor.lift(function(real))
+        except (StopIteration, ZeroDivisionError):
+            assert solver.model(and_(*given, stuck)), real
+            continue
+        is_allowed = executor.equal(found[0][1], result) if found else False
+        assert solver.model(and_(*given, or_(stuck, is_allowed))), real
 
 
 def test_a_decorator_is_followed_and_not_skipped() -> None:

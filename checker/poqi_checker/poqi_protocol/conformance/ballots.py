@@ -89,6 +89,7 @@ class _Knowledge(NamedTuple):
             return range(self.signatures.config.nodes)
         if variable in ("v", "w"):
             return (None,)  # What is possible does not depend on the evidence.
+        # The variable is a ballot.
         known = [one.lock for one in self.reports] + [one.ballot for one in self.signatures.made]
         return ballots_to_try(known)
 
@@ -140,6 +141,7 @@ def signatures_made(
 ) -> tuple[EvidencePrepare | EvidenceCommit | LockReport, ...]:
     """Return the node's new signatures: those that it sends, and those that it only counts."""
     me, sample, log = before.node, before.sample, after.ballots
+    # A node counts its own vote without a message, and may later quote it in a lock or a proof.
     made: list[EvidencePrepare | EvidenceCommit | LockReport] = []
     made += [one for one in sent if isinstance(one, EvidencePrepare | EvidenceCommit)]
     made += [report_of(one) for one in sent if isinstance(one, BallotChange)]
@@ -213,6 +215,7 @@ def in_ballots(
     for evidence in each_of(settled):
         is_good = is_valid(signatures.config, before.sample, signatures.signed, evidence)
         yield "decides invalid evidence", is_good
+    # The ballot changes that can justify a prepare: stored, just received, or just signed.
     got = [event.message] if isinstance(event, Received) else []
     heard = [report_of(one) for one in (*old.changes, *got) if isinstance(one, BallotChange)]
     reports = [one for one in heard if one.sample == before.sample and signatures.signed(one)]
@@ -226,6 +229,7 @@ def in_ballots(
             yield failure, is_true(part, values, knowledge)
     if settled:
         return
+    # The state must go on bounding all that the node has signed for this sample.
     yield "returns to an earlier ballot", new.ballot >= old.ballot
     yield "forgets a prepare", last_prepared(new) >= last_prepared(old)
     yield "gives up its lock", ballot_of(new.lock) >= ballot_of(old.lock) or not signatures.agrees

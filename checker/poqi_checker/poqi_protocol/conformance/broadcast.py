@@ -85,14 +85,22 @@ def in_rounds(
         yield "does not count the rounds one by one", new.round == old.round + ends
         for node in range(config.nodes):
             yield from _of_author(config, before, after, taken, node)
-    for node in range(config.nodes) if taken is not None else ():
-        assert taken is not None
-        prediction = taken.prediction
+    if taken is not None:
+        yield from _of_relay(signatures, before, taken, sends)
+
+
+def _of_relay(
+    signatures: Signatures, before: NodeState, taken: Relay, sends: Sequence[Send]
+) -> Obligations:
+    """Yield what a node owes to each signer of a prediction that it accepts, and to each other."""
+    config, prediction = signatures.config, taken.prediction
+    for node in range(config.nodes):
         if node in members(config, taken.signers):
             signature = prediction if node == prediction.node else Endorsement(node, prediction)
+            # The channel vouches for the sender's endorsement, which is the message itself.
             is_verified = node == taken.node != prediction.node or signatures.signed(signature)
             yield "counts a signature that `quoted` omits", is_verified
-        elif node != before.node and old.round <= config.faults:
+        elif node != before.node and before.broadcast.round <= config.faults:
             relay = Relay(before.node, prediction, taken.signers | 1 << before.node)
             is_sent = any(node in one.recipients and one.message == relay for one in sends)
             yield "does not relay what it accepts, with all signatures, to all who lack it", is_sent

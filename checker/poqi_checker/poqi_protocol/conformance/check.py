@@ -26,7 +26,7 @@ from poqi_checker.poqi_protocol.results.cache import (
     until_edited,
 )
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
-from poqi_checker.symbolic.fingerprint import ReadSet, name_of
+from poqi_checker.symbolic.fingerprint import ReadSet
 from poqi_common.parallel import in_order
 from poqi_core.config import Config
 from poqi_core.messages.events import Received
@@ -240,7 +240,7 @@ def _recalled(subject: Hashable) -> Proved | None:
 
 
 def _key_of(subject: Hashable) -> Hashable:
-    return subject, tuple(name_of(one) for one in _ENTRIES)
+    return subject, _ENTRIES
 
 
 def _prove(kind: _Kind) -> Proved | ForbiddenStep:

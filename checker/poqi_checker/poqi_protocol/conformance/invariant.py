@@ -48,7 +48,7 @@ Obligations: TypeAlias = Iterator[tuple[str, bool]]
 
 
 def each_of(items: Sequence[Item]) -> Sequence[Item]:
-    """Return ``items``, for a demand on each.  z3 gets any one of them: a smaller formula."""
+    """Return ``items``, for an obligation on each.  z3 gets any one: a smaller formula."""
     return items
 
 

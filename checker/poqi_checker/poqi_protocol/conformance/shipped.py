@@ -24,7 +24,7 @@ from poqi_core.protocols.running_timers import round_end
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 from poqi_core.step import step
 
-DIGEST = "aedeb81c9b7e221c03bab6e0b7a22366f1c3766d0289ed28fcdc071a696c56d1"
+DIGEST = "945ad342b644fe8eaa6b4e38f2dd36083a937901f4bc6ea4f0fac76df3826c45"
 """The digest of the shipped rules."""
 
 PROVED_READINGS = HARDENED, replace(HARDENED, outcome="vote")
@@ -39,7 +39,7 @@ def running_rules() -> SourceFingerprint:
     """
     rules = SourceFingerprint(lambda name: name[0].partition(".")[0] == "poqi_core")
     rules.add((step, initial, resumed, compute_outcome, quoted, round_end))
-    rules.add((Config, Event, Output, Statement))
+    rules.add((Config, Event, Output, Statement, PROVED_READINGS))
     for readings in (HARDENED, SYNCHRONOUS):
         protocol: object = protocol_of(Config(1, 0, readings))
         if not isinstance(protocol, ModuleType):

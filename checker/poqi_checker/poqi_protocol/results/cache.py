@@ -96,7 +96,7 @@ class KeptProof(NamedTuple):
 
 
 def recall_proof(key: Hashable) -> KeptProof | None:
-    """Return a proof under ``key``, which its ``repr`` identifies, if all that it read is the same.
+    """Return a proof under ``key``, if all that it read is the same.
 
     A folder has a file for each list of reads, and one for each digest with which that has passed.
     """
@@ -124,7 +124,9 @@ def note_proof(key: Hashable, reads: ReadSet | None, notes: Iterable[str] = ()) 
 
 
 def _folder_of(key: Hashable) -> Path:
-    return cache_folder() / "core-proofs" / _hash(f"{sys.version} {_CHECKER} {text_of(key)}")
+    description = Fingerprint(lambda name: False)  # A repr may leave out a field of a record.
+    description.add((sys.version, _CHECKER, key))
+    return cache_folder() / "core-proofs" / description.digest
 
 
 def _name_of_pass(reads: ReadSet) -> str:
