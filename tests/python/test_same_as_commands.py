@@ -148,7 +148,7 @@ def table(tmp_path):
 @pytest.mark.parametrize(
     ("command", "options", "named"),
     [
-        ("certify", "-f 1 --profile hardened", {}),
+        ("certify", "-f 1 --profile hardened --exclude m1", {"exclude": "m1"}),
         (
             "certify",
             "-f 1 --profile hardened --samples 60 --exclude m0 --faulty-nodes m4 --sep ;",

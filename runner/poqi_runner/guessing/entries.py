@@ -19,12 +19,14 @@ from poqi_runner.formats.table import Column, Table
 from poqi_runner.guessing.rivals import crowd_in, has_key_pair
 from poqi_runner.guessing.voters import raw_columns
 from poqi_runner.guessing.votes import cells_of
+from poqi_runner.kinds.assembly import votes_as_a_model
 from poqi_runner.reading.containers import ALL_MODELS, value_column
 from poqi_runner.reading.names import (
     COSTS,
     are_called_voters,
     called_true,
     can_name_a_voter,
+    has_word_for_truth,
     is_model,
     names_samples,
     without_letter_y,
@@ -132,8 +134,9 @@ def _is_hardly_outvoted(name: str, models: Mapping[str, Table]) -> bool:
 def voters_called_true(models: Mapping[str, Table], request: ReadRequest) -> list[str]:
     """Return a warning for each entry that votes although it may have the true labels."""
     return [
-        f"{name} votes as a model; if it has the true labels, say so with {setting('truth', name)}"
+        votes_as_a_model(name, setting("truth", name))
         for name in (_called_true(models, request) if _columns_of(models) else ())
+        if not has_word_for_truth(name)  # Such a voter gets this warning in any layout.
     ]
 
 

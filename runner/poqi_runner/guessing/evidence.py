@@ -31,10 +31,11 @@ from poqi_runner.guessing.statistics import (
     share_of_others,
 )
 from poqi_runner.guessing.voters import (
-    doubled_voters,
+    all_doubled,
     follows,
     has_lists,
     kappa_of,
+    raw_voters,
     several_voters_in_a_file,
     two_series,
     voters_left_out,
@@ -123,7 +124,7 @@ def _about_fields(found: Found, table: Table, request: ReadRequest) -> Iterator[
     if not request.models_in:
         yield voters_left_out(found, table, request.parts[0].truth, is_steady=is_steady)
         yield several_voters_in_a_file(found)
-    yield doubled_voters(found)
+    yield raw_voters(found)
     if len(found.files.tables) == 1 and not any(part.model for part in found.schemas):
         yield two_series(models)
         yield _repeated_ids(found, table) if not request.parts[0].sample else None
@@ -159,6 +160,7 @@ def _about_answers(
     if not (request.kind or request.classes or reading.truth):
         if doubt := _not_scores(found, models, table):
             raise AmbiguousKindError(doubt, ("probabilities", "logits", "numbers"))
+    yield all_doubled(found, reading.copies)
     yield _computed_model(found, models)
     yield _no_vote(found, reading, table, request.kind)
     if len(found.models) == 1:

@@ -3,7 +3,7 @@
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import chain, combinations, islice, permutations
+from itertools import combinations, islice, permutations
 
 import numpy as np
 
@@ -132,49 +132,73 @@ def _with_voters(found: Found, names: Sequence[str]) -> Rival:
     return Rival(f"if the models are {first_of(names, 5)}", (keys,))
 
 
-def doubled_voters(found: Found) -> Objection | None:
-    """Doubt columns of a table that may be one model, since one follows from the other.
+def raw_voters(found: Found) -> Objection | None:
+    """Doubt columns that have the raw texts of others, from which those were parsed.
 
-    Close models and colluding liars look the same, so copies are only a suspicion.  Raw texts
-    beside the answers that were parsed from them make a second reading, and so do copies of all.
+    One such pair is only a suspicion; more than may lie make a second reading.
     """
-    if any(part.model or part.scores for part in found.schemas):
+    raw, pairs = list[str](), list[tuple[str, str]]()
+    for columns in _voters_by_table(found):
+        raw += raw_columns(columns)
+        pairs += _raw_pairs(columns, is_alone=len(found.files.tables) == 1)
+    if raw:
+        return _voting_twice(found, raw)
+    if not pairs:
         return None
-    tables, twins, raw = found.files.tables, list[tuple[str, str]](), list[str]()
+    shown = "; ".join(map(" and ".join, pairs[:3]))
+    doubt = f"one model may vote twice, since these never differ: {shown}"
+    return Objection(f"{doubt}; if so, list the models with {setting('answer')}")
+
+
+def all_doubled(found: Found, copies: Mapping[str, str]) -> Objection | None:
+    """Doubt tables in which every voter has a copy, by ``copies``: each copy -> its original."""
+    if len({*copies, *copies.values()}) < len(found.models):
+        return None
+    models = {model.name: model for model in found.models}
+    tables = [*_voters_by_table(found)]
+    pairs = [{models[copy].alias, models[first].alias} for copy, first in copies.items()]
+    if not all(len(pair) > 1 and any(pair <= own.keys() for own in tables) for pair in pairs):
+        return None
+    # Two camps in one table can be the honest models and the liars.
+    if len(tables) == 1 and len(models) - len(copies) <= 2:
+        return None
+    return _voting_twice(found, sorted({models[copy].alias for copy in copies}))
+
+
+def _voters_by_table(found: Found) -> Iterator[dict[str, Column]]:
+    """Yield the columns that vote in each of the first tables, if the models are columns."""
+    if any(part.model or part.scores for part in found.schemas):
+        return
+    tables = found.files.tables
     for table in tables[:_PAIRED]:
         voters = {one.alias for one in found.models if one.path == table.path or not tables[1:]}
-        columns = {name: one for name, one in table.scalars.items() if name in voters}
-        raw += raw_columns(columns)
-        twins += _twins_among(columns, is_alone=not tables[1:]) if len(columns) > 1 else ()
-    if not raw and len({*chain(*twins)}) == len(found.models):
-        copies = {other for _, other in twins}
-        # Two camps in one table can be the honest models and the liars.
-        raw = sorted(copies) if tables[1:] or len(found.models) - len(copies) > 2 else []
-    if raw:
-        doubt = f"one model may vote twice, since {first_of(raw, 5)} repeat other voters' answers"
-        kept = [one.alias for one in found.models if one.alias not in raw]
-        rival = without(found, *paths_of(*raw)) if tables[1:] else _with_voters(found, kept)
-        return Objection(doubt, [rival])
-    pairs = "; ".join(map(" and ".join, twins[:3]))
-    doubt = f"one model may vote twice, since these never differ: {pairs}"
-    return Objection(f"{doubt}; if so, list the models with {setting('answer')}") if twins else None
+        yield {name: one for name, one in table.scalars.items() if name in voters}
 
 
-def _twins_among(columns: Mapping[str, Column], *, is_alone: bool) -> Iterator[tuple[str, str]]:
-    """Yield voters that vary and never differ, each with its likelier copy.
+def _voting_twice(found: Found, repeating: Sequence[str]) -> Objection:
+    """Return the second reading, in which the ``repeating`` columns do not vote."""
+    doubt = f"one model may vote twice, since {first_of(repeating, 5)} repeat other voters' answers"
+    if found.files.tables[1:]:
+        return Objection(doubt, [without(found, *paths_of(*repeating))])
+    kept = [one.alias for one in found.models if one.alias not in repeating]
+    return Objection(doubt, [_with_voters(found, kept)])
+
+
+def _raw_pairs(columns: Mapping[str, Column], *, is_alone: bool) -> Iterator[tuple[str, str]]:
+    """Yield ``(parsed, raw)`` for voters of which the second has longer texts for the same votes.
 
     In a table that ``is_alone``, a third voter must often differ from both.
     """
+    if len(columns) < 2:
+        return
     cells = {name: np.array(cells_of(one), object) for name, one in [*columns.items()][:_PAIRED]}
-    names = sorted(cells, key=lambda name: ((cells[name] == "").sum(), len("".join(cells[name]))))
-    for pair in combinations(names, 2):
-        one, other = map(cells.__getitem__, pair)
-        both = (one != "") & (other != "")
-        is_equal = not (one != other)[both].any() and len({*one[both]}) > 1
-        if is_equal or is_raw_form([*other], [*one]) or is_raw_form([*one], [*other]):
+    for parsed, raw in permutations(cells, 2):
+        one, other = cells[parsed], cells[raw]
+        if is_raw_form([*other], [*one]):
+            both = (one != "") & (other != "")
             differ = (((own != one) & (own != other) & (own != ""))[both] for own in cells.values())
             if not is_alone or any(rows.sum() >= _FEWEST_CASES for rows in differ):
-                yield pair
+                yield parsed, raw
 
 
 def two_series(models: Sequence[ModelAnswers]) -> Objection | None:

@@ -20,6 +20,7 @@ from poqi_runner.formats.table import LEAST_ROWS_READ, Table, TableOptions
 from poqi_runner.kinds.aligned import AlignedAnswers
 from poqi_runner.kinds.checks import warnings_about_authors
 from poqi_runner.kinds.classes.encoding import turned
+from poqi_runner.kinds.copies import copies_among, warnings_about_copies
 from poqi_runner.kinds.encoding import Encoding, usual_role
 from poqi_runner.kinds.key_columns import key_columns_of
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -29,10 +30,14 @@ from poqi_runner.reading.align import SampleAxis, align, column_beside
 from poqi_runner.reading.answers import Complaints, ModelAnswers, most
 from poqi_runner.reading.files import GivenFiles
 from poqi_runner.reading.models import choose_nodes
+from poqi_runner.reading.names import has_word_for_truth
 from poqi_runner.reading.paths import captured, is_ignored, path_of
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import KIND_OF_ROLE, Schema
 from poqi_runner.votes import check_table
+
+_MOST_TRUE_VOTERS = 5
+"""Maximum number of warnings about voters that are called like true labels."""
 
 
 class Found(NamedTuple):
@@ -76,7 +81,10 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
     files, schema = selected.files, next(iter(selected.schemas), request.parts[0])
     classes = request.classes or schema.classes
     chosen = _chosen(selected, request)
-    models = [turned(model, len(classes)) for model in chosen]
+    models = [
+        replace(turned(model, len(classes)), has_exact_classes=model.name in files.estimators)
+        for model in chosen
+    ]
     complaints = Complaints(models)
     axis = _axis(selected, request, models, complaints)
     count = _count_of_samples(request, axis, selected.unread)
@@ -107,8 +115,11 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
         selected.used,
     )
     reader = ANSWER_KINDS[_name_of_reader(job, kind)]
-    reading = _first(reader.read(AlignedAnswers(job, search, bool(selected.schemas))), count)
+    reading = reader.read(AlignedAnswers(job, search, bool(selected.schemas)))
+    reading = _first(replace(reading, copies=copies_among(reading)), count)
     reading = _with_origin(reading, selected, chosen, schema)
+    complaints.warn(*warnings_about_copies(reading.copies))
+    complaints.warn(*_warnings_about_true_voters(selected, search))
     complaints.warn(*_warnings_about_fields(selected, models, schema))
     return _with_findings(reading, selected, models, search, complaints)
 
@@ -222,6 +233,32 @@ def _warnings_about_fields(
                 f"extract matches different parts in {model.doubtful:,} of the texts of "
                 f"{model.name}, and the first counts; for the last, begin the regex with (?s).*"
             )
+
+
+def _warnings_about_true_voters(selected: Found, search: TruthSearch) -> Iterator[str]:
+    """Yield a warning for each voter that is called like true labels, unless the user names it."""
+    request, models = search.request, search.models
+    suspects = [one for one in models if has_word_for_truth(one.name)]
+    if len(suspects) == len(models):  # The word belongs to the task, as in true_or_false_gpt.
+        return
+    paths = [path for part in request.parts for path in part.values]
+    named = {*paths, *request.usecols, *(request.wanted or ()), *request.voters}
+    named |= selected.files.authors.keys()  # PoQI has asked these models itself.
+    for model in suspects[:_MOST_TRUE_VOTERS]:
+        field = model.alias or model.name
+        if not named.isdisjoint((model.name, field, path_of(field))):
+            continue
+        if field in selected.used or (model.path is None and not search.schema.model):
+            yield votes_as_a_model(field, setting("truth", field))
+        elif model.path is not None and len(selected.files.models) > 1:
+            yield votes_as_a_model(model.name, setting("labels", model.path.name))
+        else:
+            yield votes_as_a_model(model.name, "a column of their own")
+
+
+def votes_as_a_model(name: str, remedy: str) -> str:
+    """Return the warning about a voter that may have the true labels."""
+    return f"{name} votes as a model; if it has the true labels, say so with {remedy}"
 
 
 def no_vote_for(columns: Sequence[str]) -> str:

@@ -1,21 +1,18 @@
-"""Warn of models that are copies, or whose classes or samples seem to be in another order.
+"""Warn of models whose classes or samples seem to be in another order, or that are one model.
 
-For example, a model is a copy if a browser saves ``a (1).csv`` beside ``a.csv``.  The answers of a
-model with another order match the true labels, or those of the other models, only by chance.
+The answers of a model with another order match the true labels, or those of the other models, only
+by chance.
 """
 
-import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from statistics import median_low
 
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_common.errors import IN_COMMAND
 from poqi_common.words import joined
-from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
-from poqi_runner.formats.cells import decimals, is_number_or_missing
+from poqi_runner.formats.cells import is_number_or_missing
 from poqi_runner.formats.coded import Coded, Indices
 from poqi_runner.formats.table import Table
 from poqi_runner.reading.answers import ModelAnswers, most
@@ -192,24 +189,11 @@ def _share_equal(own: Indices, others: Indices) -> float:
     return float((both & (others == own)).sum() / max(int(both.sum()), 1))
 
 
-_LARGEST_DIFFERENCE = 1e-3  # A copy can have fewer decimals.
-"""Largest difference between two probabilities that count as equal."""
-
-_LEAST_EQUAL_DECIMALS = 12
-"""Threshold for reporting two files with equal outputs as copies, whatever their names.
-
-Rows times decimals per number must reach this value, as with 4 rows of 3 decimals.  Fewer digits
-can be equal by chance.
-"""
-
 SAME_LABELS = 0.98
 """Threshold for deciding that a column holds a model's answers rather than the true labels.
 
 The column must match the model's answers on more than this fraction of the samples.
 """
-
-_COPY = re.compile(r"\(\d+\)|\b(copy|kopie)\b", re.I)
-"""Pattern for what browsers and file managers add to the name of a copy."""
 
 
 def warnings_about_authors(authors: Mapping[str, list[str]]) -> Iterator[str]:
@@ -254,38 +238,3 @@ def some_votes(votes: Indices | SparseVotes) -> tuple[Indices, Indices]:
         return votes.sample[compared] // step, votes.label[compared].astype(np.int64)
     model, sample = np.nonzero(votes[:, ::step] >= 0)
     return sample, votes[model, sample * step].astype(np.int64)
-
-
-def warnings_about_copies(answers: NodeAnswers) -> tuple[str, ...]:
-    """Return a warning for each model that has the same scores as an earlier one."""
-    if answers.scores is None or len(answers.nodes) > _MOST_MODELS:
-        return ()
-    found, names, scores = [], answers.nodes, answers.scores(slice(_MANY))
-    for index, name in enumerate(names):
-        for first in range(index) if (answers.labels[index, :_MANY] >= 0).any() else ():
-            if _are_copies(scores[first], scores[index], f"{names[first]} {name}"):
-                advice = f"add {setting('exclude', name)}" if IN_COMMAND.get() else "leave it out"
-                found.append(
-                    f"{name}: it has the same outputs as {names[first]}, and both vote; if one is "
-                    f"a copy, {advice}"
-                )
-                break
-    return tuple(found)
-
-
-def _are_copies(one: AnyArray, other: AnyArray, names: str) -> bool:
-    """Return whether two files have the outputs of the same model.
-
-    ``one`` and ``other`` are the probabilities, and ``names`` is both file names in one string.
-    """
-    # Fast path: most models already differ in the first row.
-    if (
-        abs(one[0] - other[0]).max() > _LARGEST_DIFFERENCE
-        or abs(one - other).max() > _LARGEST_DIFFERENCE
-    ):
-        return False
-    # Different models can all answer 0.00 and 1.00, so such samples do not count.
-    rows = np.count_nonzero(((one > 0.01) & (one < 0.99)).any(axis=1))
-    is_sure = rows * decimals(one) >= _LEAST_EQUAL_DECIMALS
-    # A few samples can be equal by chance, so without enough digits a name must suggest a copy.
-    return bool(is_sure or (_COPY.search(names) and np.array_equal(one, other)))

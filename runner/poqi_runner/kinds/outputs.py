@@ -86,6 +86,7 @@ class LoadedAnswers:
         caveats: those of the warnings that must stand beside every guarantee.
         has_invalid_answers: True if some model has lost a vote because its answer is invalid.
         after_gaps: the samples directly before which :meth:`labelled` has left others out.
+        copies: name of each voter that repeats another one -> the name of that one.
     """
 
     answers: NodeAnswers
@@ -105,6 +106,7 @@ class LoadedAnswers:
     caveats: tuple[str, ...] = ()
     has_invalid_answers: bool = False
     after_gaps: tuple[int, ...] = ()
+    copies: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def names(self) -> tuple[str, ...]:

@@ -88,7 +88,8 @@ def ask(
             itself, which is run again every time.
         inputs: a folder of images or texts, whose subfolders are the true labels; a file with a
             text on each line, an array or a table; or a list, an array, a sparse matrix, a data
-            frame or an Arrow table.  An estimator gets slices of these.
+            frame or an Arrow table.  An estimator gets slices of these.  A ``Dataset`` or a
+            ``DataLoader`` of (input, label) is read once, in its order, and kept in memory.
         classes: the names of the classes, for models that give scores or numbers without names.
         cache: the folder for the answers.
         batch_size: the number of inputs in one call.  By default it grows while that saves time.

@@ -255,6 +255,8 @@ def as_decided(scores: AnyArray, classes: Sequence[str], labels: Sequence[object
     """
     names = classes or [*map(str, range(scores.shape[1]))]
     decided = _texts_of(labels)
+    if len(classes) == 1:  # A single column would be read as the score of a second class.
+        return decided
     is_clear = ((scores == scores.max(axis=1, keepdims=True)).sum(axis=1) == 1).all()
     is_same = is_clear and decided == [names[best] for best in scores.argmax(axis=1).tolist()]
     return scores if is_same else decided

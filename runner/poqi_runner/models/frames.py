@@ -95,6 +95,12 @@ def _categories_of(column: Series) -> object:
 def _bytes_in(column: Series) -> AnyArray | list[bytes]:
     if isinstance(column.dtype, np.dtype) and not column.dtype.hasobject:
         return np.ascontiguousarray(column).view(f"V{column.dtype.itemsize}")
+    dtype = getattr(column.dtype, "numpy_dtype", None)
+    if dtype is not None and dtype.kind in "biuf":  # Such as Int64, or the numbers of Arrow
+        pairs = np.empty(len(column), [("value", dtype), ("is_missing", bool)])
+        pairs["value"] = column.to_numpy(dtype, na_value=dtype.type(0))
+        pairs["is_missing"] = column.isna().to_numpy()
+        return pairs.view(f"V{pairs.itemsize}")
     cells = column.tolist()
     return [marshalled(cell) if type(cell) in _PLAIN else pickle.dumps(cell) for cell in cells]
 

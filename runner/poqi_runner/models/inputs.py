@@ -25,6 +25,7 @@ from poqi_runner.formats.cells import as_text, is_missing, markers_among, to_num
 from poqi_runner.formats.numpy import read_arrays
 from poqi_runner.formats.registry import READ, ending_of, table_in
 from poqi_runner.formats.table import Table, TableOptions
+from poqi_runner.models.data_sets import is_data_set, read_data_set
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.files import READERS, lines_of, naming_file, values_in
 from poqi_runner.models.leaks import Leaks, leaks_among
@@ -35,6 +36,7 @@ from poqi_runner.models.preparation import image_in
 from poqi_runner.models.prompts import PromptRow
 from poqi_runner.models.rows import (
     Container,
+    NumberColumn,
     SparseRows,
     TableRow,
     TableRows,
@@ -49,7 +51,7 @@ if TYPE_CHECKING:
     from poqi_runner.models.frames import InputFrame
 
 GivenInputs: TypeAlias = str | os.PathLike[str] | Iterable[object]
-"""A folder or a file; or a list, an array, a table, a sparse matrix, or a dict of inputs."""
+"""A folder or a file; or a list, an array, a table, a sparse matrix, a dict, or a data set."""
 
 _TEXT = ".txt"
 
@@ -288,6 +290,8 @@ def read_input_set(
     if isinstance(given, list | tuple) and given and all(isinstance(one, Path) for one in given):
         parts = {path: _at(path, columns, dialect) for path in given}
         found = _joined(parts) if len(parts) > 1 else parts[given[0]]
+    elif is_data_set(given):
+        found = _of_data_set(given, columns)
     else:
         found = _of_object(given, columns)
     if not len(found):
@@ -514,6 +518,13 @@ def _of_arrays(path: Path, columns: InputColumns) -> InputSet:
     return InputSet(found.cells, samples, keys.get(truth or "", ()), meaning, given=found.given)
 
 
+def _of_data_set(given: object, columns: InputColumns) -> InputSet:
+    """Take the inputs and the true labels of a ``Dataset`` or a ``DataLoader``."""
+    inputs, truth, warnings = read_data_set(given)
+    found = _of_object(inputs, columns)
+    return replace(found, truth=truth or found.truth, warnings=(*found.warnings, *warnings))
+
+
 def _of_object(
     given: Iterable[object], columns: InputColumns, path: Path | None = None
 ) -> InputSet:
@@ -569,8 +580,8 @@ def _of_object(
 def _cells_of_series(column: object) -> Sequence[object]:
     """Return the cells of a frame's column, with None for pandas' ``NA``, which has no truth."""
     cells = np.asarray(column)
-    if cells.dtype == float and cells.ndim == 1:
-        return array("d", cells.tobytes())
+    if cells.dtype.kind in "biuf" and cells.itemsize <= 8 and cells.ndim == 1:
+        return NumberColumn.of(cells)
     if cells.dtype != object:
         return [*cells.tolist()]
     return [None if type(cell).__name__ == "NAType" else cell for cell in cells.tolist()]

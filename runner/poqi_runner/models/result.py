@@ -1,11 +1,12 @@
 """Result of :func:`poqi.ask`: the answers of the models."""
 
-from collections.abc import Mapping
+from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from poqi_runner.arrays import AnyArray
 from poqi_runner.models.inputs import InputSet
+from poqi_runner.models.labels import in_type_of_answers
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -39,9 +40,14 @@ class AskedModels:
         vars(self).update({"cached": {}, "preparation": {}, "arrays": {}, "prompts": {}}, **state)
 
     @property
-    def truth(self) -> list[str] | None:
-        """The true label of each input, from subfolders or a column; None if there are none."""
-        return [*self.inputs.truth] or None
+    def truth(self) -> list[Hashable] | None:
+        """The true label of each input, from subfolders, a column or a data set; or None.
+
+        They have the type of the models' answers, such as ``int``, if all of them fit it.
+        """
+        if not self.inputs.truth:
+            return None
+        return in_type_of_answers(self.inputs.truth, self.arrays.values(), self.classes)
 
     def __repr__(self) -> str:
         return "\n".join(

@@ -27,8 +27,33 @@ class TableRow(dict[str, object]):
 
 
 @dataclass(frozen=True, eq=False)
+class NumberColumn(Sequence[object]):
+    """Numbers or truth values in an array; a cell becomes a Python object only when it is read."""
+
+    cells: AnyArray
+
+    @classmethod
+    def of(cls, cells: AnyArray) -> "NumberColumn":
+        """Copy a flat array, into a type that ``memoryview`` can read."""
+        dtype = np.dtype(np.float32) if cells.dtype.char == "e" else cells.dtype.newbyteorder("=")
+        return cls(np.array(cells, dtype))
+
+    def __len__(self) -> int:
+        return len(self.cells)
+
+    def __getitem__(self, at: int) -> object:  # type: ignore[override]
+        return NumberColumn(self.cells[at]) if isinstance(at, slice) else self.cells.item(at)
+
+    def __iter__(self) -> Iterator[object]:
+        return iter(self.cells.data)
+
+    def __array__(self, dtype: object = None, copy: object = None) -> AnyArray:
+        return self.cells
+
+
+@dataclass(frozen=True, eq=False)
 class TableRows(Sequence[dict[str, object]]):
-    """The rows of equally long columns; each is a list, or an ``array`` of floats."""
+    """The rows of equally long columns; each is a list, an ``array`` or a :class:`NumberColumn`."""
 
     columns: Mapping[str, Sequence[object]]
 
@@ -48,12 +73,23 @@ class TableRows(Sequence[dict[str, object]]):
         parts: list[AnyArray | list[bytes]] = [repeated(b"{", len(self))]
         for name, cells in self.columns.items():
             parts.append(repeated(marshalled(name), len(self)))
-            if isinstance(cells, array):  # A float is a mark and eight bytes.
-                floats = np.asarray(cells, "<f8")
-                parts += [repeated(marshalled(0.0)[:1], len(self)), floats]
+            if isinstance(cells, array | NumberColumn):
+                parts += _marshalled_numbers(np.asarray(cells))
             else:
                 parts.append([*map(marshalled, cells)])
         return side_by_side([*parts, repeated(b"0", len(self))])
+
+
+def _marshalled_numbers(cells: AnyArray) -> list[AnyArray | list[bytes]]:
+    """Encode each number as :func:`marshalled` does: as a mark and its bytes."""
+    if cells.dtype.kind == "b":
+        return [np.where(cells, marshalled(True), marshalled(False))]
+    if cells.dtype.kind == "f":
+        return [repeated(marshalled(0.0)[:1], len(cells)), cells.astype("<f8", copy=False)]
+    small = cells.astype("<i4")
+    if (small == cells).all():
+        return [repeated(marshalled(0)[:1], len(cells)), small]
+    return [[*map(marshalled, cells.tolist())]]  # Larger numbers differ in their length.
 
 
 def hashes_of(contents: Iterable[bytes]) -> list[bytes]:

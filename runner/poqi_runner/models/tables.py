@@ -2,7 +2,7 @@
 
 import hashlib
 from collections import Counter
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple, cast
@@ -11,6 +11,7 @@ import numpy as np
 
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
+from poqi_runner.formats.cells import as_text
 from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.numpy import read_arrays, table_of_arrays
 from poqi_runner.formats.registry import table_in
@@ -20,6 +21,7 @@ from poqi_runner.kinds.texts.options import match_option
 from poqi_runner.models.authors import authors_in
 from poqi_runner.models.cache import UNANSWERED, about_in, hashes_in, note_in, unpacked
 from poqi_runner.models.folders import classes_of_folders
+from poqi_runner.models.labels import are_two_classes, fitted_classes
 from poqi_runner.models.load import kind_of_digest
 from poqi_runner.models.names import alias_of
 from poqi_runner.models.result import AskedModels
@@ -101,6 +103,7 @@ def described(
         return request, {}
     versions = {name: _version_of(own) for name, own in saved.items()}
     files.authors = {name: own.authors for name, own in saved.items()}
+    files.estimators = {name for name, own in saved.items() if fitted_classes(own.all_about)}
     are_all = len(saved) == sum(bool(tables[0].columns) for tables in files.models.values())
     given_classes = {own.given_classes for own in saved.values()}
     _spell_alike([own.arrays for own in saved.values() if "classes" in own.arrays])
@@ -113,7 +116,9 @@ def described(
         request = request._replace(classes=classes_of_folders(arrays_of_all, notes, files.later))
         files.has_folder_classes = bool(request.classes)
     kinds = {
-        name: _kind_of(own, request, files.warnings)
+        name: _kind_of(
+            own, request, _known_classes(own, saved.values(), files, request), files.warnings
+        )
         for name, own in saved.items()
         if name not in left_out
     }
@@ -148,7 +153,7 @@ def _note_labels(files: GivenFiles, saved: Sequence[_Saved], request: ReadReques
     """Note the values and the types of the models' labels, which the reader takes as texts."""
     for own in saved:
         noted = labels if isinstance(labels := own.about("labels"), dict) else {}
-        files.labels += cast("list[Hashable]", noted.get("classes", ()))
+        files.labels += fitted_classes(own.all_about)
         said = own.arrays.get("answers", np.zeros(0))
         if said.dtype.kind in "biuf":  # Whole numbers are floats beside a missing answer.
             values = np.unique(said[np.isfinite(said)]).tolist()
@@ -259,17 +264,35 @@ def _spell_alike(files: Sequence[dict[str, AnyArray]]) -> None:
             arrays["classes"] = fullest
 
 
-def _kind_of(saved: _Saved, request: ReadRequest, warnings: list[str]) -> str:
-    """Return a model's kind of answers; replies in words become the classes that they name."""
+def _known_classes(
+    saved: _Saved, models: Collection[_Saved], files: GivenFiles, request: ReadRequest
+) -> Iterator[Collection[str]]:
+    """Yield the true labels from each place that may have them, or else estimators' classes."""
+    if isinstance(request.truth, Sequence):
+        yield [*map(text_of, request.truth)]
+    elif files.truth is not None:
+        for column in files.truth.scalars.values():
+            yield as_text(column.cells[1:])  # The first row may be a header.
+    elif "truth" in saved.arrays:
+        yield [*np.unique(saved.arrays["truth"]).tolist(), *files.later]
+    else:
+        for model in models:
+            yield [*map(text_of, fitted_classes(model.all_about))]
+
+
+def _kind_of(
+    saved: _Saved, request: ReadRequest, known: Iterator[Collection[str]], warnings: list[str]
+) -> str:
+    """Return a model's kind of answers; replies in words become the classes that they name.
+
+    ``known`` has lists of labels that tell whether the task has two classes.
+    """
     kind = str(saved.about("kind"))
     classes = [*map(text_of, request.classes or request.parts[0].classes or saved.given_classes)]
-    # An estimator without classes has no scores for them.
-    if (
-        saved.about("labels")
-        and not (kind or classes)
-        and np.ndim(saved.arrays.get("scores", 0)) == 1
-    ):
-        return "numbers"
+    scores = saved.arrays.get("scores", np.zeros(()))
+    if saved.about("labels") and not (kind or classes) and scores.ndim == 1:
+        # Without classes_, only the task tells a binary booster from a regressor.
+        return "" if any(are_two_classes(labels, scores) for labels in known) else "numbers"
     if kind != "texts" or not classes or request.kind == "texts" or request.parts[0].has_replies:
         return kind
     replies = [*map(text_of, saved.arrays["answers"].tolist())]

@@ -42,6 +42,8 @@ class ModelAnswers:
         has_sample_rows: True if the answers are from a table with one row for each sample, in which
             cells say who has answered.  ``samples.values`` then has all rows, in their order.
         has_exact_samples: True if other spellings of the names are other samples.
+        has_exact_classes: True if ``classes`` are the values on which an estimator was fitted, so
+            that other values are other classes.
         complete: False if only the best classes of each sample have scores.
         path: the file; None for an object in Python.
         alias: a second name by which options can select the model, such as its column.
@@ -67,6 +69,7 @@ class ModelAnswers:
     doubtful: int = 0
     has_sample_rows: bool = False
     has_exact_samples: bool = False
+    has_exact_classes: bool = False
 
     @property
     def array(self) -> AnyArray:

@@ -67,6 +67,7 @@ class GivenFiles:
         has_folder_classes: True if the subfolders of the inputs name classes that models number.
         labels: the classes of each model that PoQI has asked, in their own types.
         label_types: the dtype in which each estimator has predicted.
+        estimators: the names of the asked models that have ``classes_``.
     """
 
     root: Path = Path()
@@ -85,6 +86,7 @@ class GivenFiles:
     has_folder_classes: bool = False
     labels: list[Hashable] = field(default_factory=list)
     label_types: list[str] = field(default_factory=list)
+    estimators: set[str] = field(default_factory=set)
 
     @property
     def tables(self) -> list[Table]:

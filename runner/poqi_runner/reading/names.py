@@ -102,6 +102,9 @@ _TRUE_OR_VOTER = re.compile(
 )
 """Pattern for those names of true labels that are ordinary words, and can also name a model."""
 
+_WORDS_FOR_TRUTH = frozenset({"true", "truth", "actual", "gold", "gt"})
+"""Words that are worth a warning in the name of a voter, but too little to take its vote away."""
+
 SCORES = re.compile(r"\b(p|prob(s|a|ability|abilities)?|logits?|sigmoid|softmax)\b")
 """Pattern for words in the name of a field which say that its numbers score a class."""
 
@@ -160,6 +163,11 @@ def called_true(names: Collection[str]) -> list[str]:
         if true:
             return true
     return []
+
+
+def has_word_for_truth(name: str) -> bool:
+    """Return whether a name, such as ``actual_label``, has a word that true labels often have."""
+    return not _WORDS_FOR_TRUTH.isdisjoint(re.split(r"[ \d]+", words_of(name)))
 
 
 def true_columns(names: Collection[str]) -> list[str]:

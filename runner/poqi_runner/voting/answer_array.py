@@ -34,7 +34,7 @@ class AnswerArray(np.ndarray[tuple[int, ...], np.dtype[np.int64 | np.bool_]]):
 
         def __setitem__(self, index, value):
             # NumPy would silently store None as False, "unsure" as True, and 0.5 as 0.
-            if self.dtype.kind in "biuU" and not _can_store(self.dtype, value):
+            if self.dtype.kind in "biu" and not _can_store(self.dtype, value):
                 raise TypeError(
                     f"the answers are {self.dtype}, as all samples are decided; to store other "
                     "values among them, take result.answers.astype(object)"
@@ -79,8 +79,13 @@ def answers_of(labels: NDArray[np.int64], classes: Sequence[Hashable]) -> Agreed
 
 
 def in_type(answers: _Array, dtype: str) -> _Array:
-    """Return the answers in an estimator's ``dtype``, unless that is empty or would change one."""
-    if not dtype or answers.dtype == dtype or not _can_store(np.dtype(dtype), answers):
+    """Return the answers in an estimator's ``dtype``, unless that is empty or would change one.
+
+    Texts stay objects, since an array of texts would silently cut a longer one that is stored.
+    """
+    if not dtype or np.dtype(dtype).kind == "U":
+        return answers
+    if answers.dtype == dtype or not _can_store(np.dtype(dtype), answers):
         return answers
     typed = np.asarray(answers).astype(dtype)
     return cast("_Array", typed if typed.dtype.hasobject else typed.view(AnswerArray))

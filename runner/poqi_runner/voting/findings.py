@@ -116,8 +116,8 @@ class VoteFindings:
 
         The array is int64 or bool if all samples are decided and all answers are whole numbers or
         booleans; otherwise it has objects.  If estimators were asked and all samples are decided,
-        it has the dtype of their ``predict``.  If samples can have several labels, the answer is a
-        set of labels.
+        it has the dtype of their ``predict``, but texts are always objects.  If samples can have
+        several labels, the answer is a set of labels.
         """
         if self.labels_of_sets:
             sets = np.empty(len(self.labels), dtype=np.object_)

@@ -92,7 +92,7 @@ def test_no_model_votes_twice_unseen(seed: int, twin: str, doubled: int, tmp_pat
         assert sorted((votes | twins)[name] for name in parsed["answer"]) == sorted(votes.values())
     else:
         result, warnings = vote_and_warnings(path)
-        (warning,) = (one for one in warnings if "one model may vote twice" in one)
+        (warning,) = (one for one in warnings if "vote twice" in one or "both vote" in one)
         assert all(name in warning and name in result.nodes for name in twins)
     assert vote_on(path, answer=[*votes, *twins]).nodes == (*votes, *twins)
 

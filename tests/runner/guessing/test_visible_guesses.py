@@ -67,7 +67,7 @@ def test_no_model_votes_twice_from_its_own_file(doubled: int, tmp_path: Path) ->
         table = pd.DataFrame({"id": range(60), f"pred_{name}": said, f"raw_{name}": again})
         table.to_csv(tmp_path / f"{name}.csv", index=False)
     if doubled == 1:
-        assert warned(tmp_path, "never differ: pred_ann and raw_ann")
+        assert warned(tmp_path, "raw_ann: it has the same outputs as")
     else:
         single, _ = offered_for(tmp_path, "one model may vote twice")
         assert vote_on(tmp_path, schema=single).predictions.shape == (3, 60)
@@ -149,6 +149,8 @@ def test_advice_names_no_column_called_none(tmp_path: Path, capsys: pytest.Captu
     random = np.random.default_rng(0)
     truth = random.integers(3, size=100)
     table = pd.DataFrame({name: votes_on(truth, random, 0.6) for name in ("svm", "knn", "tree")})
-    table.assign(forest=table.tree).to_csv(tmp_path / "a.csv", index=False)
+    table = table.map("ABC".__getitem__)
+    raw = [f"It is {one}" if row % 2 else one for row, one in enumerate(table.tree)]
+    table.assign(raw=raw).to_csv(tmp_path / "a.csv", index=False)
     assert main(["evaluate", "--outputs", str(tmp_path / "a.csv")]) == 0
     assert "list the models with --schema answer=..." in capsys.readouterr().err

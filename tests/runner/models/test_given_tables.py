@@ -72,7 +72,7 @@ def answers_of(model: object, given: object, **options: object) -> np.ndarray:
 
 
 def assert_same(answers: np.ndarray, own: np.ndarray) -> None:
-    assert answers.dtype == own.dtype
+    assert answers.dtype == (object if own.dtype.kind == "U" else own.dtype)
     assert np.array_equal(answers, own)
 
 

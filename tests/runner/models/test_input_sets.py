@@ -82,7 +82,7 @@ def test_a_table_gives_its_texts_unchanged(name: str) -> None:
         Path(name).write_text("\n".join(map(json.dumps, TABLE.to_dict("records"))))
     elif name:
         TABLE.to_csv(name, index=False, sep="\t" if "tsv" in name else ",")
-    assert read(name or TABLE) == (TEXTS, ["007", "8", "9"], ["1", "0", "1"])
+    assert read(name or TABLE) == (TEXTS, ["007", "8", "9"], [1, 0, 1])
 
 
 def test_several_columns_are_records_unless_one_is_chosen() -> None:
@@ -102,7 +102,7 @@ def test_a_table_can_name_pictures() -> None:
 def test_arrays_and_lines() -> None:
     np.savez("a.npz", images=np.arange(128, dtype=np.uint8).reshape(2, 8, 8), labels=[3, 4])
     pictures, _, truth = read("a.npz")
-    assert (np.shape(pictures), truth) == ((2, 8, 8), ["3", "4"])
+    assert (np.shape(pictures), truth) == ((2, 8, 8), [3, 4])
     Path("a.txt").write_text("one, two\nthree, four\n")
     assert read("a.txt")[0] == ["one, two", "three, four"]
     Path("a.jsonl").write_text("[1, 2]\n")

@@ -14,9 +14,9 @@ from poqi_runner.kinds.aligned import AlignedAnswers
 from poqi_runner.kinds.checks import (
     agreeing_by_chance,
     warnings_about_accuracy,
-    warnings_about_copies,
     warnings_about_numbers,
 )
+from poqi_runner.kinds.classes.decisions import warnings_about_decisions
 from poqi_runner.kinds.classes.encoding import Encoded, encoded
 from poqi_runner.kinds.classes.evaluation import (
     evaluate_by_counting,
@@ -64,12 +64,13 @@ def read(aligned: AlignedAnswers) -> LoadedAnswers:
         )
     if truth is not None:
         count = max(count + len(truth.never_predicted), int(truth.values.max()) + 1)
+    if search.find is not None and not search.request.usecols:
+        job.complaints.warn(*warnings_about_decisions(job, search, answers, count))
     return LoadedAnswers(answers, sources, count, truth)
 
 
 def _without_other_orders(job: Encoding, encoding: Encoded, votes: Indices) -> Encoded:
-    """Warn of copies and of models that agree only by chance; leave out those that misname."""
-    job.complaints.warn(*warnings_about_copies(encoding.answers))
+    """Warn of models that agree only by chance; leave out those that misname."""
     odd = agreeing_by_chance(job.models, votes)
     if not odd:
         return encoding

@@ -17,6 +17,7 @@ from poqi_core.messages.message_limits import LARGEST_LABEL
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.protocols.rules import most_faults
 from poqi_runner.errors import DataError, setting
+from poqi_runner.formats.cells import is_number_or_missing
 from poqi_runner.formats.coded import Coded, Indices, text_of
 from poqi_runner.reading.answers import Complaints, ModelAnswers, most, usual
 from poqi_runner.reading.spelling import are_consecutive_in_any_order, classes_of_labels
@@ -560,10 +561,20 @@ def _named_columns(
 
     # After the number of users, the most complete and then the plainest names win.
     known = max(own.values(), key=lambda t: (sets[frozenset(t)], len(t), -sum(map(len, t)), t))
-    own = {one.name: _as_known(own[one.name], known, is_complete=one.complete) for one in models}
+    # Numbers have no other spelling: beside the classes 10 and 11, an estimator's 0 is not 10.
+    as_they_are = {
+        one.name
+        for one in models
+        if one.has_exact_classes and all(map(is_number_or_missing, (*own[one.name], *known)))
+    }
+    for one in models:
+        if one.name not in as_they_are:
+            own[one.name] = _as_known(own[one.name], known, is_complete=one.complete)
     counts = Counter(chain(*own.values()))
     common = {*known} | {name for name, users in counts.items() if 2 * users > len(models)}
     for one in sorted(models, key=lambda one: own[one.name] != known, reverse=True):
+        if one.name in as_they_are:
+            continue
         if misfit := _misfit(one, own[one.name], known, common, has_given=bool(given)):
             complaints.fault(one, misfit)
     return own
@@ -613,7 +624,7 @@ def _misfit(
         )
     present = {*names}
     lacking = [name for name in known if name not in present]
-    if not model.complete or not lacking:
+    if not model.complete or not lacking or model.has_exact_classes:
         return ""
     # One name too many and one too few are probably two spellings of the same class.
     near = _similar_names(alone, lacking)

@@ -33,6 +33,9 @@ _DENIAL = re.compile(
 )
 """What denies the option before it, as in ``Safe: False``, but not in ``Safe: no risks``."""
 
+_NUMBER_OF_CLASS = re.compile(r"(?: ?[(\u2013\u2014\u2192]| -+>?)\s?'?0(?!\.?\d)")
+"""A zero that numbers the option before it, as in ``Negative (0)``, unlike ``toxic = 0``."""
+
 
 def match_option(answer: str, options: Sequence[str]) -> str | None:
     """Return the option that a text names; None if it names several or none, or is a refusal.
@@ -84,6 +87,11 @@ def _prepared(options: tuple[str, ...]) -> tuple[dict[str, str], dict[str, str],
     return words, keys, "letter" if are_letters else None
 
 
+def _is_denied(text: str, end: int) -> bool:
+    """Return whether the words from ``end`` on deny the option that ends there."""
+    return bool(_DENIAL.match(text, end)) and not _NUMBER_OF_CLASS.match(text, end)
+
+
 def _named(text: str, words: dict[str, str]) -> tuple[set[str], str]:
     """Find the options that ``text`` mentions, and return ``(options found, masked text)``.
 
@@ -101,7 +109,7 @@ def _named(text: str, words: dict[str, str]) -> tuple[set[str], str]:
         elif east_asian_width(word[0]) not in "WF":  # Chinese has no spaces between words.
             pattern = rf"(?<![\w-])(?<!\d[.,/]){pattern}(?![\w+#-]|[.,/]\d)"
         mentions = re.finditer(pattern, text)
-        starts = (found.start() for found in mentions if not _DENIAL.match(text, found.end()))
+        starts = (found.start() for found in mentions if not _is_denied(text, found.end()))
         if any(not NEGATION.search(text, max(start - 60, 0), start) for start in starts):
             named.add(option)
         text = re.sub(pattern, "\0" * len(word), text)
