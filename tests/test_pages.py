@@ -11,6 +11,7 @@ from importlib import import_module
 from pathlib import Path
 
 import pytest
+from soaking import scaled
 
 from poqi import Agreement
 from poqi.commands import COMMANDS
@@ -77,9 +78,15 @@ def test_the_readme_shows_a_counterexample(tmp_path: Path, monkeypatch) -> None:
 
 @pytest.mark.slow
 def test_the_page_of_tables_has_what_the_command_prints(tmp_path: Path, capsys) -> None:
-    assert main(["paper", "tables", "--output", str(tmp_path)]) == 0
+    """Our own figures need all samples, so only a soak compares them."""
+    few = scaled(ci="--samples 10 --seeds 1 --workers 1", soak="").split()
+    assert main(["paper", "tables", *few, "--output", str(tmp_path)]) == 0
     tables = capsys.readouterr().out.partition("\n- ")[0]
-    assert tables in (ROOT / "docs" / "results" / "tables.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "results" / "tables.md").read_text(encoding="utf-8")
+    published = [line.split() for line in tables.splitlines() if "| published" in line]
+    assert published
+    assert [row for row in published if row not in map(str.split, page.splitlines())] == []
+    assert few or tables in page
 
 
 PAGES = sorted(

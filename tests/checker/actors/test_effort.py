@@ -146,8 +146,7 @@ def test_a_search_without_liars_that_ends_in_its_first_turn_has_all_the_work() -
     [
         ("ibft", "small_quorum", 1_500_000),
         ("pbft", "no_commits", 1_500_000),
-        pytest.param("paxos", "literal", 9_000_000, marks=pytest.mark.slow),
-        *in_soak(("tendermint", "no_lock", 32_000_000)),
+        *in_soak(("paxos", "literal", 9_000_000), ("tendermint", "no_lock", 32_000_000)),
     ],
 )
 def test_a_published_flaw_is_found_within_some_work(file: str, name: str, work: int) -> None:

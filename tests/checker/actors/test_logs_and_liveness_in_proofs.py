@@ -12,7 +12,7 @@ from random import Random
 from textwrap import indent
 
 import pytest
-from soaking import seed_range
+from soaking import scaled, seed_range
 
 from poqi import Process, Protocol, timer
 from poqi_checker.budget import Budget
@@ -205,7 +205,7 @@ protocol = Protocol(
 def is_proved(protocol: Protocol) -> bool:
     """Return whether a check of some seconds ends with a proof by logs."""
     budget = proof_alone()
-    budget.is_turn_over = lambda: budget.work.done > 16_000_000
+    budget.is_turn_over = lambda: budget.work.done > scaled(ci=4_000_000, soak=16_000_000)
     found = protocol.check(budget=budget)
     return found.verdict.value == "holds" and "as a log: votes" in found.notes[-1]
 

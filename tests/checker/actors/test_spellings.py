@@ -26,7 +26,7 @@ IN_CI = [
     (register, "higher time", 0),
     (register, "same time", 2),
     (register, "same time", WITH_OBJECTS + 3),
-    *(pytest.param(*it, 1, marks=pytest.mark.slow) for it in VARIANTS),
+    *(pytest.param(*it, 1, marks=pytest.mark.slow) for it in VARIANTS if it != (chain, "")),
 ]
 IN_SOAK = [
     (*it, seed)

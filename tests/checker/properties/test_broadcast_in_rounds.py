@@ -8,6 +8,7 @@ from io import BytesIO
 
 import pytest
 from check_command import refusal
+from soaking import scaled
 
 import poqi_traces
 from poqi_checker.answer import answer
@@ -38,9 +39,9 @@ def broken(question: Question) -> dict[str, int | None]:
 
 @pytest.mark.slow
 def test_three_nodes_of_which_one_is_faulty_keep_every_promise() -> None:
-    """The search tries each node as the faulty one, and each pattern with up to three labels."""
+    """A soak tries each node as the faulty one, and each pattern with up to three labels."""
     question = Question(3, 1, SYNCHRONOUS, network="rounds", labels=3, engine="reduced")
-    found = answer(question)
+    found = answer(scaled(ci=replace(question, byzantine=(1,), labels=1), soak=question))
     assert {result.name for result in found.results} >= {
         *("agreement", "integrity", "total-order-strict", "decided-validity", "unanimity"),
         *("acceptance", "view-consistency", "reward-consistency", "evidence-agreement"),

@@ -36,15 +36,19 @@ def test_a_replaced_liar_that_keeps_voting_breaks_nothing(capsys):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("members", ["0,1,2,new", *in_soak("0,new,2,3")])
-def test_a_change_is_safe_whoever_lies(members):
-    assert main(f"check --profile hardened -n 4 -f 1 --members {members}".split()) == 0
-
-
-@pytest.mark.slow
-def test_a_change_of_members_is_safe_if_nodes_decide_it_in_different_ballots():
-    asked = "check --profile hardened -n 3 -f 0 --members 0,1,2 --ballots 2"
-    assert main(asked.split()) == 0
+@pytest.mark.parametrize(
+    "change",
+    [
+        "-n 2 -f 0 --members 0,1 --ballots 2",
+        *in_soak(
+            "-n 3 -f 0 --members 0,1,2 --ballots 2",
+            "-n 4 -f 1 --members 0,1,2,new",
+            "-n 4 -f 1 --members 0,new,2,3",
+        ),
+    ],
+)
+def test_a_change_is_safe_whoever_lies_and_in_whichever_ballot_it_is_decided(change):
+    assert main(f"check --profile hardened {change}".split()) == 0
 
 
 @pytest.mark.slow

@@ -39,10 +39,9 @@ def verdicts(question: Question) -> Verdicts:
 
 def small(changes: dict[str, str], pattern: str, ballots: int = 1) -> Question:
     # With f = 1 the protocol needs four nodes to keep its promises.  Tests that only compare
-    # verdicts have three, since a search without reductions would take too long with four.
-    return Question(
-        3, 1, with_changes(HARDENED, changes), predictions=parse_patterns(pattern), ballots=ballots
-    )
+    # verdicts have fewer, since a search without reductions would take too long with four.
+    readings = with_changes(HARDENED, changes)
+    return Question(len(pattern), 1, readings, predictions=parse_patterns(pattern), ballots=ballots)
 
 
 @pytest.mark.parametrize("changes", [{}, {"support": "1"}], ids=["whole", "a liar alone"])
@@ -81,10 +80,10 @@ def test_evidence_first_agrees_with_a_full_search_if_the_protocol_lacks_parts(
     changed = [({name: value}, "?AB") for name, value in TAKEN_BACK.items()]
     # The lowest label wins a tie of the plurality, so only here a liar alone can get its own.
     changed.append(({"support": "1"}, "?BC"))
-    for _ in range(scaled(ci=0, soak=8)):
+    for _ in range(8):
         pattern = random.choice(("?AA", "?AB", "A?A", "A?B", "AB?"))
         changed.append((dict(random.sample(list(TAKEN_BACK.items()), 2)), pattern))
-    for changes, pattern in changed:
+    for changes, pattern in scaled(ci=[({"support": "1"}, "?B"), ({}, "A?")], soak=changed):
         question = small(changes, pattern)
         if evidence_first_applies(question):
             found = compare_with_the_whole_search(question, monkeypatch)
@@ -97,7 +96,9 @@ def test_evidence_first_agrees_with_a_full_search_if_the_protocol_lacks_parts(
 def test_evidence_first_agrees_with_a_full_search_in_two_ballots(
     changes: dict[str, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    compare_with_the_whole_search(small(changes, "A?B", ballots=2), monkeypatch)
+    compare_with_the_whole_search(
+        small(changes, scaled(ci="A?", soak="A?B"), ballots=2), monkeypatch
+    )
 
 
 @pytest.mark.parametrize("nodes", [4, pytest.param(7, marks=pytest.mark.slow)])
@@ -193,6 +194,7 @@ def test_in_rounds_f_plus_one_ballots_are_enough(pattern: str, ballots: int) -> 
 @pytest.mark.slow
 def test_hardened_keeps_every_promise_through_a_change_of_ballot() -> None:
     """The liar leads the first ballot, and has one set of predictions to propose."""
-    question = Question(4, 1, HARDENED, predictions=parse_patterns("?AAB"), ballots=2)
+    pattern = scaled(ci="?AB", soak="?AAB")
+    question = Question(len(pattern), 1, HARDENED, predictions=parse_patterns(pattern), ballots=2)
     found = answer(replace(question, adversary_labels=1, adversary_evidence=1))
     assert {result.verdict.value for result in found.results} == {"holds"}

@@ -43,8 +43,11 @@ def test_heads_extend_each_other_and_every_gap_is_filled(recovers):
 @pytest.mark.parametrize(
     "changes",
     [
-        pytest.param(member_changes(3, 0, (0, 1, None), ballots=2), id="two ballots"),
-        *in_soak(pytest.param(member_changes(4, 1, (0, 1, 2, None), byzantine=(3,)), id="a liar")),
+        member_changes(2, 0, (0, None), ballots=2),
+        *in_soak(
+            member_changes(3, 0, (0, 1, None), ballots=2),
+            member_changes(4, 1, (0, 1, 2, None), byzantine=(3,)),
+        ),
     ],
 )
 def test_nodes_make_the_same_leaves_across_ballots_and_a_membership_change(changes):
