@@ -83,7 +83,9 @@ def test_evidence_first_agrees_with_a_full_search_if_the_protocol_lacks_parts(
     for _ in range(8):
         pattern = random.choice(("?AA", "?AB", "A?A", "A?B", "AB?"))
         changed.append((dict(random.sample(list(TAKEN_BACK.items()), 2)), pattern))
-    for changes, pattern in scaled(ci=[({"support": "1"}, "?B"), ({}, "A?")], soak=changed):
+    # Each size and each set of readings takes a proof of its own.
+    with_one_proof = [({"support": "1"}, "?B"), ({"support": "1"}, "A?")]
+    for changes, pattern in scaled(ci=with_one_proof, soak=changed):
         question = small(changes, pattern)
         if evidence_first_applies(question):
             found = compare_with_the_whole_search(question, monkeypatch)
@@ -92,7 +94,9 @@ def test_evidence_first_agrees_with_a_full_search_if_the_protocol_lacks_parts(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("changes", [{"lock": "none"}, *in_soak({}, {"quorum": "majority"})])
+@pytest.mark.parametrize(
+    "changes", [{"support": "1"}, *in_soak({}, {"lock": "none"}, {"quorum": "majority"})]
+)
 def test_evidence_first_agrees_with_a_full_search_in_two_ballots(
     changes: dict[str, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

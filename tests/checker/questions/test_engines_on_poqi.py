@@ -5,6 +5,7 @@ predictions, and the numbers of samples and views.  Questions with too many stat
 """
 
 from dataclasses import replace
+from itertools import count
 from random import Random
 
 import pytest
@@ -35,7 +36,8 @@ def assert_same_answers(question: Question, one: QuestionResult, other: Question
 def test_every_engine_gives_the_same_verdicts_and_lengths() -> None:
     most_nodes, states = scaled(ci=(3, 300), soak=(4, 2_000))
     violated: set[str] = set()
-    for seed in seed_range(ci=14, soak=150, first=922):
+    seeds, compared = seed_range(ci=9, soak=100, first=922), 0
+    for seed in count(seeds.start):
         question = random_question(Random(seed), most_nodes=most_nodes)
         if seed % 4 == 0 and question.readings.agree_on == "label":
             question = replace(question, fault=SILENCE, properties=())
@@ -53,6 +55,9 @@ def test_every_engine_gives_the_same_verdicts_and_lengths() -> None:
                 counted = unreduced.states, unreduced.transitions
                 assert (found.states, found.transitions) == counted
         violated |= {result.name for result in unreduced.results if result.run is not None}
+        compared += 1
+        if compared == len(seeds):
+            break
     assert len(violated) > len(PROPERTIES) / 2
 
 

@@ -16,6 +16,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from poqi_checker.answer import answer
+from poqi_checker.budget import Limits
 from poqi_checker.instance import Pattern, QuestionError, parse_patterns
 from poqi_checker.poqi_protocol.analyses import outcomes
 from poqi_checker.poqi_protocol.analyses.worst_case import (
@@ -106,7 +107,7 @@ def test_in_a_conflict_the_core_decides_what_a_faulty_node_has_proposed() -> Non
         predictions=parse_patterns("?ABC,?AAA"),
         properties=(property_named("decided-validity"),),
     )
-    result = answer(question).results[0]
+    result = answer(question, Limits(shortest_work=0)).results[0]
     assert result.verdict.value == "violated"
 
 
