@@ -8,6 +8,7 @@ from collections import defaultdict
 from random import Random
 from textwrap import dedent
 
+import numpy as np
 import pytest
 
 from poqi import Process, Protocol, Rebuilt, timer
@@ -188,6 +189,109 @@ def test_a_library_that_empties_its_argument_loses_nothing(by_name: bool) -> Non
         "lost": "holds",
         "full": "violated",
     }
+
+
+SHARING = """
+from functools import partial
+from poqi import Process, Protocol, Rebuilt, timer
+class Token: pass
+class Box:
+    def __init__(self): self.held, self.known = [], set()
+    def put(self, one): self.held.append(one)
+    def fetch(self, function): self.put(function())
+    def drop(self, one): self.held = [it for it in self.held if it != one]
+    def drop_same(self, one): self.held = [it for it in self.held if it is not one]
+    def note(self, one): self.known ^= {{one}}
+    def grow(self): self.held[0].append(1)
+    def size(self):
+        return len(self.known) + sum(1 + (type(it) is list and len(it)) for it in self.held)
+class Node(Process):
+    def start(self):
+        self.steps, self.own, self.box, self.other = 0, [], {make}, {make}
+        {first}
+    def handles(self): pass
+    @timer
+    def goes_on(self):
+        if self.steps == 1:
+            {later}
+        self.steps = min(self.steps + 1, 3)
+def total(node): return node.box.size() + len(node.own)
+sizes = {{str(it): lambda all, it=it: all[0].steps == 3 and total(all[0]) == it for it in range(4)}}
+protocol = Protocol([Node], never=sizes)
+"""
+
+EQUAL_ARGUMENTS = (
+    ("self.box.put(self.handles)", "self.box.drop(self.handles)"),
+    ("self.box.put(self.handles)", "self.box.drop_same(self.handles)"),
+    ("self.box.put(self.handles)", "self.box.drop(self.box.held[0])"),
+    ("self.box.put(self.handles)", "self.own += [1] * (self.handles in self.box.held)"),
+    ("self.box.note(self.handles)", "self.box.note(self.handles)"),
+    ("self.box.put(total)", "self.box.drop_same(total)"),
+    ("self.f = lambda: self.steps; self.box.put(self.f)", "self.box.drop(self.f)"),
+    ("self.f = partial(self.send, 0); self.box.put(self.f)", "self.box.drop_same(self.f)"),
+    ("self.box.put(lambda: self.steps)", "self.box.drop(lambda: self.steps)"),
+    ("one = Token(); self.box.put(one); self.box.drop(one)", "pass"),
+    ("self.box.put(Token()); self.box.put(Token())", "self.box.drop(self.box.held[1])"),
+    ("self.box.put(self.own)", "self.box.drop_same(self.own)"),
+    ("self.box.put(self.own)", "self.own = [1]"),
+    ("self.box.put([]); self.box.put(self.own)", "self.box.grow()"),
+)
+SHARED_OBJECTS = (
+    ("self.box.put(self.own)", "self.own.append(1)"),
+    ("self.box.put(self.own)", "self.own.append(1); self.own = []"),
+    ("self.box.put(self.own)", "self.box.grow()"),
+    ("self.box.fetch(lambda: self.own)", "self.own.append(1)"),
+    ("self.own = self.box.held", "self.box.put(1)"),
+    ("one = []; self.box.put(one); self.other.put(one)", "self.other.grow()"),
+    ("self.token = Token(); self.box.put(self.token)", "self.box.drop(self.token)"),
+    ("one = Token(); self.box.put((one,)); self.box.drop((one,))", "pass"),
+)
+
+
+@pytest.mark.parametrize(
+    ("first", "later"),
+    [
+        pytest.param(*pair, marks=slow if number % 7 else ())
+        for number, pair in enumerate(EQUAL_ARGUMENTS + SHARED_OBJECTS)
+    ],
+)
+def test_equal_arguments_stay_equal_and_a_shared_object_is_refused(first, later) -> None:
+    def defined(make: str) -> dict:
+        names = {"__name__": "adapter"}
+        exec(SHARING.format(make=make, first=first, later=later), names)
+        return names
+
+    names = defined("Box()")
+    node = names["Node"]()
+    node.start()
+    for _ in range(3):
+        node.goes_on()
+    expected = {str(it): "violated" if it == names["total"](node) else "holds" for it in range(4)}
+    assert verdicts(names["protocol"].check("full")) == expected
+    found = defined("Rebuilt(Box)")["protocol"].check("full")
+    if (first, later) in EQUAL_ARGUMENTS:
+        assert verdicts(found) == expected
+    else:
+        assert all(it in (expected[name], "undetermined") for name, it in verdicts(found).items())
+        assert any(note.startswith("a process shares") for note in found.notes)
+
+
+def test_a_compiled_function_can_be_the_maker() -> None:
+    class Node(Process):
+        def start(self):
+            self.random, self.waits = Rebuilt(np.random.default_rng, 1), []
+
+        @timer
+        def backs_off(self):
+            if len(self.waits) < 2:
+                self.waits.append(int(self.random.integers(1000)))
+
+    random = np.random.default_rng(1)
+    waits = [random.integers(1000), random.integers(1000)]
+    found = Protocol(
+        [Node], never={"others": lambda all: all[0].waits != waits[: len(all[0].waits)]}
+    )
+    assert verdicts(found.check()) == {"others": "holds"}
 
 
 class Counts:

@@ -25,6 +25,7 @@ from poqi_checker.actors.processes.freeze import (
     outline,
 )
 from poqi_checker.actors.processes.frozen import PLAIN, Outside
+from poqi_checker.actors.processes.rebuilt import note_shared_parts
 from poqi_checker.system import ModelError
 from poqi_common.words import joined
 from poqi_traces.custom.fields import as_in_source, fields_of, once_per_class
@@ -74,7 +75,7 @@ def frozen_attributes(
                     _hide(values[index], rest, name, process, hidden)
                 else:
                     values[index] = Outside(name, process, values[index], is_of_process=True)
-        return freeze_together(values, in_order, owner)
+        return freeze_together(values, in_order, owner, note_shared_parts)
     except UncopyableError as error:
         places = _places(zip(names, values, strict=True), error.objects, owner)
         advice = _advice(

@@ -185,6 +185,9 @@ Instances of C classes can hold data outside their attributes, and a copy would 
 _Reduced: TypeAlias = tuple[AnyCall, tuple[object, ...], *tuple[object, ...]]
 """What ``__reduce_ex__`` returns: a function, its arguments, and perhaps a state and more."""
 
+Preparation: TypeAlias = Callable[[Sequence[object], object, Mapping[int, object]], bool]
+"""A function of some values, their owner and their mutable objects; True if it has changed one."""
+
 _Freezer: TypeAlias = Callable[[object, "_Freezing"], Hashable]
 
 
@@ -218,6 +221,7 @@ class _Freezing:
     in_order = reads_order = True
     shared: frozenset[int] = frozenset()
     sets: frozenset[int] = frozenset()
+    _entered: frozenset[int] = frozenset()
     refused: tuple[object, ...] = ()
     foreign: tuple[object, ...] = ()
     constants: tuple[Outside, ...] = ()
@@ -246,6 +250,17 @@ class _Freezing:
             return Link(key)
         self.met[key] = value
         return freezer(value, self)
+
+    def function(self, value: object, freezer: _Freezer) -> Hashable:
+        """Return the copy of a closure or a partial, which equals only itself.
+
+        It cannot be built before its parts, so within these it is copied once more.
+        """
+        outer = self._entered
+        self._entered |= {id(value)}
+        frozen = freezer(value, self) if id(value) in outer else self.mutable(value, freezer)
+        self._entered = outer
+        return frozen
 
     def freeze_all(self, values: Iterable[object]) -> list[Hashable]:
         return [it if type(it) in PLAIN or id(it) in STEADY else self.freeze(it) for it in values]
@@ -390,13 +405,17 @@ class _Sharing(_Freezing):
 
 
 def freeze_together(
-    values: Sequence[object], in_order: Sequence[bool] = (), owner: object = None
+    values: Sequence[object],
+    in_order: Sequence[bool] = (),
+    owner: object = None,
+    prepare: Preparation | None = None,
 ) -> list[Hashable]:
     """Return immutable copies of several values, preserving aliasing among them.
 
     :func:`.thaw` converts the copies back.  Dictionaries keep the order of their keys, except in
     those values for which ``in_order`` has False.  If objects are shared, all keep it if any does.
     ``owner`` is the process whose attributes the values are; they may refer to it.
+    ``prepare`` can change the objects before they are frozen.
 
     Raises:
         UncopyableError: an object cannot be copied.
@@ -408,9 +427,11 @@ def freeze_together(
         for value, first.in_order in zip(values, in_order or repeat(True), strict=False):
             found.append(value if type(value) in PLAIN else first.freeze(value))
         if len(_rebound) > rebound:  # An earlier closure may have such a variable, too.
-            return freeze_together(values, in_order, owner)
+            return freeze_together(values, in_order, owner, prepare)
         if first.refused:
             raise UncopyableError(first.refused)
+        if prepare is not None and prepare(values, owner, first.met):
+            return freeze_together(values, in_order, owner)
         if first.constants:
             _check_constants(first.constants)
         if first.shared:
@@ -636,6 +657,10 @@ def _freeze_dict(value: dict[Hashable, object], freezing: _Freezing) -> Hashable
 
 
 def _freeze_partial(value: partial[object], freezing: _Freezing) -> Hashable:
+    return freezing.function(value, cast("_Freezer", _freeze_arguments))
+
+
+def _freeze_arguments(value: partial[object], freezing: _Freezing) -> Hashable:
     return Frozen(type(value), (), freezing.freeze((value.func, value.args, value.keywords)))
 
 
@@ -660,6 +685,12 @@ def _freeze_function(value: FunctionType, freezing: _Freezing) -> Hashable:
     # ``functools.wraps`` gives a function the name of another one, but not its code.
     if "<locals>" not in value.__code__.co_qualname or _is_found_by_name(value):
         return value
+    if value.__closure__:
+        return freezing.function(value, cast("_Freezer", _freeze_nested))
+    return _freeze_nested(value, freezing)
+
+
+def _freeze_nested(value: FunctionType, freezing: _Freezing) -> Hashable:
     defaults = value.__defaults__, value.__kwdefaults__
     frozen: object = freezing.freeze(defaults)
     if not value.__closure__ and frozen is defaults:
@@ -801,6 +832,8 @@ def _freezer_of_object(kind: type) -> tuple[object, bool]:
     parameters = vars(kind).get("__dataclass_params__")
     if parameters is not None and parameters.frozen and kind.__hash__ is not None:
         return _freeze_constant_record, False
+    if kind.__flags__ & _ONLY_IN_C and "__call__" in vars(kind) and "__name__" in vars(kind):
+        return _keep_unseen, False  # A compiled function, such as one of Cython.
     if all(one.__flags__ & _IN_PYTHON or one is SimpleNamespace for one in kind.__mro__[:-1]):
         is_known = kind.__module__.partition(".")[0] in stdlib_module_names
         # Hashable objects of the standard library, such as fractions and paths, count as immutable.

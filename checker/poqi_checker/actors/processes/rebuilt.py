@@ -3,28 +3,37 @@
 A *part* is an object that the library's object shares with its process: a result, a field or an
 argument.  A part that Python cannot look into is wrapped, so that its calls are kept, too.  Any
 other part is *lent* as it is, and a change of it is a blind spot (:mod:`.blind_spots`).
+
+A process can keep a lent part beyond its step.  The rebuilt object then has a *twin* of it, which
+does as well until either is changed, unless the part equals only itself.
 """
 
 import weakref
-from collections.abc import Hashable, Iterable, Iterator
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from functools import partial
 from inspect import getattr_static
 from itertools import groupby
 from operator import attrgetter
-from types import CoroutineType, GeneratorType, MemberDescriptorType
+from types import CellType, CoroutineType, FunctionType, GeneratorType, MemberDescriptorType
 from typing import NamedTuple, Self, cast
 
 from poqi_checker.actors.processes.blind_spots import note_blind_spot
 from poqi_checker.actors.processes.discarded import OPEN_FILES, discard, expect_garbage
-from poqi_checker.actors.processes.freeze import UncopyableError, freeze, hides_state
+from poqi_checker.actors.processes.freeze import (
+    Strict,
+    UncopyableError,
+    freeze,
+    hides_state,
+    outline,
+)
 from poqi_checker.actors.processes.frozen import PLAIN
 from poqi_checker.actors.processes.snapshot import LiveContents, snapshot
 from poqi_checker.actors.processes.text import value_as_text
 from poqi_checker.actors.processes.thaw import AnyCall, thaw
 from poqi_checker.system import ModelError
-from poqi_traces.custom.fields import once_per_class
+from poqi_traces.custom.fields import equals_only_itself, once_per_class
 
 _MAKE, _GET, _SET, _DELETE = "", "__getattribute__", "__setattr__", "__delattr__"
 _BUILT_IN: dict[str, object] = {_GET: getattr, _SET: setattr, _DELETE: delattr}
@@ -78,6 +87,18 @@ class _Target(NamedTuple):
     number: int
 
 
+class _Inside(NamedTuple):
+    """Stands for a part that the object has already, so that a rebuilt one finds its own.
+
+    Attributes:
+        content: a copy of it.
+        rank: how many parts with the same content come before it.
+    """
+
+    content: object
+    rank: int
+
+
 class _Call(NamedTuple):
     """A call of the object, or of a wrapped part.
 
@@ -111,6 +132,36 @@ def _copied(value: object) -> object:
     if not _IS_OBSERVING.get():
         note_blind_spot(note)
     raise ModelError(note)
+
+
+def _is_like(part: object, other: object) -> bool:
+    try:
+        return type(part) is type(other) and Strict(freeze(part)) == Strict(freeze(other))
+    except UncopyableError:
+        return False
+
+
+def _has_identity(part: object) -> bool:
+    """Return whether no copy equals a part; what a function holds is a part of its own."""
+    return equals_only_itself(type(part)) and not isinstance(
+        part, FunctionType | partial | CellType
+    )
+
+
+class _Function(partial[object]):
+    """What the library gets for a function of the process; it compares as that function does."""
+
+    instance: "_Instance"
+    number: int
+    hash: int
+
+    def __eq__(self, other: object) -> bool:
+        if isinstance(other, _Function):
+            return self is other or self == other.instance.function(other.number)
+        return bool(self.instance.function(self.number) == other)
+
+    def __hash__(self) -> int:
+        return self.hash
 
 
 class Rebuilt:
@@ -213,13 +264,18 @@ class _Instance:
     Attributes:
         objects: the targets of calls.
         replay: the calls that are left while the objects are rebuilt, and otherwise None.
+        passed: the arguments and results of callbacks, which the library may keep later.
+        twins: the ``id`` of each part that the process has kept from earlier steps -> its twin.
     """
 
     def __init__(self, history: "_History") -> None:
         self.objects: list[object] = []
         self.replay: Iterator[_Call | _Answer] | None = None
         self._history, self._maker = weakref.ref(history), history.maker
-        self._lent: list[object] = []
+        self.passed: list[object] = []
+        self.twins: dict[int, object] = {}
+        self.lent: list[object] = []
+        self._functions: dict[int, _Function] = {}
         self._content_of_lent: Hashable = None
         expect_garbage()
         OPEN_FILES.limit()
@@ -228,7 +284,10 @@ class _Instance:
     def _end(self) -> None:
         self.check_lent()
         self._content_of_lent = None
-        discard(self._lent)
+        self.twins.clear()
+        self._functions.clear()
+        discard(self.passed)
+        discard(self.lent)
         discard(self.objects)
 
     def snapshot(self) -> LiveContents:
@@ -245,19 +304,51 @@ class _Instance:
     def lend(self, values: Iterable[object], whole: LiveContents | None = None) -> None:
         """Note the parts that the process has now: those in ``values``, and the earlier ones."""
         shared = [it for it in values if type(it) not in PLAIN and self.number_of(it) is None]
-        if (shared or self._lent) and not _IS_OBSERVING.get():
-            parts = {id(one): one for one in self._lent} | {**snapshot(shared, self).parts}
+        if (shared or self.lent) and not _IS_OBSERVING.get():
+            parts = {id(one): one for one in self.lent} | {**snapshot(shared, self).parts}
             inside = (whole or self.snapshot()).parts if parts else {}
-            self._lent = [one for key, one in parts.items() if key in inside]
-            self._content_of_lent = snapshot(self._lent, self).content
+            self.lent = [one for key, one in parts.items() if key in inside]
+            self._content_of_lent = snapshot(self.lent, self).content
 
     def check_lent(self) -> None:
         """Note a blind spot if the process has changed a part since :meth:`lend`."""
-        if self._lent and snapshot(self._lent, self).content != self._content_of_lent:
+        if self.lent and snapshot(self.lent, self).content != self._content_of_lent:
             note_blind_spot(
                 f"a method changes a part of Rebuilt({self._maker}) directly, which is lost when "
                 "the object is rebuilt; give Rebuilt a class with a method that makes the change"
             )
+
+    def place_of(self, part: object, whole: LiveContents) -> _Inside:
+        alike = [id(one) for one in whole.parts.values() if _is_like(one, part)]
+        return _Inside(_copied(part), alike.index(id(part)))
+
+    def part_at(self, place: _Inside) -> object:
+        alike = [one for one in self.snapshot().parts.values() if _is_like(one, place.content)]
+        if place.rank < len(alike):
+            return alike[place.rank]
+        self.note_shared(place.content)
+        return _copied(place.content)
+
+    def note_shared(self, part: object) -> None:
+        if not _IS_OBSERVING.get():
+            note_blind_spot(_shared_as_text(self._maker, part))
+
+    def function(self, number: int) -> object:
+        """Return a function of the process; a discarded object has none that equals another."""
+        history = self._history()
+        return object() if history is None else history.functions[number]
+
+    def stand_in(self, number: int) -> _Function:
+        """Return the one object that stands for a function of the process."""
+        if number not in self._functions:
+            made = self._functions[number] = _Function(self.call_back, number)
+            function = self.function(number)
+            made.instance, made.number = self, number
+            made.hash = hash(function) if isinstance(function, Hashable) else 0
+        return self._functions[number]
+
+    def forget_functions(self, first: int) -> None:
+        self._functions = {number: it for number, it in self._functions.items() if number < first}
 
     def call_back(self, number: int, /, *arguments: object, **named: object) -> object:
         history = self._history()
@@ -268,8 +359,10 @@ class _Instance:
 class _History:
     """The calls that a :class:`Rebuilt` has had, and the functions among their arguments."""
 
-    __slots__ = ("__weakref__", "_instance", "calls", "functions", "make")
+    __slots__ = ("__weakref__", "_instance", "_shared", "calls", "functions", "make")
     _not_fields = ("_instance",)
+    _shared: tuple[tuple[object, _Inside], ...]
+    """Each part that the process keeps, with the place of its twin; not set if there is none."""
 
     def __init__(self, make: AnyCall) -> None:
         self.make = make
@@ -297,7 +390,57 @@ class _History:
             self._instance.replay = calls = iter(self.calls)
             self._repeat(calls)
             self._instance.replay = None
+            self._instance.twins = {
+                id(it): self._instance.part_at(at) for it, at in self._kept_parts
+            }
+        self._check_twins()
         return self._instance
+
+    @property
+    def _kept_parts(self) -> Sequence[tuple[object, _Inside]]:
+        return getattr(self, "_shared", ())
+
+    def _check_twins(self) -> None:
+        """Note a blind spot if a part that the process has kept, or its twin, has changed."""
+        instance = getattr(self, "_instance", None)
+        for part, place in () if _IS_OBSERVING.get() else self._kept_parts:
+            twin = part if instance is None else instance.twins.get(id(part))
+            if twin is not None and not all(_is_like(it, place.content) for it in (part, twin)):
+                note_blind_spot(_shared_as_text(self.maker, part))
+
+    @property
+    def has_lent(self) -> bool:
+        return bool(self._kept_parts or (hasattr(self, "_instance") and self._instance.lent))
+
+    def release(self) -> dict[int, tuple[object, _Inside | None]]:
+        """Forget which parts the process keeps; return those that it may, by ``id``."""
+        self._check_twins()
+        parts: dict[int, tuple[object, _Inside | None]] = {id(it[0]): it for it in self._kept_parts}
+        if parts:
+            del self._shared
+        if hasattr(self, "_instance"):
+            kept = [it for it, _ in parts.values() if id(it) in self._instance.twins]
+            return {id(it): (it, None) for it in (*kept, *self._instance.lent)}
+        return parts
+
+    def share(self, parts: Iterable[tuple[object, _Inside | None]]) -> None:
+        """Remember the parts that the process keeps, and where the object has them."""
+        shared, whole = list[tuple[object, _Inside]](), None
+        for part, place in parts:
+            if place is None:
+                instance = self._instance
+                twin, whole = instance.twins.get(id(part), part), whole or instance.snapshot()
+                if id(twin) not in whole.parts or isinstance(
+                    part, FunctionType | partial | CellType
+                ):
+                    continue
+                if _has_identity(part):
+                    instance.note_shared(part)
+                    continue
+                place = instance.place_of(twin, whole)
+            shared.append((part, place))
+        if shared:
+            self._shared = tuple(shared)
 
     def _repeat(self, calls: Iterator[_Call | _Answer]) -> _Answer | None:
         """Repeat ``calls`` up to the next answer of a callback, and return that."""
@@ -305,8 +448,8 @@ class _History:
             if isinstance(one, _Answer):
                 return one
             with suppress(Exception):  # The process has dealt with the error the first time.
-                arguments = [self._given(it, _copied(it)) for it in one.arguments]
-                named = {name: self._given(it, _copied(it)) for name, it in one.keywords}
+                arguments = list(map(self._given_again, one.arguments))
+                named = {name: self._given_again(it) for name, it in one.keywords}
                 self._apply(one, arguments, named)
         return None
 
@@ -334,8 +477,10 @@ class _History:
         instance, result = self.instance(), None
         instance.check_lent()
         kept, before = (self.calls, self.functions), instance.snapshot()
-        keywords = tuple((name, self._kept(value)) for name, value in named.items())
-        call = _Call(target, method, tuple(map(self._kept, arguments)), keywords)
+        arguments = tuple(instance.twins.get(id(it), it) for it in arguments)
+        named = {name: instance.twins.get(id(it), it) for name, it in named.items()}
+        keywords = tuple((name, self._kept(value, before)) for name, value in named.items())
+        call = _Call(target, method, tuple(self._kept(it, before) for it in arguments), keywords)
         self.calls += (call,)
         try:
             result = self._apply(
@@ -348,30 +493,58 @@ class _History:
             after = instance.snapshot()
             # Otherwise each question, and each repeated message, would make another state.
             is_seen = before.is_complete or (method == _GET and before.content is not None)
+            given = [it for it in (*arguments, *named.values()) if not _is_function(it)]
+            given = [it for it in given if self._target_of(it) is None]
             if is_seen and before.content == after.content:
                 self.calls, self.functions = kept
-            given = [it for it in (*arguments, *named.values()) if not _is_function(it)]
-            instance.lend([result, *(it for it in given if self._target_of(it) is None)], after)
+                instance.forget_functions(len(self.functions))
+            else:
+                self._check_copies(given, before)
+            instance.lend([result, *given, *instance.passed], after)
+
+    def _check_copies(self, arguments: Iterable[object], whole: LiveContents) -> None:
+        """Note a blind spot if copies of the arguments of a call would make two objects of one."""
+        instance, known = self._instance, set(whole.parts)
+        for argument in arguments:
+            if type(argument) not in PLAIN and id(argument) not in whole.parts:
+                parts = snapshot([argument], instance).parts
+                for part in filter(_has_identity, map(parts.get, known.intersection(parts))):
+                    instance.note_shared(part)
+                known.update(parts)
 
     def _target_of(self, value: object) -> int | None:
         if isinstance(value, Rebuilt) and value._poqi_history is self:
             return value._poqi_target
         return value.target if isinstance(value, _Resumable) and value.history is self else None
 
-    def _kept(self, argument: object) -> object:
-        """Return an argument as the history keeps it."""
+    def _kept(self, argument: object, whole: LiveContents) -> object:
+        """Return an argument as the history keeps it; ``whole`` is what the objects hold."""
         if (target := self._target_of(argument)) is not None:
             return _Target(target)
         if not _is_function(argument):
-            return _copied(argument)
+            copied = _copied(argument)
+            return (
+                self._instance.place_of(argument, whole) if id(argument) in whole.parts else copied
+            )
+        if isinstance(argument, _Function) and argument.instance is self._instance:
+            return _Callback(argument.number)
+        for number, function in enumerate(self.functions):
+            if function is argument:
+                return _Callback(number)
         self.functions += (cast("AnyCall", argument),)
         return _Callback(len(self.functions) - 1)
 
     def _given(self, kept: object, argument: object) -> object:
         """Return an argument as the library gets it."""
         if isinstance(kept, _Callback):
-            return partial(self._instance.call_back, kept.number)
+            return self._instance.stand_in(kept.number)
         return self._instance.objects[kept.number] if isinstance(kept, _Target) else argument
+
+    def _given_again(self, kept: object) -> object:
+        """Return an argument as the library gets it while it is rebuilt."""
+        if isinstance(kept, _Inside):
+            return self._instance.part_at(kept)
+        return self._given(kept, _copied(kept))
 
     def _apply(self, call: _Call, arguments: list[object], named: dict[str, object]) -> object:
         instance = self._instance
@@ -420,7 +593,42 @@ class _History:
         finally:
             instance.check_lent()
         self.calls += (_Answer(_copied(result)),)
+        instance.passed += [
+            it for it in (*arguments, *named.values(), result) if type(it) not in PLAIN
+        ]
         return result
+
+
+def note_shared_parts(values: Sequence[object], owner: object, met: Mapping[int, object]) -> bool:
+    """Let each :class:`Rebuilt` among the attributes of a process note which parts these keep.
+
+    ``met`` has their mutable objects by ``id``.  Return whether a history may have changed.
+    """
+    if _History not in map(type, met.values()):
+        return False
+    histories = [one for one in met.values() if type(one) is _History and one.has_lent]
+    if not histories:
+        return False
+    lent = [one.release() for one in histories]
+    held = outline(values, owner).met
+    for history, parts in zip(histories, lent, strict=True):
+        # Two objects can share a part that the process has not kept.
+        elsewhere = {key for other in lent if other is not parts for key in other}
+        history.share(part for key, part in parts.items() if key in held or key in elsewhere)
+    return True
+
+
+def _shared_as_text(maker: str, part: object) -> str:
+    name = type(part).__name__
+    if _has_identity(part):
+        return (
+            f"a process shares an object of the class {name} with Rebuilt({maker}), which gets "
+            "another one when it is rebuilt; let them share a number or a name instead"
+        )
+    return (
+        f"a process shares a {name} with Rebuilt({maker}), and one of them changes it, which the "
+        "other does not see once the object is rebuilt; let only one keep it, or hand over a copy"
+    )
 
 
 def _is_function(value: object) -> bool:
@@ -430,6 +638,8 @@ def _is_function(value: object) -> bool:
 
 def _call_as_text(call: _Call) -> str:
     def text(value: object) -> str:
+        if type(value) is _Inside:
+            return value_as_text(value.content)
         if type(value) is _Target:
             return f"#{value.number}"
         return "..." if type(value) is _Callback else value_as_text(value)

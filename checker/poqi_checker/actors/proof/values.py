@@ -8,6 +8,7 @@ from poqi_checker.actors.processes.freeze import StrictNumbering, UncopyableErro
 from poqi_checker.actors.processes.frozen import has_shared
 from poqi_checker.actors.processes.order import Shuffle
 from poqi_checker.actors.processes.process import Packet
+from poqi_checker.actors.processes.rebuilt import note_shared_parts
 from poqi_checker.actors.processes.thaw import thaw
 from poqi_checker.budget import count_work
 from poqi_core.interning import Numbering
@@ -58,7 +59,7 @@ class Values:
         new = [one for one in objects if id(one) not in by_id]
         numbers = dict[int, int]()
         try:
-            copies = freeze_together(new) if new else []
+            copies = freeze_together(new, prepare=note_shared_parts) if new else []
         except UncopyableError:
             raise NoProofError from None
         for one, frozen in zip(new, copies, strict=True):
