@@ -9,7 +9,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import nullcontext, redirect_stdout
-from dataclasses import replace
+from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
 
@@ -132,12 +132,13 @@ def _report(findings: Findings, seconds: float, name: str, engine: str) -> Check
         scope,
         (*findings.notes, *advice_on_speed(engine, seconds)),
         verdicts={result.name: _verdict(result) for result in results},
-        fields={"results": list(map(_fields, results))},
+        fields={"results": list(map(_fields, results)), "coverage": _coverage_fields(findings)},
         counterexample=trace,
     )
     shows_run = trace is not None and trace.violated is not None
     violating = {one.violated: one for one in traces if one.violated is not None}
     table = _table_of_scope(findings)
+    report = replace(report, remarks=[*report.remarks, *findings.coverage_as_text])
     return replace(report, scope_table=table, shows_run=shows_run, counterexamples=violating)
 
 
@@ -158,6 +159,15 @@ def _fields(result: ModelResult) -> dict[str, object]:
         "steps": None if result.run is None else len(result.run.steps),
         "run": None if result.run is None else run_as_json(result.run),
     }
+
+
+def _coverage_fields(findings: Findings) -> dict[str, object] | None:
+    """Return the JSON fields of what a check has covered."""
+    if findings.coverage is None:
+        return None
+    unreached = findings.coverage.unreached
+    lines = None if unreached is None else [one._asdict() for one in unreached]
+    return {**asdict(findings.coverage), "unreached": lines}
 
 
 def _verdict(result: ModelResult) -> str:

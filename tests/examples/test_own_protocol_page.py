@@ -33,4 +33,4 @@ def test_the_commands_of_the_page_print_what_it_shows(tmp_path: Path) -> None:
             pattern = ".*".join(map(re.escape, re.split(r"^\.\.\.\n", block, flags=re.M)))
             assert re.fullmatch(pattern, printed, re.S), printed
             outputs += 1
-    assert outputs == 5
+    assert outputs == 6

@@ -16,7 +16,7 @@ from poqi_checker.actors.effort.repetition import Repetition
 from poqi_checker.actors.effort.sweep import Sweep
 from poqi_checker.actors.effort.turns import CheckTurns
 from poqi_checker.actors.fuzzing.fuzzer import Target
-from poqi_checker.actors.fuzzing.series import CheckRuns, SimulatedRuns
+from poqi_checker.actors.fuzzing.series import CheckRuns, DrawnRun, SimulatedRuns
 from poqi_checker.actors.network.byzantine import Lies, LiesWithNumbers, LiesWithWords
 from poqi_checker.actors.network.channels import CAPACITY, chosen_network
 from poqi_checker.actors.network.words import SingleValues, texts_in
@@ -42,6 +42,7 @@ from poqi_checker.actors.processes.lint import (
     waiting_timers,
 )
 from poqi_checker.actors.processes.literals import Reader, UnreadableError
+from poqi_checker.actors.processes.probes import Probes
 from poqi_checker.actors.processes.process import Process, is_timeout, timer_methods
 from poqi_checker.actors.processes.variables import Reachable, add_constants
 from poqi_checker.actors.properties.history import Histories, history_rule
@@ -49,10 +50,12 @@ from poqi_checker.actors.properties.refinement import Abstraction, abstraction_o
 from poqi_checker.actors.properties.safety import Condition, Conditions, Kind
 from poqi_checker.actors.regression import Fate, Follower, with_fields_swapped
 from poqi_checker.actors.runs.calls import RepeatableRun
+from poqi_checker.actors.runs.coverage import Coverage
 from poqi_checker.actors.runs.reachability import reversed_result
 from poqi_checker.actors.runs.replay import replayed
 from poqi_checker.actors.runs.result import (
     LEAVES_BOUNDS,
+    NOT_COPIED,
     NOT_REPEATED,
     Findings,
     ModelResult,
@@ -380,12 +383,18 @@ class Protocol(Runnable, Generic[Kind]):
         def with_whole() -> Sweep[Kind]:
             return Sweep(self._runs(tested, Lies(assembles=False)), engine, budget)
 
-        random = CheckRuns(self._apart()._target())
+        probes = Probes(kinds, restarts=bool(self.crashes and self._restarts))
+        random = CheckRuns(self._apart()._target(), probes)
         asynchronous = None
         if self._network.is_synchronous:
             turns = self._apart()._asynchronous_turns
             asynchronous = AsynchronousCheck(partial(turns, engine), self.properties, budget)
-        with self._repetition() as repetition, method_timeout(), self._saving(save) as folder:
+        with (
+            self._repetition() as repetition,
+            method_timeout(),
+            self._saving(save) as folder,
+            probes.in_place(),
+        ):
             sweep = Sweep(self._runs(tested), engine, budget, folder)
             whole = with_whole if self._lies_asked == "auto" else None
             found = CheckTurns(sweep, whole, random, budget, asynchronous).findings()
@@ -411,9 +420,11 @@ class Protocol(Runnable, Generic[Kind]):
                 results.append(one)
             else:
                 results.append(self._with_doubt(one, None if save else tested))
+        is_resumed = folder is not None and folder.is_resumed
         return replace(
             found,
             results=tuple(results),
+            coverage=self._coverage(found, sweep, random.last, None if is_resumed else probes),
             notes=(
                 *(() if folder is None else dict.fromkeys(folder.notes)),
                 *self._remarks(found.results),
@@ -423,6 +434,35 @@ class Protocol(Runnable, Generic[Kind]):
             ),
             scope=scope.sentence,
             scope_rows=scope.rows,
+        )
+
+    def _coverage(
+        self, found: Findings, sweep: Sweep[Kind], random: DrawnRun, probes: Probes | None
+    ) -> Coverage | None:
+        """Return what a check has covered; ``probes`` is None if they have missed a part of it."""
+        if any(one.reason in (NOT_REPEATED, NOT_COPIED) for one in found.results):
+            return None
+        verdicts = {one.verdict for one in found.results}
+        is_finished = found.finished == found.instances
+        # A search ends once each property has its run, whatever else can happen.
+        has_seen_all = found.complete and (Verdict.HOLDS in verdicts or not verdicts)
+        unreached = None
+        if probes is not None and (has_seen_all or Verdict.UNDETERMINED in verdicts):
+            unreached = probes.unreached(random.probes)
+        return Coverage(
+            choices=found.instances,
+            settled=tuple(
+                runs.faults_in_words or "no faults"
+                for runs in (sweep.choices if is_finished else sweep.settled)
+            ),
+            depth=None if is_finished or not found.covered else found.covered - 1,
+            has_all_lies=found.complete or not self.liars,
+            random_runs=random.number,
+            # The name of a message has a blank, and comes first: an ignored one is a likely slip.
+            idle_handlers=tuple(
+                sorted(random.handlers - random.effective, key=lambda it: (" " not in it, it))
+            ),
+            unreached=unreached,
         )
 
     def _asynchronous_turns(

@@ -81,6 +81,8 @@ class Sweep(RacingMethod, Generic[Kind]):
         self._queue = deque(choices)
         self._round: _Round[Kind] | None = None
         self._parts: dict[ProtocolRuns[Kind], Findings] = {}
+        self._covered = dict.fromkeys(choices, 0)
+        """For each choice: how far its best search got, with the lies that were known then."""
         self._checkpoints: dict[ProtocolRuns[Kind], SearchStore] = {}
         self._known: dict[ProtocolRuns[Kind], int] = {}
         """For each finished search: the number of messages that its liars could use."""
@@ -109,6 +111,7 @@ class Sweep(RacingMethod, Generic[Kind]):
         part = self._parts[present.runs] = present.runs.check(
             self._engine, budget, checkpoint, ends=min(ends, began + present.work)
         )
+        self._covered[present.runs] = max(self._covered[present.runs], part.covered)
         present.work -= budget.work.done - began
         if present.runs.is_waiting and present.work >= 0:
             return Paused()
@@ -179,7 +182,7 @@ class Sweep(RacingMethod, Generic[Kind]):
         results = tuple(one for one in results if one.run is not None or not self._parts)
         violations = Findings(results, 0, 0, 0, True, 0, None)
         found = merged([*self._parts.values(), violations])
-        covered = min((part.covered for part in self._parts.values()), default=0)
+        covered = min(self._covered[runs] for runs in left or self.choices)
         if left or budget.exhausted is not None:
             found = found.without_proofs()
         elif self.lies.is_cut:
@@ -192,6 +195,12 @@ class Sweep(RacingMethod, Generic[Kind]):
             instances=len(self.choices),
             finished=len(self.choices) - len(left),
         )
+
+    @property
+    def settled(self) -> list[ProtocolRuns[Kind]]:
+        """The choices that are searched with all lies that are known."""
+        left = set(self._left)
+        return [runs for runs in self.choices if runs not in left]
 
     def _doubtful_remarks(self) -> set[str]:
         """Return the remarks, such as on an idle timer, that some choice without liars lacks."""

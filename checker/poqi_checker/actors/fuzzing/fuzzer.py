@@ -5,7 +5,7 @@ A run begins in an initial state or continues a kept run (:mod:`.corpus`), and g
 """
 
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from itertools import islice
 from random import Random
 from textwrap import shorten
@@ -15,7 +15,7 @@ from poqi_checker.actors.fuzzing.corpus import Corpus, KeptRun
 from poqi_checker.actors.fuzzing.counterexample import replayed, shrunk, without_idle_faults
 from poqi_checker.actors.fuzzing.handlers import Handlers
 from poqi_checker.actors.fuzzing.liars import Liars
-from poqi_checker.actors.fuzzing.messages import LieOrigin
+from poqi_checker.actors.fuzzing.messages import LieOrigin, RunMessage
 from poqi_checker.actors.fuzzing.schedule import Schedule
 from poqi_checker.actors.fuzzing.world import RandomStep, RunRules, World
 from poqi_checker.actors.processes.faults import Faults
@@ -83,6 +83,7 @@ class Fuzzer:
         self._corpus = Corpus(self._random)
         self._happened: Counter[RandomStep] = Counter()
         self._errors: dict[str, None] = {}
+        self._reported: tuple[int, int] | None = None
         most = len(target.choices[0].lying)
         self._worst = [faults for faults in target.choices if len(faults.lying) == most]
         self.runs = 0
@@ -172,18 +173,40 @@ class Fuzzer:
 
     def handled(self) -> Counter[str]:
         """Return how often each timer and each kind of message had an effect; 0 if it never had."""
-        handlers, named = self.handlers, Counter[str]()
-        for process, timers in enumerate(handlers.timers):
-            named.update({self._handler(process, timer.event(process)): 0 for timer in timers})
-        for to, message in handlers.addressed:
-            if message.origin is LieOrigin.HONEST:
-                event = ProcessEvent(packet=Packet(0, to, message.frozen))
-                receivers = [one for one in to if hasattr(handlers.kinds[one], "receive")]
-                named.update({self._handler(one, event): 0 for one in receivers})
+        named = Counter(dict.fromkeys(self._expected(self.handlers.addressed), 0))
         for step, times in self._happened.items():
             event = step.stimulus.event(step.process)._replace(lost=step.is_lost)
             named[self._handler(step.process, event)] += times
         return named
+
+    def _expected(self, addressed: Iterable[tuple[tuple[int, ...], RunMessage]]) -> Iterator[str]:
+        """Yield the names of the timers, and of the arrivals of some messages without a lie."""
+        handlers = self.handlers
+        for process, timers in enumerate(handlers.timers):
+            yield from (self._handler(process, timer.event(process)) for timer in timers)
+        for to, message in addressed:
+            if message.origin is LieOrigin.HONEST:
+                event = ProcessEvent(packet=Packet(0, to, message.frozen))
+                receivers = {handlers.kinds[one]: one for one in to}
+                yield from (
+                    self._handler(it, event)
+                    for kind, it in receivers.items()
+                    if hasattr(kind, "receive")
+                )
+
+    def news_of_handlers(self) -> dict[str, bool]:
+        """Map each handler that was met since the last call to whether it had an effect."""
+        addressed, effective = self.handlers.addressed, self.handlers.effective
+        sizes, known = (len(addressed), len(effective)), self._reported
+        if sizes == known:
+            return {}
+        self._reported, (messages, calls) = sizes, known or (0, 0)
+        news = dict.fromkeys(
+            self._expected(islice(reversed(addressed), sizes[0] - messages)), False
+        )
+        for process, stimulus in islice(reversed(effective), sizes[1] - calls):
+            news[self._handler(process, stimulus.event(process))] = True
+        return news
 
     def _handler(self, process: int, event: ProcessEvent) -> str:
         return counted_event_as_text(self.handlers.kinds[process], event)

@@ -110,6 +110,7 @@ class Handlers:
         work: the units of work that the calls have taken.
         calls: the number of results that are kept.
         addressed: each message that the code has sent, with its recipients.
+        effective: each process and stimulus whose call has had an effect.
     """
 
     def __init__(
@@ -129,6 +130,7 @@ class Handlers:
         self.work = 0
         self.calls = 0
         self.addressed: dict[tuple[tuple[int, ...], RunMessage], None] = {}
+        self.effective: dict[tuple[int, Stimulus], None] = {}
         self.prototypes = prototypes
         self._within = within
         self._records = records
@@ -165,6 +167,8 @@ class Handlers:
             results = self._called(local, stimulus)
             if all(it.after is local and it[1:] == ((), (), None) for it in results):
                 results = ()
+            else:
+                self.effective[local.process, stimulus] = None
             local.results[stimulus] = results
             self.calls += 1
         return results

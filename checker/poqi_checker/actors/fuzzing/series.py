@@ -9,6 +9,7 @@ from typing import NamedTuple, TypeAlias
 from poqi_checker.actors.fuzzing.fuzzer import Fuzzer, Target
 from poqi_checker.actors.fuzzing.variety import most_values
 from poqi_checker.actors.processes.errors import NO_ERROR, method_timeout
+from poqi_checker.actors.processes.probes import Probes
 from poqi_checker.actors.runs.result import NOT_REPEATED, Findings
 from poqi_checker.budget import Budget, Resource, bounded_by, work_so_far
 from poqi_checker.random_runs import Note, RunSource, Series
@@ -40,6 +41,8 @@ class DrawnRun(NamedTuple):
         finds: its counterexamples.
         errors: the notes on errors that only an unusual lie has led to.
         variety: what has had the most values (:func:`.most_values`).
+        handlers: the timers and kinds of messages; ``effective`` has those that had an effect.
+        probes: those that the process has reached which draws the runs (:class:`.Probes`).
     """
 
     number: int = 0
@@ -47,11 +50,17 @@ class DrawnRun(NamedTuple):
     finds: tuple[RandomFind, ...] = ()
     errors: tuple[str, ...] = ()
     variety: str = ""
+    handlers: frozenset[str] = frozenset()
+    effective: frozenset[str] = frozenset()
+    probes: int = 0
 
     def followed_by(self, run: "DrawnRun") -> "DrawnRun":
         """Return ``run``, which may be of another seed, as the one after this."""
         errors = tuple(dict.fromkeys((*self.errors, *run.errors)))
-        return run._replace(number=self.number + 1, errors=errors)
+        handlers, effective = self.handlers | run.handlers, self.effective | run.effective
+        return run._replace(
+            number=self.number + 1, errors=errors, handlers=handlers, effective=effective
+        )
 
 
 class CheckRuns:
@@ -61,8 +70,8 @@ class CheckRuns:
         last: the last run that the check has taken into account.
     """
 
-    def __init__(self, target: Target) -> None:
-        self._target, self.last = target, DrawnRun()
+    def __init__(self, target: Target, probes: Probes | None = None) -> None:
+        self._target, self._probes, self.last = target, probes, DrawnRun()
 
     def draw(self, shares: Shares) -> Iterator[DrawnRun]:
         """Yield the runs, which count their work (:func:`.count_work`), until none is new."""
@@ -91,7 +100,8 @@ class CheckRuns:
             except ModelError as error:
                 # A search reports such a mistake more precisely, if it gets there.
                 early = f"the random runs ended early, as {error}"
-                yield run._replace(work=work_so_far() - began, finds=(), errors=(early,))
+                run = run._replace(work=work_so_far() - began, finds=(), errors=(early,))
+                yield self._with_coverage(run, fuzzer)
                 return
             found.update(violations)
             number, variety = run.number + 1, run.variety
@@ -101,13 +111,22 @@ class CheckRuns:
                 described, variety = fuzzer.size, most_values(fuzzer.handlers)
             finds, errors = tuple(violations.items()), tuple(fuzzer.notes())
             run = DrawnRun(number, work_so_far() - began, finds, errors, variety)
+            run = self._with_coverage(run, fuzzer)
             if fuzzer.size > _LARGEST:
                 fuzzer = Fuzzer(self._target, f"{seed} again {number}", _STEPS)
             yield run
 
+    def _with_coverage(self, run: DrawnRun, fuzzer: Fuzzer) -> DrawnRun:
+        news = fuzzer.news_of_handlers()
+        return run._replace(
+            handlers=frozenset(news),
+            effective=frozenset(filter(news.get, news)),
+            probes=0 if self._probes is None else self._probes.reached(),
+        )
+
     def notes(self, found: Findings) -> Iterator[str]:
         """Yield the notes on errors, and for an undetermined result what the runs have seen."""
-        runs, _, _, errors, variety = self.last
+        runs, _, _, errors, variety, *_ = self.last
         if not any(result.name == NO_ERROR for result in found.results):
             yield from errors
         is_open = any(

@@ -10,12 +10,13 @@ import builtins
 import dis
 import linecache
 from collections import Counter
-from collections.abc import Iterator
 from copy import deepcopy
 from functools import lru_cache
 from itertools import islice
 from types import CodeType, FrameType, FunctionType
 from typing import NamedTuple
+
+from poqi_checker.actors.processes.probes import codes_in, without_probes
 
 LOG, ATTRIBUTE = "_the_log", "_attribute_"
 """In the code of a :class:`LogQuery`: the name of the log, and the prefix for other attributes."""
@@ -69,7 +70,7 @@ class _Source:
 
     def __init__(self, text: str) -> None:
         tree = ast.parse(text)
-        self.codes = set(_codes_in(compile(text, "", "exec", dont_inherit=True)))
+        self.codes = set(codes_in(compile(text, "", "exec", dont_inherit=True)))
         nodes = list(ast.walk(tree))
         self.parents = {child: node for node in nodes for child in ast.iter_child_nodes(node)}
         self.attributes = {
@@ -77,13 +78,6 @@ class _Source:
             for node in nodes
             if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Load)
         }
-
-
-def _codes_in(code: CodeType) -> Iterator[CodeType]:
-    yield code
-    for constant in code.co_consts:
-        if isinstance(constant, CodeType):
-            yield from _codes_in(constant)
 
 
 @lru_cache(16)
@@ -111,7 +105,7 @@ def use_at(frame: FrameType, name: str) -> Update | LogQuery | None:
     code = frame.f_code
     source = _source_of("".join(linecache.getlines(code.co_filename, frame.f_globals)))
     # The file may have been edited since it was imported.
-    if source is None or code not in source.codes:
+    if source is None or without_probes(code) not in source.codes:
         return None
     _, line, _, column = next(islice(code.co_positions(), frame.f_lasti // 2, None))
     log = source.attributes.get((line, column, name))
@@ -225,7 +219,7 @@ def _query(path: list[ast.expr], log: ast.Attribute, owner: str) -> LogQuery | N
     if variables.count(LOG) != 1 or owner in variables:
         return None
     code = compiled(path[-1])
-    loads = (it for part in _codes_in(code) for it in dis.get_instructions(part))
+    loads = (it for part in codes_in(code) for it in dis.get_instructions(part))
     names = {it.argval for it in loads if it.opname in ("LOAD_NAME", "LOAD_GLOBAL")} - {LOG}
     key, selection = _key(path), _selection(path)
     return LogQuery(

@@ -8,6 +8,7 @@ from poqi_checker.actors.network.channels import NetworkKind
 from poqi_checker.actors.network.words import SingleValues
 from poqi_checker.actors.processes.errors import NO_ERROR
 from poqi_checker.actors.processes.lint import VACUOUS
+from poqi_checker.actors.runs.coverage import Coverage
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.system import Event, Exploration
 from poqi_checker.verdict import Verdict, in_one_line
@@ -143,6 +144,8 @@ class Findings:
         leaves_bounds: whether some run leaves the bounds, or overfills a channel.
         has_whole_lies: whether the verdicts had to be limited to liars that repeat whole messages.
         remarks: those ``notes`` that are on likely mistakes, such as a timer without an effect.
+        coverage: what the check of a :class:`.Protocol` has covered; None for a ``System``, or if
+            copies of the processes lack some state.
     """
 
     results: tuple[ModelResult, ...]
@@ -162,6 +165,7 @@ class Findings:
     leaves_bounds: bool = False
     has_whole_lies: bool = False
     remarks: tuple[str, ...] = ()
+    coverage: Coverage | None = None
 
     @staticmethod
     def of(
@@ -193,6 +197,14 @@ class Findings:
         """The worst verdict on any property: violated, else undetermined, else holds."""
         return Verdict.of_all(result.verdict for result in self.results)
 
+    @property
+    def coverage_as_text(self) -> tuple[str, ...]:
+        """What was covered if a property is undetermined, and which lines were never executed."""
+        if self.coverage is None or self.exhausted is Resource.VIOLATION:
+            return ()
+        is_undetermined = any(one.verdict is Verdict.UNDETERMINED for one in self.results)
+        return tuple(self.coverage.statements(is_undetermined=is_undetermined))
+
     def without_proofs(self, reason: str | None = None) -> "Findings":
         """Return a copy for an unfinished search, with each "holds" replaced by "undetermined".
 
@@ -221,7 +233,7 @@ class Findings:
         counts = f"{self.states:,} states, {self.transitions:,} transitions"
         stopped = "" if self.exhausted is None else f"; ran out of {self.exhausted.value}"
         notes = [f"note: {note}" for note in self.notes]
-        return "\n".join([*lines, *notes, counts + stopped])
+        return "\n".join([*lines, *notes, *self.coverage_as_text, counts + stopped])
 
 
 def merged(parts: Sequence[Findings]) -> Findings:

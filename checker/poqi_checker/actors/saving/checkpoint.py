@@ -110,6 +110,7 @@ class SearchFolder:
 
     Attributes:
         notes: a sentence for each saved search that could not be resumed.
+        is_resumed: whether the folder had a saved search when it was opened.
     """
 
     def __init__(self, path: Path, protocol: ProtocolHash, noted: Mapping[str, str]) -> None:
@@ -127,7 +128,8 @@ class SearchFolder:
         with self.writing():
             path.mkdir(parents=True, exist_ok=True)
         earlier = next(path.glob(f"[0-9]*-[0-9]*/{_ABOUT}"), None)
-        if earlier is not None and not any(path.glob(f"part-*/{_ABOUT}")):
+        self.is_resumed = any(path.glob(f"part-*/{_ABOUT}"))
+        if earlier is not None and not self.is_resumed:
             with self.reading():
                 source = json.loads(earlier.read_text("utf-8")).get("protocol", protocol.source)
             self.require_source(source)

@@ -11,6 +11,7 @@ from poqi_checker.actors.processes.freeze import Strict
 from poqi_checker.actors.processes.frozen import PLAIN
 from poqi_checker.actors.processes.guard import GuardedObserver
 from poqi_checker.actors.processes.observation import Seen
+from poqi_checker.actors.processes.probes import without_probes
 from poqi_checker.actors.processes.state import ProcessEvent
 from poqi_checker.actors.saving.fingerprint import name_of
 from poqi_checker.actors.search.coupling import (
@@ -51,7 +52,7 @@ class Digests:
             case type():
                 return name_of(value)
             case FunctionType():
-                return self._text((value.__code__, value.__defaults__))
+                return self._text((without_probes(value.__code__), value.__defaults__))
             case CodeType():
                 return self._text(
                     (value.co_qualname, value.co_code, value.co_names, value.co_consts)

@@ -1,0 +1,105 @@
+"""What a check has covered, for a user who gets no verdict, or doubts a ``holds``."""
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import groupby
+from operator import attrgetter
+from pathlib import Path
+from textwrap import wrap
+
+from poqi_checker.actors.processes.probes import SourceLines
+from poqi_common.words import counted, joined
+
+_WIDTH, _LINES = 80, 2
+"""Each of the three statements has at most so many lines, on a terminal of this width."""
+_MOST_NAMED = 30
+
+
+@dataclass(frozen=True)
+class Coverage:
+    """What the check of a custom protocol has covered.
+
+    Attributes:
+        choices: the number of choices of faulty processes.
+        settled: those whose runs were all searched, such as "voter 0 can crash".
+        depth: in the other choices, every run of up to so many steps was searched; None if there
+            is no other, or if one of them has not begun.
+        has_all_lies: False if ``settled`` and ``depth`` are only for the lies known at the time;
+            an unfinished search can teach liars more.
+        random_runs: the number of random runs.
+        idle_handlers: the timers, and the kinds of messages that were sent, which had no effect in
+            any of these runs.
+        unreached: the lines of handlers, and of their helpers in the same files, that nothing in
+            the check has executed.  None if that says too little: the search was resumed, or has
+            ended early with its answer.
+    """
+
+    choices: int
+    settled: tuple[str, ...]
+    depth: int | None
+    has_all_lies: bool
+    random_runs: int
+    idle_handlers: tuple[str, ...]
+    unreached: tuple[SourceLines, ...] | None
+
+    def statements(self, *, is_undetermined: bool) -> Iterator[str]:
+        """Yield the text; beside a verdict, it has only the unreached lines."""
+        if is_undetermined:
+            yield _fitting(self._searched, self.settled)
+        if is_undetermined and self.idle_handlers:
+            yield _fitting(_idle_as_text, [f"'{name}'" for name in self.idle_handlers])
+        if self.unreached:
+            named = _unreached_as_text(_places(self.unreached, names_functions=True))
+            places = _places(self.unreached, names_functions=False)
+            yield named if _fits(named) else _fitting(_unreached_as_text, places)
+
+    def _searched(self, settled: Sequence[str]) -> str:
+        is_whole = len(self.settled) == self.choices
+        depth = "no complete depth"
+        if self.depth is not None:
+            depth = f"every run of up to {counted(self.depth, 'step')}"
+        if self.choices == 1:
+            searched = "the whole search" if is_whole else depth
+        elif is_whole:
+            searched = f"all {self.choices} cases"
+        elif self.settled:
+            cases = f"{len(self.settled)} of {self.choices} cases ({'; '.join(settled)})"
+            searched = f"{cases}, and {depth} in the others"
+        else:
+            searched = f"0 of {self.choices} cases, and {depth}"
+        has_lies = not self.has_all_lies and (self.settled or self.depth is not None)
+        lies = ", with the lies known at the time" if has_lies else ""
+        return f"covered: {searched}{lies}; {counted(self.random_runs, 'random run')}"
+
+
+def _idle_as_text(handlers: Sequence[str]) -> str:
+    return f"random runs saw no effect from {joined(handlers)}"
+
+
+def _unreached_as_text(places: Sequence[str]) -> str:
+    return f"never executed: {', '.join(places)}"
+
+
+def _places(unreached: Sequence[SourceLines], *, names_functions: bool) -> list[str]:
+    """Return a text for each of some lines; the first in a file names that."""
+    places = []
+    for file, blocks in groupby(unreached, attrgetter("file")):
+        for index, (_, first, last, function) in enumerate(blocks):
+            place = "" if index else f"{Path(file).name}:"
+            place += str(first) if first == last else f"{first}-{last}"
+            places.append(f"{place} ({function})" if names_functions else place)
+    return places
+
+
+def _fits(text: str) -> bool:
+    return len(wrap(text, _WIDTH, break_long_words=False, break_on_hyphens=False)) <= _LINES
+
+
+def _fitting(as_text: Callable[[Sequence[str]], str], items: Sequence[str]) -> str:
+    """Return a text with as many of some items as fit, and with the number of the others."""
+    for count in range(min(len(items), _MOST_NAMED), -1, -1):
+        others = [f"{len(items) - count} more"] if count < len(items) else []
+        text = as_text([*items[:count], *others])
+        if _fits(text):
+            break
+    return text

@@ -1,0 +1,202 @@
+"""A check says what it has covered, and calls a line unreached only if nothing executes it."""
+
+import json
+import re
+import runpy
+import sys
+from pathlib import Path
+from textwrap import wrap
+
+import pytest
+from drawn_protocols import DrawnProtocol
+from soaking import seed_range
+
+from poqi import Protocol
+from poqi.main import main
+from poqi_checker.actors.processes.probes import SourceLines
+from poqi_checker.actors.runs.coverage import Coverage
+from poqi_checker.budget import Budget
+from poqi_checker.model import Findings
+from poqi_checker.shares import Shares
+
+slow = pytest.mark.slow
+
+COUNTERS = '''\
+from poqi import Process, Protocol, timer
+
+def doubled(number):
+    """Nobody calls this."""
+    return 2 * number
+
+def unrelated():
+    return 1
+
+class Node(Process):
+    def start(self):
+        self.count = self.view = 0
+        self.send(self.others, ("new-view", 1))
+
+    @timer
+    def counts(self):
+        def following():
+            if self.count < 0:
+                return 0
+            return self.count + 1
+        if self.count < 0: return
+        if self.count < LIMIT:
+            self.count = following()
+        elif self.count > LIMIT:
+            raise ValueError
+
+    def receive(self, sender, message):
+        match message:
+            case "new_view", view:
+                if view > self.view:
+                    self.view = doubled(view)
+
+    def restart(self):
+        self.view = 0
+
+protocol = Protocol([Node] * 2, never={"negative": lambda all: all[0].count < 0})
+'''
+
+
+def counters(folder: Path, limit: int, source: str = COUNTERS) -> Path:
+    path = folder / "counters.py"
+    path.write_text(f"{source}LIMIT = {limit}\n")
+    return path
+
+
+def loaded(path: Path) -> Protocol:
+    return runpy.run_path(str(path))["protocol"]
+
+
+def unreached(found: Findings) -> set[int]:
+    return {it for lines in found.coverage.unreached for it in range(lines.first, lines.last + 1)}
+
+
+def test_an_undetermined_check_says_what_it_has_covered(tmp_path: Path) -> None:
+    path = counters(tmp_path, 10**9)
+    found = loaded(path).check(budget=Budget(states=300, shares=Shares(first_turn=2_000)))
+    coverage = found.coverage
+    assert (coverage.choices, coverage.settled, coverage.has_all_lies) == (1, (), True)
+    assert coverage.depth > 3
+    assert coverage.random_runs > 0
+    assert found.coverage_as_text[1:] == (
+        "random runs saw no effect from 'Node receives new-view'",
+        "never executed: counters.py:4-5 (doubled), 24-25 (Node.counts), 30-31 (Node.receive)",
+    )
+    assert f"covered: every run of up to {coverage.depth} steps; " in str(found)
+
+
+def test_the_command_has_it_in_text_and_json(tmp_path: Path, capsys) -> None:
+    path = counters(tmp_path, 10**9)
+    command = ["check", str(path), "--max-states", "100", "--workers", "1"]
+    assert main(command) == 3
+    assert "never executed: counters.py:4-5" in capsys.readouterr().out
+    main([*command, "--json"])
+    coverage = json.loads(capsys.readouterr().out)["coverage"]
+    assert coverage["depth"] > 3
+    assert coverage["unreached"][0] == {
+        "file": str(path),
+        "first": 4,
+        "last": 5,
+        "function": "doubled",
+    }
+
+
+def test_holds_names_lines_and_leaves_the_code_and_a_debugger_as_they_were(tmp_path: Path) -> None:
+    names, executed = runpy.run_path(str(path := counters(tmp_path, 2))), set()
+
+    def debugger(frame, event, argument):
+        if event == "line":
+            executed.add(frame.f_lineno)
+        return debugger if frame.f_code.co_filename == str(path) else None
+
+    code, before = names["Node"].receive.__code__, sys.gettrace()
+    sys.settrace(debugger)
+    try:
+        found = names["protocol"].check()
+        assert sys.gettrace() is debugger
+    finally:
+        sys.settrace(before)
+    assert names["Node"].receive.__code__ is code
+    assert [line.partition(":")[0] for line in found.coverage_as_text] == ["never executed"]
+    assert unreached(found) == {4, 5, 30, 31}
+    assert {21, 23, 29} <= executed
+    assert not executed & unreached(found)
+
+
+def test_no_line_is_named_after_a_search_that_has_not_seen_all(tmp_path: Path) -> None:
+    source = COUNTERS.replace("never=", "sometimes=").replace("count < 0})", "count == 1})")
+    assert loaded(counters(tmp_path, 5, source)).check().coverage.unreached is None
+    protocol = loaded(counters(tmp_path, 9))
+    assert protocol.check(budget=Budget(states=50), save=tmp_path).coverage.unreached
+    found = protocol.check(save=tmp_path)
+    assert (found.complete, found.notes, found.coverage.unreached) == (True, (), None)
+
+
+def test_a_file_that_was_edited_since_its_import_is_not_run(tmp_path: Path) -> None:
+    protocol = loaded(counters(tmp_path, 2))
+    counters(tmp_path, 2, COUNTERS.replace("self.count = following()", "self.count = -100"))
+    assert protocol.check().verdict.value == "holds"
+
+
+@slow
+def test_what_only_a_second_process_has_executed_is_reached(tmp_path: Path) -> None:
+    source = COUNTERS.replace("        if self.count < 0: return\n", "")
+    source = source.replace("elif self.count > LIMIT:", "if self.count == 30:")
+    source = source.replace("raise ValueError", "self.view = 1")
+    protocol = loaded(counters(tmp_path, 31, source))
+    shares = Shares(methods=("random_runs",), random_first_with_liars=-1)
+    alone, beside = (protocol.check(budget=Budget(threads=it, shares=shares)) for it in (1, 2))
+    assert alone.coverage == beside.coverage
+    assert unreached(beside) == {4, 5, 29, 30}
+
+
+@pytest.mark.parametrize(
+    "seed", [0, 2, *(pytest.param(it, marks=slow) for it in seed_range(10, 300, first=3))]
+)
+def test_no_run_gets_to_a_line_that_holds_calls_unreached(seed: int, tmp_path: Path) -> None:
+    drawn = DrawnProtocol(seed, tmp_path)
+    drawn.properties = {"never": {"nothing": lambda all: all[0].value == 3}}
+    named = set()
+    for engine, method in ("auto", "searches"), ("auto", "proof"), ("reduced", "searches"):
+        if engine == "auto" or drawn.settings == {"network": "repeats", "capacity": 2}:
+            found = drawn.protocol().check(engine, Budget(shares=Shares().only(method)))
+            named |= unreached(found) if found.verdict.value == "holds" else set()
+    lines = drawn.path.read_text().split("\n")
+    branches = {int(it) for at in named for it in re.findall(r"MARKS \* (\d+)", lines[at - 1])}
+    never = {"taken": lambda all: any(one.branch in branches for one in all)}
+    assert drawn.protocol(marks=True, never=never).check("full").verdict.value == "holds"
+
+
+@pytest.mark.parametrize(
+    "seed", [0, *(pytest.param(it, marks=slow) for it in seed_range(5, 300, first=2))]
+)
+def test_no_counterexample_is_within_what_was_covered(seed: int, tmp_path: Path) -> None:
+    drawn, searches = DrawnProtocol(seed, tmp_path), Shares(first_turn=2_000).only("searches")
+    drawn.properties = {"never": drawn.properties["never"]}
+    (whole,) = drawn.protocol().check("full", Budget(shares=searches)).results
+    for states in 3, 10, 30:
+        found = drawn.protocol().check(budget=Budget(states=states, shares=searches))
+        coverage = found.coverage
+        if found.verdict.value == "undetermined":
+            assert len(coverage.settled) == found.finished < coverage.choices
+            if whole.run is not None and coverage.has_all_lies and coverage.depth is not None:
+                assert coverage.depth < whole.length
+
+
+def test_the_text_has_at_most_six_lines() -> None:
+    coverage = Coverage(
+        choices=2_000,
+        settled=tuple(f"replica {it} can lie, replica 9 can crash" for it in range(1_000)),
+        depth=12,
+        has_all_lies=False,
+        random_runs=10**7,
+        idle_handlers=tuple(f"Replica receives {'view-change' * it}" for it in range(1, 50)),
+        unreached=tuple(SourceLines(f"{it // 9}.py", it, it + 1, "receive") for it in range(999)),
+    )
+    statements = list(coverage.statements(is_undetermined=True))
+    assert all(" more" in one for one in statements)
+    assert sum(len(wrap(one, 80)) for one in statements) <= 6
