@@ -167,12 +167,15 @@ def answer(protocol: Protocol, threads: int) -> tuple[Findings, int]:
 def test_a_worker_for_random_runs_changes_nothing_even_if_it_dies(kind, dies: bool) -> None:
     main, calls = os.getpid(), multiprocessing.Value("i", 0)
 
+    def count_call() -> None:  # In a method, these lines would count as executed by the worker.
+        if os.getpid() != main:
+            calls.value += 1
+            if dies and calls.value > 20:
+                os._exit(1)
+
     class Watched(kind):
         def receive(self, sender, colour):
-            if os.getpid() != main:
-                calls.value += 1
-                if dies and calls.value > 20:
-                    os._exit(1)
+            count_call()
             super().receive(sender, colour)
 
     children = set(multiprocessing.active_children())

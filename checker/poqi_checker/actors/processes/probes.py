@@ -181,14 +181,15 @@ class Probes:
     def __init__(self, kinds: Collection[type[Process]], *, restarts: bool) -> None:
         """Prepare the probes; ``restarts`` says whether any process can restart."""
         self._probes: dict[SourceLines, _Probe] = {}
-        self._codes: dict[FunctionType, CodeType] = {}
+        self._codes: dict[FunctionType, tuple[CodeType, CodeType]] = {}
+        """Each function -> its code without and with probes."""
         for function in (it for kind in kinds for it in _used_by(kind, restarts=restarts)):
             code = function.__code__
             if function not in self._codes and "<locals>" not in code.co_qualname.split(".")[-2:]:
                 linecache.checkcache(code.co_filename)
                 text = "".join(linecache.getlines(code.co_filename, function.__globals__))
                 if probed := _compiled(code.co_filename, text).get(code):
-                    self._codes[function] = self._with_probes(probed, code)
+                    self._codes[function] = code, self._with_probes(probed, code)
         self._reached = 0
         self._waiting = list(enumerate(self._probes.values()))
 
@@ -211,15 +212,16 @@ class Probes:
     @contextmanager
     def in_place(self) -> Iterator[None]:
         """Let the functions have their probes for the duration of a block."""
-        plain = {function: function.__code__ for function in self._codes}
         try:
-            for function, code in self._codes.items():
-                _originals[id(code)], function.__code__ = plain[function], code
+            for function, (plain, probed) in self._codes.items():
+                _originals[id(probed)], function.__code__ = plain, probed
             yield
         finally:
-            for function, code in self._codes.items():
-                function.__code__ = plain[function]
-                _originals.pop(id(code), None)
+            for function, (plain, probed) in self._codes.items():
+                if function.__code__ is not probed:  # A check in another thread has taken over.
+                    self._reached = -1
+                function.__code__ = plain
+                _originals.pop(id(probed), None)
 
     def reached(self) -> int:
         """Return the probes that this process has reached so far."""
