@@ -480,7 +480,7 @@ class SingleRun(
         """
         run, made = self.fork(), set(map(self._occurrence, cycle))
         owed: set[int] | None = None
-        passed = list[Self]()
+        passed: list[SingleRun[State, Event, Message, Shown, Seen]] = []
         for number, delivery in enumerate(cycle or (None,)):
             is_judged = not number or not run._pending.must_settle(name)
             if (is_judged and name not in run.violated_at_end()) or not run.is_in_scope():
