@@ -208,7 +208,7 @@ def timer_methods(kind: type[Process]) -> tuple[str, ...]:
 
 
 def is_timeout(kind: type[Process], name: str) -> bool:
-    """Return whether ``name`` is a timer that is no request, and so can wait for messages."""
+    """Return whether ``name`` is a timer but not a request, and so can wait for messages."""
     method = getattr(kind, name, None)
     return getattr(method, "is_timer", False) and not getattr(method, "is_request", False)
 

@@ -22,8 +22,8 @@ class Coverage:
     Attributes:
         choices: the number of choices of faulty processes.
         settled: those whose runs were all searched, such as "voter 0 can crash".
-        depth: in the other choices, every run of up to so many steps was searched; None if there
-            is no other, or if one of them has not begun.
+        depth: in the other choices, every run of up to so many steps was searched; None if all
+            are settled, or if a search has not begun.
         has_all_lies: False if ``settled`` and ``depth`` are only for the lies known at the time;
             an unfinished search can teach liars more.
         random_runs: the number of random runs.
