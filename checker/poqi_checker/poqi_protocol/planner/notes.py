@@ -15,6 +15,7 @@ from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
 from poqi_checker.poqi_protocol.evidence.engine import is_split_unsound
 from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
 from poqi_checker.poqi_protocol.planner.all_cases import can_follow_one_node
+from poqi_checker.poqi_protocol.planner.shortest import FEW_NODES
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, QuestionResult
 from poqi_checker.question import Question
 
@@ -49,7 +50,9 @@ def failure_notes(question: Question, answer: QuestionResult) -> Iterator[str]:
             "these rules do more with labels than compare them, so every pattern was checked, "
             "including those that differ only in the names of the labels"
         )
-    if _would_go_by_views(question) and (obstacle := obstacle_in_rules(config)) is not None:
+    # With many nodes these tests take seconds, and are of no use if no search was needed.
+    is_needless = question.nodes > FEW_NODES and answer.methods == {CheckMethod.RANDOM_RUN}
+    if not is_needless and _would_go_by_views(question) and (obstacle := obstacle_in_rules(config)):
         yield (
             f"{obstacle}, so all nodes were explored at once (engine reduced), which takes longer "
             "than one view at a time"

@@ -1,6 +1,7 @@
 """Shorten the counterexamples of an answer, for a bounded amount of work.
 
-Every run is shrunk first.  Then a search looks for a shortest one, as far as its work allows.
+Every run is shrunk, and compared with attacks within small bounds (:mod:`.small_bounds`).  Then a
+search looks for a shortest one, as far as its work allows.
 """
 
 import time
@@ -16,6 +17,7 @@ from poqi_checker.poqi_protocol.compositional.conditions import composes
 from poqi_checker.poqi_protocol.compositional.counterexamples import shorten
 from poqi_checker.poqi_protocol.compositional.replay import in_rounds
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
+from poqi_checker.poqi_protocol.planner.small_bounds import within_small_bounds
 from poqi_checker.poqi_protocol.results.counterexamples import (
     confirm,
     first_steps,
@@ -52,6 +54,8 @@ def shortened(
     budget = Budget(seconds=None if left is None else max(left, _GRACE))
     budget.stop(Resource.CTRL_C if found.exhausted is Resource.CTRL_C else None)
     found = shrunk(question, found, budget)
+    if limits.shows_runs and limits.shortest_work != 0 and budget.exhausted is None:
+        found = within_small_bounds(question, found, budget)
     found = replace(found, seconds=time.monotonic() - started)
     if budget.exhausted is not None or not _is_worth_a_search(question, found, limits):
         return found
