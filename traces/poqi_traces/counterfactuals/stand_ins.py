@@ -67,8 +67,9 @@ def claimed_answers(
         if place is None and (node, sample) in opposed:
             answer = usual
         # A primary cannot average a bare label with the scores of the others.
-        is_bare = isinstance(answer, int)
-        return Sample(sample, scores.get((sample, label_of(answer)), answer) if is_bare else answer)
+        if isinstance(answer, int):
+            answer = scores.get((sample, answer), answer)
+        return Sample(sample, answer)
 
     samples = range(run.start_sample, run.start_sample + len(run.predicted))
     choices = [

@@ -113,7 +113,7 @@ def explanation(trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[
         next(_quorums_apart(trace, own), ""),
         next(parted, ""),
         next(_conflicts_apart(own), ""),
-        _samples_mixed(mixed),
+        _samples_mixed(mixed, involved),
     ]
     return " ".join(filter(None, reasons))
 
@@ -221,11 +221,13 @@ def _heard_apart(primary: int, heard: Mapping[int, Label | None]) -> str:
     return f": of these two, only node {node} knew the label {label} of node {primary}"
 
 
-def _samples_mixed(found: Sequence[Miscount]) -> str:
-    """Describe the last of the miscounted messages, a commit if there is one, and those like it."""
+def _samples_mixed(found: Sequence[Miscount], involved: Sequence[int]) -> str:
+    """Describe the last miscounted message, if possible a commit to a node of the violation."""
     if not found:
         return ""
-    last = max(reversed(found), key=lambda one: isinstance(one.message, Commit))
+    last = max(
+        reversed(found), key=lambda one: (isinstance(one.message, Commit), one.receiver in involved)
+    )
     form, samples = type(last.message), (last.sent_for, last.counted_for)
     alike = sorted(
         {

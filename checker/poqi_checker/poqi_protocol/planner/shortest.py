@@ -54,7 +54,7 @@ def shortened(
     budget = Budget(seconds=None if left is None else max(left, _GRACE))
     budget.stop(Resource.CTRL_C if found.exhausted is Resource.CTRL_C else None)
     found = shrunk(question, found, budget)
-    if limits.shows_runs and limits.shortest_work != 0 and budget.exhausted is None:
+    if limits.shows_runs and limits.shortest_work and budget.exhausted is None:
         found = within_small_bounds(question, found, budget)
     found = replace(found, seconds=time.monotonic() - started)
     if budget.exhausted is not None or not _is_worth_a_search(question, found, limits):
