@@ -74,8 +74,14 @@ class Certification:
         vote: the vote without liars, for the report; None in results of earlier releases.
         certified_if_named: for the published protocol, ``certified`` if messages name their sample
             (the reading ``name_sample=yes``); otherwise None.
-        known_to_break: those of these samples that a run has broken from the sample before.
+        known_to_break: those of these samples that one run over all samples has broken.
         faulty_nodes: the names of the models that lie; None if any ``faults`` of them may.
+        right_without_liars: true for samples that a vote gets right if nobody lies; liars *spoil*
+            those of them that are ``breakable``.  None in results of earlier releases.
+        quorum: how many identical messages a node waits for; None for ``synchronous``.
+        samples_in_step: for the published protocol, for how many samples from the first the nodes
+            are sure to stay in step; otherwise None.
+        is_crowd: true if a vote without ``faults`` would take f from the votes of each sample.
     """
 
     certified: NDArray[np.bool_]
@@ -87,6 +93,10 @@ class Certification:
     certified_if_named: NDArray[np.bool_] | None = None
     known_to_break: NDArray[np.bool_] | None = None
     faulty_nodes: tuple[str, ...] | None = None
+    right_without_liars: NDArray[np.bool_] | None = None
+    quorum: int | None = None
+    samples_in_step: int | None = None
+    is_crowd: bool = False
 
     def save(self, path: str | Path) -> None:
         """Write the report to an ``.html`` file.
@@ -107,12 +117,12 @@ class Certification:
         liars, who = self.faults, f"any {self.faults} of {self.nodes} models"
         if self.faulty_nodes is not None:
             liars, who = len(self.faulty_nodes), joined(self.faulty_nodes) or "no models"
-        remark = about_other_f(self.faults, self.nodes)
+        remark = about_other_f(self.faults, self.nodes, is_crowd=self.is_crowd)
         if self.certified_if_named is not None and self.known_to_break is not None:
             share, known = float(self.certified_if_named.mean()), self.known_to_break.sum()
             remark = (
-                f" If messages named their sample, {percent(share)}% would be certified; an attack "
-                f"from the sample before is known to break {known:,} of these.{remark}"
+                f" If messages named their sample, {percent(share)}% would be certified; one run "
+                f"over all samples is known to break {known:,} of these.{remark}"
             )
         return certified_answer(liars, who, self.profile, self.certified, self.breakable, remark)
 
@@ -148,7 +158,7 @@ def certify(
             By default they are looked for beside the answers.
         faults: f, the number of models that lie, and that the vote tolerates.  The result covers
             every choice of f models.
-        profile: the protocol, ``hardened`` or ``paper``.
+        profile: the protocol, ``hardened``, ``synchronous`` or ``paper``.
         faulty_nodes: the models that lie, by name or number from 0, in place of every choice.
         workers: the number of processes; by default one for each core.
         kind: ``votes``, ``probabilities``, ``logits``, or None to infer it.
@@ -186,6 +196,10 @@ def certify(
         certified_if_named=None if figures.if_named is None else figures.if_named.harm.certified,
         known_to_break=figures.known_to_break,
         faulty_nodes=liars,
+        right_without_liars=request.right_without_liars,
+        quorum=figures.quorum,
+        samples_in_step=figures.in_step,
+        is_crowd=reading.is_crowd,
     )
 
 
@@ -280,7 +294,7 @@ def robustness(
             ``exclude=["vgg*"]`` or ``data_set="svhn"``.
 
     Raises:
-        ValueError: the answers or labels are invalid, or there are fewer than three models.
+        ValueError: the answers or labels are invalid, or from a crowd, or from too few models.
     """
     call = CommandCall("robustness", add_robustness_options)
     with call.in_python():

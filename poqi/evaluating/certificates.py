@@ -14,10 +14,11 @@ from poqi.evaluating.certification import (
 )
 from poqi.evaluating.harm import Flags, Harm, Liars
 from poqi.evaluating.inputs import add_outputs_options
-from poqi.evaluating.witness import broken_by_the_sample_before
+from poqi.evaluating.whole_run import AttackedSequence, WholeRun
 from poqi_common.errors import CommandError
-from poqi_common.progress import StepProgress
+from poqi_common.progress import StepProgress, TaskProgress
 from poqi_common.resources import cores
+from poqi_core import Config
 from poqi_core.readings import profile_named
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.models import faulty_numbers
@@ -25,19 +26,28 @@ from poqi_runner.reading.models import faulty_numbers
 Shares: TypeAlias = dict[str, float | None]
 """Column of the printed table, such as "certified" -> the share of samples to which it applies."""
 
+COLUMNS = (*Harm._fields, "spoiled")
+"""The columns of the printed table."""
+
 
 class Certified(NamedTuple):
     """What liars can do to one method: any of them, and those of each placement that is listed.
 
     Attributes:
+        quorum: the number of identical messages that a node waits for; None without quorums.
         if_named: for the published protocol, the same if messages name their sample.
-        known_to_break: the samples that are certified only then, as a run has shown.
+        known_to_break: the samples that are certified only then, as ``run`` has shown.
+        in_step: for how many samples from the first its nodes are sure to stay in step.
+        run: the attack on it over all samples; None if there is none.
     """
 
     harm: Harm
     by_placement: list[Shares]
+    quorum: int | None = None
     if_named: "Certified | None" = None
     known_to_break: Flags | None = None
+    in_step: int | None = None
+    run: WholeRun | None = None
 
 
 def add_certification_options(parser: argparse.ArgumentParser) -> None:
@@ -61,7 +71,7 @@ def add_certification_options(parser: argparse.ArgumentParser) -> None:
         "--profile",
         choices=PROFILES_TO_CERTIFY,
         metavar="NAME",
-        help=f"protocol: {' or '.join(PROFILES_TO_CERTIFY)} (default: both, if feasible)",
+        help=f"protocol: {', '.join(PROFILES_TO_CERTIFY)} (default: all, if feasible)",
     )
     parser.add_argument(
         "--workers",
@@ -95,15 +105,25 @@ def of_profile(request: CertificationRequest, profile: str) -> Certified:
         QuestionError: the checker cannot compute the result for these rules, or so many models.
     """
     readings = profile_named(profile)
-    if readings.agree_on == "evidence":
-        return figures_of(request, certify_protocol(request, readings, request.placements))
-    as_read, if_named = (
-        figures_of(request, method)
-        for method in certify_published(request, readings, request.placements)
+    config = Config(request.outputs.nodes, request.faults, readings)
+    if config.uses_evidence:
+        figures = figures_of(request, certify_protocol(request, readings, request.placements))
+        return figures._replace(quorum=None if config.has_broadcast else config.quorum)
+    published = certify_published(request, readings, request.placements)
+    as_read = figures_of(request, published.as_read)
+    if_named = figures_of(request, published.if_named)
+    in_step, run = published.in_step(request.liars), None
+    if in_step < request.outputs.samples:
+        with TaskProgress("playing an attack on all samples"):
+            run = AttackedSequence(request, config).whole_run()
+    only_if_named = if_named.harm.certified & ~as_read.harm.certified
+    return as_read._replace(
+        quorum=config.quorum,
+        if_named=if_named,
+        known_to_break=only_if_named & (False if run is None else run.broken),
+        in_step=in_step,
+        run=run,
     )
-    among = if_named.harm.certified & ~as_read.harm.certified
-    known = broken_by_the_sample_before(request, readings, among)
-    return as_read._replace(if_named=if_named, known_to_break=known)
 
 
 def figures_of(request: CertificationRequest, method: Method) -> Certified:
@@ -111,12 +131,12 @@ def figures_of(request: CertificationRequest, method: Method) -> Certified:
     by_placement = []
     with StepProgress(len(request.placements), "choices of liars") as progress:
         for placement in request.placements:
-            by_placement.append(shares_of(method(placement)))
+            by_placement.append(shares_of(request, method(placement)))
             progress(len(by_placement))
     return Certified(method(request.liars), by_placement)
 
 
-def shares_of(harm: Harm) -> Shares:
-    """Return the share of the samples in each column."""
-    columns = harm._asdict().items()
+def shares_of(request: CertificationRequest, harm: Harm) -> Shares:
+    """Return the share of the samples in each of the :data:`COLUMNS`."""
+    columns = zip(COLUMNS, (*harm, harm.breakable & request.right_without_liars), strict=True)
     return {name: None if flags is None else float(flags.mean()) for name, flags in columns}

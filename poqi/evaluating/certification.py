@@ -16,7 +16,6 @@ from poqi.evaluating.harm import (
     Margins,
     Placement,
     harm_of_average,
-    least_favourable_labels,
     number_of,
 )
 from poqi_checker.instance import Pattern, QuestionError
@@ -30,14 +29,17 @@ from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress, TaskProgress
 from poqi_common.words import percent
 from poqi_core import Config
-from poqi_core.readings import Readings
+from poqi_core.messages.prediction import ABSTAINS
+from poqi_core.protocols.rules import most_faults
+from poqi_core.readings import Readings, profile_named
 from poqi_runner.errors import setting
 from poqi_runner.kinds.outputs import LabelledScores
 from poqi_runner.report.page import ShortAnswer
+from poqi_runner.voting.decisions import Gate, decide
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
 
-PROFILES_TO_CERTIFY = ("paper", "hardened")
+PROFILES_TO_CERTIFY = ("paper", "hardened", "synchronous")
 """Profiles that ``poqi certify`` supports."""
 
 MOST_PLACEMENTS = 1000
@@ -56,10 +58,12 @@ class Published(NamedTuple):
     Attributes:
         as_read: with the given readings.
         if_named: if messages name their sample (``name_sample=yes``).
+        in_step: for how many samples from the first the nodes are sure to stay in step.
     """
 
     as_read: Method
     if_named: Method
+    in_step: Callable[[Liars], int]
 
 
 class SearchTooLargeError(QuestionError):
@@ -90,24 +94,31 @@ class CertificationRequest:
         return [*combinations(range(self.outputs.nodes), self.liars)]
 
     @cached_property
-    def answers(self) -> Integers:
-        """The class that each model answers, -1 if it has no answer; shape (models, samples)."""
-        return least_favourable_labels(self.outputs.vectors, self.outputs.truth, may_abstain=True)
+    def worst_labels(self) -> Integers:
+        """The votes for a bound on the published protocol, which has no abstentions.
+
+        A missing vote counts for the wrong label with most votes.  No run may use these.
+        """
+        votes = self.outputs.votes
+        return np.where(votes == ABSTAINS, self.margins.strongest_rivals, votes)
 
     @cached_property
-    def labels(self) -> Integers:
-        """The :attr:`answers` for the published protocol, which has no abstentions."""
-        return least_favourable_labels(self.outputs.vectors, self.outputs.truth, may_abstain=False)
+    def right_without_liars(self) -> Flags:
+        """The samples that a vote with this f gives their true label, if nobody lies."""
+        outputs = self.outputs
+        gate = Gate(min(self.faults, most_faults(outputs.nodes)))
+        decisions = decide(outputs.votes, gate, scores=lambda rows: outputs.vectors[:, rows])
+        return np.asarray(decisions.labels == outputs.truth)
 
     @cached_property
     def margins(self) -> Margins:
         """The counted answers."""
-        return Margins(self.answers, self.outputs.truth, number_of(self.liars))
+        return Margins(self.outputs.votes, self.outputs.truth, number_of(self.liars))
 
 
-def about_other_f(faults: int, nodes: int) -> str:
+def about_other_f(faults: int, nodes: int, *, is_crowd: bool) -> str:
     """Return a further sentence if a vote of so many models has another f by default."""
-    default = Rules().tolerated_faults(nodes)
+    default = "taken from each sample's votes" if is_crowd else Rules().tolerated_faults(nodes)
     if faults == default:
         return ""
     return f" That is in a vote with {setting('faults', faults)}; by default, f is {default}."
@@ -119,7 +130,7 @@ def certified_answer(
     """Say what a number of ``liars`` can do, such as "any 2 of 7 models"; add a ``remark``."""
     # Under the published protocol, a silent liar can keep any sample from getting a label.
     promise, bound = "get the right label all the same", ""
-    if profile != "hardened":
+    if profile_named(profile).agree_on == "label":
         promise, bound = f"can get no label but the right one (profile {profile})", "at most "
     share = f"{percent(float(certified.mean()))}"
     return ShortAnswer(
@@ -141,16 +152,17 @@ def certify_protocol(
         QuestionError: the checker cannot compute the result for these rules, or so many models.
     """
     nodes, faults = request.outputs.nodes, request.faults
-    if readings.agree_on != "evidence":
+    if readings.agree_on == "label":
         return certify_published(request, readings, placements).as_read
     protocol = RepairedProtocol(nodes, faults, readings, request.workers)
     config = Config(nodes, faults, readings)
     if not protocol.takes_most_votes:
         _check_size(nodes, placements)
-        return _searched(request, protocol, request.answers, placements)
+        return _searched(request, protocol, request.outputs.votes, placements)
     if (faulty := max(map(len, placements), default=0)) > faults:
         raise QuestionError(f"{faulty} nodes are faulty, more than f = {faults}")
-    late = nodes - config.evidence_size
+    # In a broadcast, an absent liar lowers the support by the one vote that it could have given.
+    late = 0 if config.has_broadcast else nodes - config.evidence_size
     return partial(request.margins.harm_between_nodes, support=config.support(nodes), late=late)
 
 
@@ -168,21 +180,19 @@ def certify_published(
     outputs = request.outputs
     _check_size(outputs.nodes, placements)
     protocol = PublishedProtocol(outputs.nodes, request.faults, readings)
-    alone = _searched(request, protocol, request.labels, placements)
+    alone = _searched(request, protocol, request.worst_labels, placements)
     keeps_in_step, canonical = cache(protocol.keeps_in_step), cache(protocol.canonical)
-    has_tie = np.array(
-        [(own == own.max(axis=1, keepdims=True)).sum(axis=1) > 1 for own in outputs.vectors]
-    )
     first_with: dict[Pattern, int] = {}
-    for sample, row in enumerate(request.labels.T.tolist()):
+    for sample, row in enumerate(request.worst_labels.T.tolist()):
         first_with.setdefault(by_frequency((*row,))[0], sample)
 
     @cache
-    def in_step(liars: Placement) -> int:
-        """Return for how many samples from the first the nodes are sure to stay in step."""
-        # The answers to a sample that was left out are unknown, as is the label of equal scores.
-        tied = np.flatnonzero(np.delete(has_tie, liars, axis=0).any(axis=0))[:1].tolist()
-        known: int = min([outputs.samples, *outputs.after_gaps, *tied])
+    def in_step(liars: Liars) -> int:
+        if isinstance(liars, int):
+            return min(map(in_step, placements))
+        # The answers to a sample that was left out are unknown, as is what a silent model would do.
+        silent = np.flatnonzero(lacks_votes(outputs, liars))[:1].tolist()
+        known: int = min([outputs.samples, *outputs.after_gaps, *silent])
         for row, sample in first_with.items():
             if sample >= known or not keeps_in_step(canonical(with_liars(row, liars))[0]):
                 return min(sample, known)
@@ -192,8 +202,7 @@ def certify_published(
         certified, breakable, differ, blocked, conflict = alone(liars)
         assert blocked is not None
         assert conflict is not None
-        first = min(map(in_step, placements if isinstance(liars, int) else [liars]))
-        is_later = np.arange(outputs.samples) >= first
+        is_later = np.arange(outputs.samples) >= in_step(liars)
         # A node that is left behind also waits for all later samples, and lacks in their quorums.
         blocked = np.logical_or.accumulate(blocked | is_later)
         mixed = is_later & (not is_named)
@@ -202,7 +211,12 @@ def certify_published(
         )
 
     as_read = partial(harm, is_named=readings.name_sample == "yes")
-    return Published(as_read, partial(harm, is_named=True))
+    return Published(as_read, partial(harm, is_named=True), in_step)
+
+
+def lacks_votes(outputs: LabelledScores, liars: Placement) -> Flags:
+    """Return for each sample whether an honest model has no answer."""
+    return np.asarray((np.delete(outputs.votes, liars, axis=0) == ABSTAINS).any(axis=0))
 
 
 def with_liars(labels: Sequence[int | None], liars: Placement) -> Pattern:
@@ -289,7 +303,7 @@ def _worst_cases(
 def certify_aggregations(request: CertificationRequest) -> dict[str, Method]:
     """Return the baselines, in which each node aggregates what it has received, by their names."""
     truth = request.outputs.truth
-    weights = (request.answers == truth).sum(axis=1).astype(np.float64)
+    weights = (request.outputs.votes == truth).sum(axis=1).astype(np.float64)
     return {
         "majority voting": request.margins.harm_of_majority,
         "weighted average": partial(harm_of_average, request.outputs.vectors, weights, truth),

@@ -50,23 +50,6 @@ def number_of(liars: Liars) -> int:
     return liars if isinstance(liars, int) else len(liars)
 
 
-def least_favourable_labels(vectors: Floats, truth: Integers, *, may_abstain: bool) -> Integers:
-    """Return the class that each model votes for; shape (models, samples).
-
-    Of several classes with its highest score, a model takes the wrong one with most votes.  If all
-    its scores are equal and it ``may_abstain``, its vote is -1.
-    """
-    models, samples, classes = vectors.shape
-    labels = np.empty((models, samples), dtype=np.int64)
-    for here in row_slices(samples, models * classes):
-        is_best = vectors[:, here] == vectors[:, here].max(axis=2, keepdims=True)
-        is_silent = is_best.all(axis=2) & (classes > 1)
-        appeal = 2 + (is_best & ~is_silent[..., np.newaxis]).sum(axis=0, dtype=np.int32)
-        appeal[np.arange(len(appeal)), truth[here]] = 1
-        labels[:, here] = np.where(is_silent & may_abstain, ABSTAINS, (is_best * appeal).argmax(2))
-    return labels
-
-
 class Margins:
     """The votes for the true label of each sample, and for the labels that can rival it."""
 
@@ -83,6 +66,11 @@ class Margins:
         self._votes = votes
         self._labels = np.vstack([truth, rivals])
         self._counts = np.vstack([right, counts[samples, rivals]])
+
+    @property
+    def strongest_rivals(self) -> Integers:
+        """For each sample, the wrong label with most votes."""
+        return np.asarray(self._labels[1])
 
     def holds(self, liars: Liars, support: int, late: int = 0) -> Flags:
         """Return for each sample whether the true label wins alone, whatever ``liars`` send.

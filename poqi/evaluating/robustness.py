@@ -11,6 +11,7 @@ import numpy as np
 from poqi.checking.scope_table import scope_table
 from poqi.evaluating.certification import CertificationRequest, certify_protocol
 from poqi.evaluating.harm import Placement
+from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.analyses.worst_case import RepairedProtocol
 from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress
@@ -27,7 +28,6 @@ from poqi_runner.report.vote import vote_report
 from poqi_runner.simulation.attacks import ATTACKS, NOBODY
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import Simulation
-from poqi_runner.votes import labels_or_abstentions
 from poqi_runner.voting.decisions import Gate, decide
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.rules import Rules
@@ -152,7 +152,7 @@ def robustness(outputs: LabelledScores, readings: Readings = HARDENED) -> Robust
     ``readings`` selects the rules of the protocol.
 
     Raises:
-        DataError: there are fewer than three models.
+        DataError: there are fewer than three models, or they are a crowd.
         ConfigError: the rules cannot be used with this number of models.
         QuestionError: the checker cannot compute the result for these rules.
     """
@@ -162,7 +162,15 @@ def robustness(outputs: LabelledScores, readings: Readings = HARDENED) -> Robust
             f"robustness needs at least three models, but there are only {nodes}; add the "
             "outputs of other models"
         )
+    if outputs.is_crowd:
+        raise DataError(
+            "robustness has one f for all samples, but these voters are a crowd, whose f follows "
+            "from the votes of each sample; a vote says how many liars each answer withstands, and "
+            "certify takes a fixed f"
+        )
     config = Rules(changed_readings=readings).config(nodes)
+    if config.has_broadcast:
+        raise QuestionError("with these readings, nodes do not agree on evidence in ballots")
     faults, support = config.faults, config.support(nodes)
     single, pairs = [(node,) for node in range(nodes)], [*combinations(range(nodes), MOST_LIARS)]
     placements = [(), *single, *pairs]
@@ -183,14 +191,16 @@ def robustness(outputs: LabelledScores, readings: Readings = HARDENED) -> Robust
     if not guaranteed.get(worst):  # The sentence then promises this figure for any two liars.
         voted[worst] = min(voted[pair] for pair in pairs)
     is_counted = RepairedProtocol(nodes, faults, readings, request.workers).takes_most_votes
-    answers, classes = labels_or_abstentions(outputs.vectors), outputs.vectors.shape[2]
+    answers, classes = outputs.votes, outputs.vectors.shape[2]
 
     def right_with_random_lies(liars: Placement) -> float:
         """Return the accuracy if ``liars`` answer at random."""
         if is_counted:
             votes, random = answers.copy(), np.random.default_rng(0)
             votes[[*liars]] = random.integers(classes, size=(len(liars), len(truth)))
-            return float((decide(votes, Gate(0, support)).labels == truth).mean())
+            # Without liars it is the plain vote, in which scores break a tie.  Nodes sign none.
+            scores = None if liars else lambda rows: outputs.vectors[:, rows]
+            return float((decide(votes, Gate(0, support), scores=scores).labels == truth).mean())
         attack, network = ATTACKS["random"](liars) if liars else NOBODY, NETWORKS["rounds"](0)
         run = Simulation(config, outputs.vectors, attack, network).run()
         return float((run.labels == truth).all(axis=0).mean())

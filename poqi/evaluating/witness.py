@@ -3,10 +3,9 @@
 from collections import Counter
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from functools import partial
-from itertools import chain, islice, takewhile
+from itertools import chain, islice
 from pathlib import Path
-from typing import TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 
@@ -16,40 +15,38 @@ from poqi.evaluating.certification import (
     MOST_SEARCHED_NODES,
     CertificationRequest,
     certify_protocol,
-    with_liars,
 )
-from poqi.evaluating.harm import Flags, Placement, number_of
+from poqi.evaluating.harm import Placement, number_of
+from poqi.evaluating.whole_run import AttackedSequence, Piece
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.adversary.player import up_to_violation
 from poqi_checker.poqi_protocol.analyses.attacks import (
     DAMAGES,
     AttackedSample,
     AttackPlan,
-    from_the_sample_before,
+    PlayedAttack,
+    damages_of,
+    damages_of_labels,
     play,
     within_the_sample,
 )
-from poqi_common.parallel import in_processes
-from poqi_common.progress import StepProgress
 from poqi_common.words import joined
 from poqi_core import Config
 from poqi_core.messages.prediction import ABSTAINS, Label, Prediction, Softmax
 from poqi_core.properties import property_named
-from poqi_core.readings import Readings, profile_named
-from poqi_core.runs.run import Names, Run
+from poqi_core.readings import profile_named
+from poqi_core.runs.run import Names
 from poqi_runner.errors import DataError
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.votes import VoteScores
-from poqi_runner.voting.tally import Integers
 
-_Pair: TypeAlias = tuple[tuple[Label, ...], tuple[Label, ...]]
-"""The labels of all models for a sample's predecessor and for the sample, whose true label is 0."""
+PROFILES_WITH_WITNESSES = ("paper", "hardened")
+"""The profiles that ``poqi certify --witness`` attacks."""
 
-_COUNTED_RUNS, _WITNESS_RUNS = 6, 40
-"""How many attacks of a kind are played on one sample: for the count, and for a witness."""
+_WITNESS_RUNS = 40
+"""How many attacks of a kind are played on one sample."""
 
-_COUNTING_WORK = 100_000
-"""The most pairs of patterns on which the count plays attacks, times the square of N."""
+_TRACE_SIZE, _TRACED_SAMPLES = 600, range(3, 16)
+"""The most samples of a trace times the square of N, and the range of that many samples."""
 
 _LETTERS = 26
 """With more classes, a trace has the scores of only those classes that occur in the run."""
@@ -70,7 +67,8 @@ class SampleWitness:
             ``undetermined`` if it is only within the upper bound of :func:`poqi.certify`.
         sentence: the result in words.
         trace: the run, for :mod:`poqi_traces`; None if there is none.  With ``holds``, it is the
-            strongest attack on ``hardened``, which fails.
+            strongest attack on ``hardened``, which fails.  Of a long run it has only some samples,
+            which ``sentence`` names; rarely there is no such excerpt, and it is None.
     """
 
     sample: str
@@ -110,56 +108,11 @@ class SampleWitness:
         return self.sentence
 
 
-def broken_by_the_sample_before(
-    request: CertificationRequest, readings: Readings, among: Flags
-) -> Flags:
-    """Return which samples ``among`` these get a wrong label from commits for the sample before.
+class _Attack(NamedTuple):
+    """A plan, and the positions of its samples among all."""
 
-    A sample counts only if a run of the protocol's code on its pattern of labels has shown that.
-    """
-    outputs = request.outputs
-    labels, truth = _classes(request, request.labels).T.tolist(), _classes(request, outputs.truth)
-    # If any nodes may lie, a rotation of the nodes is the same as another start view.
-    turns = range(outputs.nodes if isinstance(request.liars, int) else 1)
-    pairs = {
-        sample: min(_pair(labels[sample - 1 : sample + 1], int(truth[sample]), by) for by in turns)
-        for sample in sorted({*np.flatnonzero(among).tolist()} - {0, *outputs.after_gaps})
-    }
-    most = Counter(pairs.values()).most_common(_COUNTING_WORK // outputs.nodes**2)
-    config, broken = Config(outputs.nodes, request.faults, readings), {}
-    attacked = partial(_is_broken, config, request.placements)
-    with StepProgress(len(most), "attacks") as progress:
-        for pair, is_broken in in_processes(attacked, [pair for pair, _ in most], request.workers):
-            broken[pair] = is_broken
-            progress(len(broken))
-    found = np.zeros_like(among)
-    found[[sample for sample, pair in pairs.items() if broken.get(pair)]] = True
-    return found
-
-
-def _pair(rows: Sequence[Sequence[Label]], truth: Label, turn: int) -> _Pair:
-    """Rotate the nodes of two samples by ``turn``, and number the labels as they come."""
-    numbers = {truth: 0}
-    before, own = (
-        tuple(numbers.setdefault(label, len(numbers)) for label in (*row[turn:], *row[:turn]))
-        for row in rows
-    )
-    return before, own
-
-
-def _is_broken(config: Config, placements: Sequence[Placement], pair: _Pair) -> bool:
-    before, own = pair
-    targets = (
-        AttackedSample(with_liars(own, liars), 0, 1, (with_liars(before, liars),))
-        for liars in placements
-    )
-    attacks = (one for each in targets for one in from_the_sample_before(config, each, "breakable"))
-    return any("breakable" in play(config, one).damages for one in islice(attacks, _COUNTED_RUNS))
-
-
-def _classes(request: CertificationRequest, indexes: Integers) -> Integers:
-    """Convert places in the vectors to class numbers, which mean the same in every sample."""
-    return VoteScores(request.outputs.vectors, request.outputs.kept).classes_at(indexes)
+    plan: AttackPlan
+    samples: Sequence[int]
 
 
 class Witnesses:
@@ -185,8 +138,7 @@ class Witnesses:
             raise QuestionError(f"the profile {profile} has no witnesses; take paper or hardened")
         self._request, self._reading, self._profile = request, reading, profile
         self._class_names = reading.answers.classes or classes
-        answers = request.answers if self._config.has_ballots else request.labels
-        self._labels, self._truth = _classes(request, answers), _classes(request, outputs.truth)
+        self._sequence = AttackedSequence(request, self._config)
 
     def name_of(self, sample: int) -> str:
         """Return the name of a sample, or its number."""
@@ -209,25 +161,50 @@ class Witnesses:
         return found[0]
 
     def shows(self, sample: int, damage: str) -> bool:
-        """Return whether :meth:`of` has a run with that damage."""
-        return self._first_success(sample, damage) is not None
+        """Return whether :meth:`of` finds that damage in a run that a trace holds whole."""
+        return self._first_trace(self._short_attacks(sample, damage), damage, "") is not None
 
     def of(self, sample: int, damage: str, command: str = "") -> SampleWitness:
         """Attack a sample, and record the run; ``command`` is stored in the trace."""
-        name, attack = self.name_of(sample), self._first_success(sample, damage)
-        about = name, self._class_name(int(self._truth[sample])), self._profile, damage
-        harm, verdict, remark = _HARMS[damage].format(name), "violated", ""
-        if attack is None:
-            verdict, remark = self._without_run(sample, damage, harm)
-            if verdict != "holds" or not self._config.has_ballots:
-                return SampleWitness(*about, verdict, remark)
-            attack = next(self._attacks(sample, "breakable"))
-        run = self._on_real_scores(sample, attack)
-        violated = DAMAGES[damage] if verdict == "violated" else None
-        run = up_to_violation(run, property_named(violated)) if violated else run
-        trace = poqi_traces.record(run, violated, profile=self._profile, command=command)
-        sentence = f"{_in_words(trace, attack.target, damage)} {remark}".rstrip()
-        return SampleWitness(*about, verdict, sentence, trace)
+        name = self.name_of(sample)
+        about = name, self._class_name(int(self._sequence.truth[sample])), self._profile, damage
+        if found := self._first_trace(self._short_attacks(sample, damage), damage, command):
+            attack, trace = found
+            return SampleWitness(*about, "violated", _in_words(trace, attack, damage), trace)
+        harm = _HARMS[damage].format(name)
+        if piece := self._long_piece(sample, damage):
+            return SampleWitness(
+                *about, "violated", *self._abridged(piece, sample, damage, command)
+            )
+        verdict, remark = self._without_run(sample, damage, harm)
+        if verdict != "holds" or not self._config.has_ballots:
+            return SampleWitness(*about, verdict, remark)
+        attack = next(self._within_the_sample(sample, "breakable"))
+        run = self._on_real_scores(attack).run
+        trace = poqi_traces.record(run, None, profile=self._profile, command=command)
+        return SampleWitness(*about, verdict, f"{_in_words(trace, attack, damage)} {remark}", trace)
+
+    def _abridged(
+        self, piece: Piece, sample: int, damage: str, command: str
+    ) -> tuple[str, poqi_traces.Trace | None]:
+        """Return the sentence and the trace for a piece that does the damage, but is too long."""
+        shorter = self._sequence.abridged(piece, sample, self._most_samples)
+        found = self._first_trace(
+            (self._attack_of(one, sample) for one in shorter), damage, command
+        )
+        liars = joined([self._request.outputs.names[node] for node in piece.liars])
+        whole = (
+            f"In a run from sample {self.name_of(piece.samples[0])}, {liars} "
+            f"can {_HARMS[damage].format(self.name_of(sample))}. That run is too long for a trace"
+        )
+        if found is None:
+            return f"{whole}.", None
+        attack, trace = found
+        kept = joined([self.name_of(one) for one in attack.samples])
+        return (
+            f"{whole}, which has only the samples {kept}. {_in_words(trace, attack, damage)}",
+            trace,
+        )
 
     def _class_name(self, label: Label) -> str:
         known = self._class_names
@@ -240,6 +217,7 @@ class Witnesses:
         outputs = request.outputs._replace(
             vectors=request.outputs.vectors[:, : sample + 1],
             truth=request.outputs.truth[: sample + 1],
+            votes=request.outputs.votes[:, : sample + 1],
             after_gaps=tuple(one for one in request.outputs.after_gaps if one <= sample),
         )
         request = replace(request, outputs=outputs)
@@ -247,62 +225,124 @@ class Witnesses:
             method = certify_protocol(request, self._config.readings, request.placements)
         except QuestionError as error:
             return "undetermined", f"No known attack can {harm}, but {error}."
-        if getattr(method(request.liars), damage)[sample]:
-            return "undetermined", f"No known attack can {harm}; it counts only in the upper bound."
-        return "holds", f"No lies can {harm}."
+        if not getattr(method(request.liars), damage)[sample]:
+            return "holds", f"No lies can {harm}."
+        unknown = f"No known attack can {harm}; it counts only in the upper bound."
+        if ABSTAINS in self._sequence.votes[sample] and not self._config.uses_evidence:
+            unknown += " The published protocol has no run in which an honest model has no answer."
+        return "undetermined", unknown
 
-    def _first_success(self, sample: int, damage: str) -> AttackPlan | None:
-        attacks = self._attacks(sample, damage)
-        return next((one for one in attacks if damage in play(self._config, one).damages), None)
+    @property
+    def _most_samples(self) -> int:
+        """The most samples of a run that is recorded."""
+        fitting = _TRACE_SIZE // self._config.nodes**2
+        return min(max(fitting, _TRACED_SAMPLES[0]), _TRACED_SAMPLES[-1])
 
-    def _attacks(self, sample: int, damage: str) -> Iterator[AttackPlan]:
-        is_right = self._labels[:, sample] == self._truth[sample]
+    def _first_trace(
+        self, attacks: Iterator[_Attack], damage: str, command: str
+    ) -> tuple[_Attack, poqi_traces.Trace] | None:
+        """Return the first attack whose trace on the real scores has the damage on its target."""
+        for attack in attacks:
+            played = self._on_real_scores(attack)
+            if damage not in played.damages:
+                continue
+            name = DAMAGES[damage]
+            run = up_to_violation(played.run, property_named(name))
+            trace = poqi_traces.record(run, name, profile=self._profile, command=command)
+            if not _shows(trace, attack.plan.target, damage):
+                # A trace ends with its first violation, which is about an earlier sample.
+                trace = poqi_traces.record(played.run, None, profile=self._profile, command=command)
+            if _shows(trace, attack.plan.target, damage):
+                return attack, trace
+        return None
+
+    def _short_attacks(self, sample: int, damage: str) -> Iterator[_Attack]:
+        yield from islice(self._within_the_sample(sample, damage), _WITNESS_RUNS)
+        for piece in self._pieces(sample, damage):
+            if len(piece.samples) <= self._most_samples:
+                yield self._attack_of(piece, sample)
+
+    def _long_piece(self, sample: int, damage: str) -> Piece | None:
+        """Return a run that does the damage, and has more samples than a trace should."""
+        for piece in self._pieces(sample, damage):
+            if len(piece.samples) > self._most_samples:
+                if damage in damages_of(self._config, self._sequence.plan(piece, sample)):
+                    return piece
+        return None
+
+    def _pieces(self, sample: int, damage: str) -> Iterator[Piece]:
+        if damage != "blocked" and not self._config.uses_evidence:
+            yield from islice(self._sequence.pieces_before(sample), _WITNESS_RUNS)
+            yield from self._sequence.piece_of_whole_run(sample)
+
+    def _attack_of(self, piece: Piece, sample: int) -> _Attack:
+        return _Attack(self._sequence.plan(piece, sample), piece.samples)
+
+    def _within_the_sample(self, sample: int, damage: str) -> Iterator[_Attack]:
+        is_right = self._sequence.votes[sample] == self._sequence.truth[sample]
         strongest = np.argsort(~is_right, kind="stable")[: number_of(self._request.liars)]
         placements = self._request.placements or [tuple(sorted(strongest.tolist()))]
         if self._config.has_ballots:  # Liars do most harm in the place of models that are right.
             placements = sorted(placements, key=lambda liars: -is_right[[*liars]].sum())
-        targets = [self._target(sample, liars) for liars in placements]
-        for kind in within_the_sample, from_the_sample_before:
-            attacks = chain.from_iterable(kind(self._config, one, damage) for one in targets)
-            yield from islice(attacks, _WITNESS_RUNS)
+        targets = (
+            self._target(sample, liars)
+            for liars in placements
+            if self._sequence.stretch_with(sample, liars)
+        )
+        for plan in chain.from_iterable(
+            within_the_sample(self._config, target, damage) for target in targets
+        ):
+            first = sample - plan.target
+            yield _Attack(plan, range(first, first + len(plan.predicted)))
 
     def _target(self, sample: int, liars: Placement) -> AttackedSample:
-        outputs, truth = self._request.outputs, int(self._truth[sample])
-        reach, gaps = outputs.nodes - 1, {0, *outputs.after_gaps, outputs.samples}
-        before = takewhile(lambda one: one + 1 not in gaps, range(sample - 1, sample - reach, -1))
-        after = takewhile(lambda one: one not in gaps, range(sample + 1, sample + reach))
-        earlier, (own,), later = (
-            tuple(with_liars(self._labels[:, one].tolist(), liars) for one in samples)
-            for samples in ([*before][::-1], [sample], after)
-        )
+        sequence, reach = self._sequence, self._config.nodes - 1
+        stretch, truth = sequence.stretch_with(sample, liars), int(sequence.truth[sample])
+        before = range(max(stretch.start, sample - reach + 1), sample)
+        after = range(sample + 1, min(stretch.stop, sample + reach))
+        own = sequence.pattern(sample, liars)
         wrong = next((one for one in own if one not in (None, ABSTAINS, truth)), None)
         return AttackedSample(
-            own, truth, int(truth == 0) if wrong is None else wrong, earlier, later
+            own,
+            truth,
+            int(truth == 0) if wrong is None else wrong,
+            tuple(sequence.pattern(one, liars) for one in before),
+            tuple(sequence.pattern(one, liars) for one in after),
         )
 
-    def _on_real_scores(self, sample: int, attack: AttackPlan) -> Run:
-        """Play ``attack`` again with the models' scores, and give the run its names."""
-        outputs, first = self._request.outputs, sample - attack.target
-        used = attack.labels
+    def _on_real_scores(self, attack: _Attack) -> PlayedAttack:
+        """Play ``attack`` with the models' scores, and give the run its names."""
+        outputs, (plan, samples) = self._request.outputs, attack
+        used = plan.labels
         has_scores = self._reading.answers.scores is not None
         classes = [*range(outputs.vectors.shape[2])]
         if len(classes) > _LETTERS or outputs.kept is not None:
             classes = used
-            attack = attack.renamed({label: place for place, label in enumerate(used)})
+            plan = plan.renamed({label: place for place, label in enumerate(used)})
 
         def scores(number: int, node: int) -> Prediction:
-            label = attack.predicted[number][node]
+            label = plan.predicted[number][node]
             assert label is not None
             if label == ABSTAINS or not has_scores:
                 return label
-            return Softmax(label, tuple(outputs.vectors[node, first + number, classes].tolist()))
+            return Softmax(label, tuple(outputs.vectors[node, samples[number], classes].tolist()))
 
         names = Names(
             outputs.names,
-            tuple(self.name_of(first + number) for number in range(len(attack.predicted))),
+            tuple(map(self.name_of, samples)),
             tuple((classes.index(one), self._class_name(one)) for one in used),
         )
-        return replace(play(self._config, attack, scores).run, names=names)
+        played = play(self._config, plan, scores)
+        return played._replace(run=replace(played.run, names=names))
+
+
+def _shows(trace: poqi_traces.Trace, target: int, damage: str) -> bool:
+    """Return whether the last state of ``trace`` has the damage on the sample ``target``."""
+    histories = [dict(record.history) for record in trace.snapshots[-1].records.values()]
+    if damage == "blocked":
+        return trace.breach is not None and any(target not in history for history in histories)
+    decided = (history[target] for history in histories if target in history)
+    return damage in damages_of_labels(decided, dict(trace.run.truth)[target])
 
 
 _HARMS = {
@@ -312,9 +352,9 @@ _HARMS = {
 }
 
 
-def _in_words(trace: poqi_traces.Trace, target: int, damage: str) -> str:
+def _in_words(trace: poqi_traces.Trace, attack: _Attack, damage: str) -> str:
     """Say who lies, what the honest models answer for the attacked sample, and how it ends."""
-    run, names = trace.run, trace.run.names
+    run, names, target = trace.run, trace.run.names, attack.plan.target
     assert names is not None
     classes = {ABSTAINS: "nothing", **dict(names.classes)}
     liars = joined([names.models[node] for node in run.faulty]) if run.faulty else "Nobody"

@@ -126,7 +126,7 @@ def test_no_lie_spoils_a_sample_that_a_baseline_certifies(nodes: int, faults: in
     """A baseline sends one round of messages and keeps no state, so all its runs can be listed."""
     for random in trials(10):
         votes, truth, _ = drawn(random, nodes, faults)
-        outputs = LabelledScores(tuple("abcdefg"[:nodes]), np.eye(CLASSES)[votes], truth)
+        outputs = LabelledScores(tuple("abcdefg"[:nodes]), np.eye(CLASSES)[votes], truth, votes)
         methods = certify_aggregations(CertificationRequest(outputs, faults, faults, 1))
         weights = np.ones(nodes), (votes == truth).sum(axis=1)
         for method, own in zip(methods.values(), weights, strict=True):

@@ -18,9 +18,10 @@ from poqi_runner.votes import NodeAnswers, VoteScores, scores_of_votes
 from poqi_runner.voting.blocs import choose_bloc, without_models
 from poqi_runner.voting.certainty import Evidence, evidence_of_nodes
 from poqi_runner.voting.conformance import counts_like_the_core
+from poqi_runner.voting.crowd import is_crowd
 from poqi_runner.voting.decisions import BY_KNOWN, UNDECIDED, Decisions, decide
 from poqi_runner.voting.known import KnownLabels, KnownSamples
-from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.rules import Rules, RulesError
 from poqi_runner.voting.tally import Integers
 from poqi_runner.voting.weights import Floats, weights_of
 
@@ -184,7 +185,14 @@ def simulate(
 
     Raises:
         ConfigError: there are too few nodes for f or for the readings.
+        RulesError: the voters are a crowd, and no f is given.
     """
+    if rules.faults is None and answers.may_be_crowd and is_crowd(answers.votes):
+        raise RulesError(
+            "these voters are a crowd, whose f follows from the votes of each sample, but "
+            f"simulated nodes have one f; give it, such as {setting('faults', 1)}, or count the "
+            f"votes with {setting('profile', 'hardened')} and no liars"
+        )
     kind = Attack if rules.attack is None else ATTACKS[rules.attack]
     attack = kind(rules.faulty, rules.seed, rules.amplitude)
     config, network = rules.config(len(scores.vectors)), NETWORKS[rules.network](rules.seed)

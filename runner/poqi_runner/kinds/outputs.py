@@ -17,6 +17,7 @@ from poqi_runner.reading.names import ColumnRole
 from poqi_runner.reading.paths import path_of
 from poqi_runner.reading.schema import Schema
 from poqi_runner.votes import NodeAnswers, SparseVotes, VoteScores, scores_of_votes
+from poqi_runner.voting.crowd import is_crowd
 
 _ROLES = {"sample": ColumnRole.SAMPLE, "truth": ColumnRole.TRUTH, "": ColumnRole.UNUSED}
 """Key of a schema -> what reports call the column that it names."""
@@ -43,15 +44,20 @@ class LabelledScores(NamedTuple):
         names: the names of the models.
         vectors: the ``vectors`` of :meth:`LoadedAnswers.scores`.
         truth: the position of each sample's true class in its vectors.
+        votes: the position of each model's answer in its vectors, as :func:`poqi.agree` counts it;
+            -1 if it has none.  Shape (models, samples).
         kept: the ``kept`` of :meth:`LoadedAnswers.scores`.
         after_gaps: the samples directly before which others were left out.
+        is_crowd: :attr:`LoadedAnswers.is_crowd`.
     """
 
     names: tuple[str, ...]
     vectors: NDArray[np.float64]
     truth: NDArray[np.int64]
+    votes: NDArray[np.int64]
     kept: NDArray[np.int64] | None = None
     after_gaps: tuple[int, ...] = ()
+    is_crowd: bool = False
 
     @property
     def nodes(self) -> int:
@@ -87,6 +93,7 @@ class LoadedAnswers:
         has_invalid_answers: True if some model has lost a vote because its answer is invalid.
         after_gaps: the samples directly before which :meth:`labelled` has left others out.
         copies: name of each voter that repeats another one -> the name of that one.
+        was_crowd: :attr:`is_crowd` before :meth:`labelled` left samples out; None if it has not.
     """
 
     answers: NodeAnswers
@@ -107,6 +114,14 @@ class LoadedAnswers:
     has_invalid_answers: bool = False
     after_gaps: tuple[int, ...] = ()
     copies: Mapping[str, str] = field(default_factory=dict)
+    was_crowd: bool | None = None
+
+    @property
+    def is_crowd(self) -> bool:
+        """True if a vote on all samples takes f from the votes of each, unless it is given one."""
+        if self.was_crowd is not None:
+            return self.was_crowd
+        return self.answers.may_be_crowd and is_crowd(self.answers.votes)
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -198,7 +213,8 @@ class LoadedAnswers:
         if len(kept) == self.samples:
             return self
         after_gaps = tuple(np.flatnonzero(np.diff(kept, prepend=-1) > 1).tolist())
-        return replace(self.of_samples(kept), after_gaps=after_gaps).with_warning(
+        labelled = replace(self.of_samples(kept), after_gaps=after_gaps, was_crowd=self.is_crowd)
+        return labelled.with_warning(
             f"only {len(kept):,} of {self.samples:,} samples have a true label; the others are "
             "left out"
         )
@@ -238,5 +254,12 @@ class LoadedAnswers:
                 f"{setting('truth')}"
             )
         scores = self.scores()
-        truth = scores.indexes_of(self.truth.values)
-        return LabelledScores(self.names, scores.vectors, truth, scores.kept, self.after_gaps)
+        return LabelledScores(
+            self.names,
+            scores.vectors,
+            scores.indexes_of(self.truth.values),
+            scores.indexes_of(self.answers.labels),
+            scores.kept,
+            self.after_gaps,
+            self.is_crowd,
+        )

@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 
 import poqi
+from poqi.commands import certify
 from poqi.main import main
 from poqi_checker.poqi_protocol.analyses.worst_case import RepairedProtocol
 
@@ -52,9 +53,10 @@ def test_every_method_has_a_row_and_the_last_lines_are_the_scope_and_a_witness(
         "Scope",
         "  protocol    N=4 nodes, with quorums for f=1",
         "  faults      any 1 of them faulty (4 choices)",
-        "  network     messages in any order, also in lock-step rounds",
+        "  network     messages in any order, also in lock-step rounds; synchronous needs rounds",
         "  bounds      12 samples, one after the other, from every start view",
     ]
+    assert certify.__doc__.split("\n\n")[2] in shown.out, "the help has the same legend"
     assert shown.out.splitlines()[-1].startswith("  poqi certify --outputs ")
 
 
@@ -118,14 +120,15 @@ def sizes(*others: tuple[int, int]) -> pytest.MarkDecorator:
 
 
 @sizes((3, 0), (6, 1), (7, 2))
+@pytest.mark.parametrize("profile", ["hardened", "synchronous"])
 def test_counting_gives_what_the_core_does_with_all_evidence(
-    nodes: int, faults: int, tmp_path: Path, capsys, monkeypatch: pytest.MonkeyPatch
+    profile: str, nodes: int, faults: int, tmp_path: Path, capsys, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     random = np.random.default_rng(nodes)
     truth = random.integers(3, size=25)
     votes = np.where(random.random((nodes, 25)) < 0.6, truth, random.integers(4, size=(nodes, 25)))
     scores = np.vstack([np.eye(3), np.full(3, 1 / 3)])[votes]
-    options = "-f", str(faults), "--profile", "hardened", "--workers", "1"
+    options = "-f", str(faults), "--profile", profile, "--workers", "1"
     counted = certified_as_json(tmp_path, scores, truth, capsys, *options)
     monkeypatch.setattr(RepairedProtocol, "takes_most_votes", False)
     (tmp_path / "again").mkdir()
@@ -166,7 +169,12 @@ def test_the_baselines_lose_what_some_certain_outputs_of_liars_can_take(
 def test_a_hundred_models_are_certified_against_any_third_of_them(tmp_path: Path, capsys) -> None:
     scores = np.eye(2)[[[0, 1]] * 99 + [[0, 0]]]
     methods = certified_as_json(tmp_path, scores, [0, 1], capsys, "-f", "33")
-    assert [*methods] == ["PoQI, hardened", "majority voting", "weighted average"]
+    assert [*methods] == [
+        "PoQI, hardened",
+        "majority voting",
+        "weighted average",
+        "PoQI, synchronous",
+    ]
     assert methods["PoQI, hardened"]["every_placement"]["certified"] == 0.5
     assert methods["PoQI, hardened"]["placements"] == []
     assert main(command(tmp_path, "-f", "1", "--profile", "paper")) == 3

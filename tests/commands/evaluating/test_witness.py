@@ -13,7 +13,9 @@ from soaking import in_soak
 import poqi
 import poqi_traces
 from poqi.main import main
-from poqi_core.messages.events import Sample
+from poqi_core.messages.events import Received, Sample
+from poqi_core.messages.message_types import Prepare
+from poqi_core.node.step_outputs import Send
 
 SPLIT_THEN_UNANIMOUS = "ann,bob,eve,joe,label\ncat,dog,cat,cat,cat\ndog,dog,dog,dog,dog\n"
 
@@ -136,3 +138,94 @@ def test_each_damage_has_its_run_or_is_called_an_upper_bound(
 )
 def test_a_witness_needs_a_sample_that_exists(options: str, tmp_path: Path, capsys) -> None:
     assert certify(SPLIT_THEN_UNANIMOUS, tmp_path, capsys, *options.split()) == (2, "")
+
+
+def labels_for(sample: str, trace: poqi_traces.Trace) -> set[int]:
+    """Return the labels that honest nodes have for a sample at the end of a trace."""
+    place, records = trace.run.names.samples.index(sample), trace.snapshots[-1].records.values()
+    return {label for record in records for one, label in record.history if one == place}
+
+
+def after_a_split(samples: int) -> tuple[dict[str, list[str]], list[str]]:
+    """Return the votes of four models that differ only on the first sample, and the true labels."""
+    truth = [*"abc" * samples][:samples]
+    return {"ann": truth, "bob": ["b", *truth[1:]], "eve": truth, "joe": truth}, truth
+
+
+@pytest.mark.parametrize(
+    ("sample", "damage", "traced"),
+    [
+        (3, "breakable", "0 1 2 3"),
+        (3, "differ", "0 1 2 3"),  # The nodes differ on sample 1 already.
+        pytest.param(38, "breakable", "0 37 38", marks=pytest.mark.slow),
+    ],
+)
+def test_a_node_stays_ahead_and_the_trace_has_the_damage_on_the_sample_asked_for(
+    sample: int, damage: str, traced: str, tmp_path: Path
+) -> None:
+    votes, truth = after_a_split(40)
+    found = poqi.witness(votes, truth, sample=sample, damage=damage, profile="paper")
+    assert found.verdict == "violated"
+    found.save(tmp_path / "run.json")
+    trace = poqi_traces.read(tmp_path / "run.json")
+    poqi_traces.replay(trace)
+    assert " ".join(trace.run.names.samples).startswith(traced)
+    assert ("too long" in found.sentence) == (sample == 38)
+    labels = labels_for(str(sample), trace)
+    assert labels - {sample % 3}
+    assert len(labels) >= 1 + (damage == "differ")
+
+
+def test_one_run_breaks_all_samples_after_a_split_and_none_of_hardened() -> None:
+    votes, truth = after_a_split(40)
+    paper = poqi.certify(votes, truth, profile="paper")
+    assert (paper.quorum, paper.samples_in_step) == (3, 0)
+    assert paper.known_to_break.tolist() == [False, *[True] * 39]
+    assert poqi.certify(votes, truth).certified[1:].all()
+
+
+@pytest.mark.parametrize(
+    ("rows", "sample", "damage"),
+    [
+        ("b,a,a,a,a b,b,b,b,b", "1", "breakable"),
+        ("b,b,a,a,a,a,a a,a,a,a,b,a,a", "1", "differ"),
+        pytest.param("a,a,b,b,c,c,a,a b,b,b,b,b,b,b,b", "0", "breakable", marks=pytest.mark.slow),
+    ],
+)
+def test_liars_relay_no_prepare_before_the_primary_has_sent_it(
+    rows: str, sample: str, damage: str
+) -> None:
+    *votes, truth = zip(*(row.split(",") for row in rows.split()), strict=True)
+    found = poqi.witness([*map(list, votes)], truth, sample=sample, damage=damage, profile="paper")
+    sent_in: dict[Prepare, int] = {}
+    for delivery, _, _, outputs, _ in poqi_traces.replay(found.trace):
+        sent = [(delivery.node, one.message) for one in outputs if isinstance(one, Send)]
+        if isinstance(delivery.event, Received):
+            sent.append((delivery.event.sender, delivery.event.message))
+        for sender, message in sent:
+            if isinstance(message, Prepare) and sender == message.primary:
+                sent_in.setdefault(message, delivery.round)
+            elif isinstance(message, Prepare) and sender in found.trace.run.faulty:
+                assert sent_in[message] < delivery.round
+    assert len(labels_for(sample, found.trace)) >= 1 + (damage == "differ")
+
+
+def test_the_report_tells_what_liars_spoil_and_offers_such_a_sample(tmp_path: Path, capsys) -> None:
+    rows = (
+        "dog,dog,dog,dog,cat",
+        "dog,dog,dog,cat,dog",
+        "cat,cat,cat,cat,cat",
+        "dog,dog,dog,dog,dog",
+    )
+    table = "\n".join(["ann,bob,eve,joe,label", *rows])
+    _, printed = certify(table, tmp_path, capsys, "--profile", "hardened", "--json")
+    report = json.loads(printed)
+    shares = report["methods"][0]["every_placement"]
+    assert (report["wrong_without_liars"], shares["breakable"], shares["spoiled"]) == (
+        0.25,
+        0.5,
+        0.25,
+    )
+    assert "--witness 1 " in report["witness"]
+    text = " ".join(certify(table, tmp_path, capsys, "--profile", "paper")[1].split())
+    assert "2f+1 = 3 of 4 nodes. The nodes stay in step for 1 sample. From sample 1 on" in text

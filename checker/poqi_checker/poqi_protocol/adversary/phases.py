@@ -63,6 +63,9 @@ class Adversary:
     def observe(self, executed: ExecutedStep) -> None:
         """Learn from a step, which the liars see whole."""
 
+    def end_round(self) -> None:
+        """Learn that a lock-step round is over."""
+
     def lets_time_out(self, state: NodeState) -> bool:
         """Return whether the view or ballot of a node in ``state`` may time out now."""
         return True
@@ -124,6 +127,7 @@ class _PhasedRun:
         if not has_moved:
             self._judge()
         self._player.next_round()
+        self._adversary.end_round()
         return has_moved or self._adversary.relent(self._states)
 
     def _judge(self) -> None:

@@ -4,20 +4,22 @@ A plan only says what the liars try.  Whether it does any damage is decided by p
 protocol's code (:func:`play`), so a wrong plan can hide damage, but never claim any.
 
 The published protocol is attacked in the lock-step rounds that it assumes, from a view that the
-liars choose.  ``hardened`` is attacked in the asynchronous network, where answers can be late.
+liars choose.  They relay only prepares that the primary has sent in an earlier round.  ``hardened``
+is attacked in the asynchronous network, where answers can be late.
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import chain, combinations, count, product
 from random import Random
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.instance import Instance, Pattern, faulty_in
 from poqi_checker.poqi_protocol.adversary.inputs import Inputs
 from poqi_checker.poqi_protocol.adversary.phases import Adversary, Timing, play_by_phases
 from poqi_checker.poqi_protocol.adversary.player import Player
+from poqi_checker.poqi_protocol.analyses.running_ahead import RunAhead, Scores, certain
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_content import (
@@ -35,16 +37,14 @@ from poqi_core.messages.message_types import (
     SignedPrediction,
     ViewChange,
 )
-from poqi_core.messages.prediction import ABSTAINS, Label, Prediction, Softmax
+from poqi_core.messages.prediction import ABSTAINS, Label, Softmax
 from poqi_core.node.state import NodeState, finished
+from poqi_core.node.step_outputs import Send
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
 
 DAMAGES = {"breakable": "true-label", "differ": "agreement", "blocked": "termination"}
 """Column of ``poqi certify`` -> the property that a run with this damage violates."""
-
-Scores: TypeAlias = Callable[[int, int], Prediction]
-"""``(sample, node)`` -> what the node's model answers; samples count from the attack's first."""
 
 _TIE_BREAKING = 4
 """Over how many earlier samples the liars collect rewards, to win a tie of ``hardened``."""
@@ -73,12 +73,10 @@ class ViewPlan(NamedTuple):
         deciding: node -> the label that the liars help it to decide.  Once these nodes have left
             the view, the liars vote against the primary.
         proposed: node -> what a lying primary proposes to it.
-        proposed_late: the same, but only after the deciding nodes have left.
     """
 
     deciding: Mapping[int, Label] = {}
     proposed: Mapping[int, Label] = {}
-    proposed_late: Mapping[int, Label] = {}
 
 
 class AttackPlan(NamedTuple):
@@ -89,6 +87,7 @@ class AttackPlan(NamedTuple):
         truth: its true label.
         views: the plan of each view from ``start_view`` on; later the liars are silent.
         evidence: for each sample, the labels that reach the leader of ``hardened``, by node.
+        runs_ahead: True for the attack of :mod:`.running_ahead`, which needs no plan of its views.
     """
 
     predicted: tuple[Pattern, ...]
@@ -97,6 +96,7 @@ class AttackPlan(NamedTuple):
     start_view: int = 0
     views: tuple[ViewPlan, ...] = ()
     evidence: tuple[Mapping[int, Label], ...] = ()
+    runs_ahead: bool = False
 
     @property
     def labels(self) -> list[Label]:
@@ -139,24 +139,40 @@ def play(config: Config, attack: AttackPlan, scores: Scores | None = None) -> Pl
     ballots = 1 + 2 * config.faults  # Leaders who lie or are late are passed over.
     instance = Instance(config, attack.predicted, config.conflict_after, attack.start_view, ballots)
     run = instance.run("asynchronous" if config.has_ballots else "rounds", ())
-    player = Player(replace(run, truth=((attack.target, attack.truth),)), ())
+    run = replace(run, truth=((attack.target, attack.truth),))
+    if attack.runs_ahead:
+        ahead = RunAhead(config, attack.predicted, attack.start_view, scores)
+        run = replace(run, deliveries=tuple(ahead.steps()))
+        return PlayedAttack(run, _damages_in(ahead.decided, attack))
+    player = Player(run, ())
     kind = _LateAnswers if config.has_ballots else _PlannedViews
     play_by_phases(player, kind(instance, _Answers(instance, scores), attack))
     execution = player.execution
-    labels = {
-        label
-        for record in execution.records.values()
-        for sample, label in record.history
-        if sample == attack.target
-    }
+    decided = {node: dict(record.history) for node, record in execution.records.items()}
+    damages = _damages_in(decided, attack)
     waits = any(state.sample == attack.target for state in execution.states.values())
-    shown = {
-        "breakable": bool(labels - {attack.truth}),
-        "differ": len(labels) > 1,
-        "blocked": waits and next(execution.honest_steps(), None) is None,
-    }
-    run = replace(execution.run, deliveries=tuple(player.deliveries))
-    return PlayedAttack(run, frozenset(name for name in shown if shown[name]))
+    if waits and next(execution.honest_steps(), None) is None:
+        damages |= {"blocked"}
+    return PlayedAttack(replace(run, deliveries=tuple(player.deliveries)), damages)
+
+
+def damages_of(config: Config, attack: AttackPlan) -> frozenset[str]:
+    """Return the ``damages`` of :func:`play`, without keeping the steps of a long run."""
+    if not attack.runs_ahead:
+        return play(config, attack).damages
+    return _damages_in(RunAhead(config, attack.predicted, attack.start_view).decisions(), attack)
+
+
+def _damages_in(decided: Mapping[int, Mapping[int, Label]], attack: AttackPlan) -> frozenset[str]:
+    labels = (own[attack.target] for own in decided.values() if attack.target in own)
+    return damages_of_labels(labels, attack.truth)
+
+
+def damages_of_labels(decided: Iterable[Label], truth: Label) -> frozenset[str]:
+    """Return the damages that show in the labels which honest nodes decided for a sample."""
+    labels = set(decided)
+    shown = {"breakable": bool(labels - {truth}), "differ": len(labels) > 1}
+    return frozenset(name for name in shown if shown[name])
 
 
 def within_the_sample(config: Config, target: AttackedSample, damage: str) -> Iterator[AttackPlan]:
@@ -169,41 +185,6 @@ def within_the_sample(config: Config, target: AttackedSample, damage: str) -> It
     else:
         yield from _small_quorums(config, target, damage)
         yield from _conflict(config, target, damage)
-
-
-def from_the_sample_before(config: Config, target: AttackedSample, damage: str) -> list[AttackPlan]:
-    """Return attacks that let one node go ahead, and then count commits for the sample before.
-
-    Those with the fewest views come first.
-    """
-    if config.uses_evidence or damage == "blocked" or not target.before:
-        return []
-    before, found = target.before[-1], []
-    liars, honest = faulty_in(before), _honest(before)
-    for label, victim in product(_labels(before), honest):
-        behind = [node for node in honest if node != victim]
-        voters = _voters(config, before, label, behind)
-        if voters is None or (label == target.truth and damage == "breakable"):
-            continue
-        for view in (*liars, *(node for node in behind if before[node] == label)):
-            objectors = len(before) - before.count(label)
-            if view in liars:
-                objectors = len(before) - len(voters) - 1
-            elif before.count(label) >= config.quorum:
-                continue  # All would decide without the liars.
-            if objectors < config.objections_needed:
-                continue
-            others = {node: _other_label(before[node], target) for node in honest}
-            early = {victim: others[victim], **dict.fromkeys(voters, label)}
-            views = [ViewPlan({victim: label}, *((early, others) if view in liars else ()))]
-            views += _until_decided(config, view + 1, before, label, behind, honest)
-            if damage == "differ":
-                own = Counter(target.pattern[node] for node in behind).most_common(1)[0][0]
-                assert own is not None
-                start = view + len(views)
-                views += _until_decided(config, start, target.pattern, own, behind, behind)
-            found.append(AttackPlan((before, target.pattern), 1, target.truth, view, tuple(views)))
-    return sorted(found, key=lambda attack: len(attack.views))
 
 
 def _honest(pattern: Pattern) -> list[int]:
@@ -230,19 +211,13 @@ def _voters(
     return voters if len(voters) == lacking else None
 
 
-def _until_decided(
-    config: Config,
-    view: int,
-    pattern: Pattern,
-    label: Label,
-    present: Sequence[int],
-    deciding: Sequence[int],
-) -> Iterator[ViewPlan]:
-    """Plan views from ``view`` on, until a liar or a ``present`` node can propose ``label``."""
-    voters = [node for node in present if pattern[node] == label]
+def _until_decided(config: Config, view: int, pattern: Pattern, label: Label) -> Iterator[ViewPlan]:
+    """Plan views from ``view`` on, until a primary can propose ``label``, and all decide it."""
+    honest = _honest(pattern)
+    voters = [node for node in honest if pattern[node] == label]
     for primary in map(config.primary, range(view, view + config.nodes)):
         if pattern[primary] is None or primary in voters:
-            yield ViewPlan(dict.fromkeys(deciding, label), dict.fromkeys(voters, label))
+            yield ViewPlan(dict.fromkeys(honest, label), dict.fromkeys(voters, label))
             return
         yield ViewPlan()
 
@@ -275,7 +250,7 @@ def _conflict(config: Config, target: AttackedSample, damage: str) -> Iterator[A
     for number, pattern in enumerate(predicted if liars else ()):
         usual = _labels(pattern)[0]
         if number and _voters(config, pattern, usual, honest) is not None:
-            views += _until_decided(config, liars[0] + len(views), pattern, usual, honest, honest)
+            views += _until_decided(config, liars[0] + len(views), pattern, usual)
             yield AttackPlan(predicted[: number + 1], 0, target.truth, liars[0], tuple(views))
             return
         if len(pattern) - pattern.count(usual) < config.objections_needed:
@@ -330,19 +305,35 @@ class _PlannedViews(Adversary):
         super().__init__(instance, inputs, Random(0))
         self._plans = dict(enumerate(attack.views, attack.start_view))
         self._views = dict.fromkeys(instance.honest, attack.start_view)
+        self._prepares: dict[tuple[int, Label], Prepare] = {}
+        """``(view, label)`` -> the prepare that the primary has sent."""
+        self._relayable: dict[tuple[int, Label], Prepare] = {}
+        """Those of earlier rounds."""
 
     def observe(self, executed: ExecutedStep) -> None:
-        self._views[executed.after.node] = executed.after.view
+        node, event = executed.after.node, executed.delivery.event
+        self._views[node] = executed.after.view
+        sent = [(node, one.message) for one in executed.outputs if isinstance(one, Send)]
+        if isinstance(event, Received):
+            sent.append((event.sender, event.message))
+        for sender, message in sent:
+            if isinstance(message, Prepare) and message.primary == sender:
+                self._prepares[message.view, message.label] = message
+
+    def end_round(self) -> None:
+        self._relayable = dict(self._prepares)
 
     def lies(self, state: NodeState) -> Iterator[Received]:
         primary, own = self.config.primary(state.view), state.prediction
         about = primary, state.view, self.config.named(state.sample)
         for content, liar in product(self._contents(state), self.liars):
-            if liar == primary or not is_from_primary(content.form):
+            if content.form is Prepare and liar != primary:
+                if prepare := self._relayable.get((state.view, content.labels[0])):
+                    yield Received(liar, prepare)
+            elif liar == primary or not is_from_primary(content.form):
                 message = message_of(content, liar, *about)
-                if isinstance(own, Softmax):  # A primary averages only vectors with its own.
-                    certain = tuple(float(at == own.label) for at in range(len(own.vector)))
-                    message = with_value(message, "prediction", Softmax(own.label, certain))
+                if isinstance(own, Softmax):
+                    message = with_value(message, "prediction", certain(own))
                 yield Received(liar, message)
 
     def _contents(self, state: NodeState) -> Iterator[MessageContent]:
@@ -350,16 +341,14 @@ class _PlannedViews(Adversary):
         if plan is None:
             return
         own = self.instance.predicted_by_honest[state.sample][node]
-        have_left = all(self._views[one] > state.view for one in plan.deciding)
-        proposed = {**plan.proposed_late, **plan.proposed} if have_left else plan.proposed
-        if node in proposed:
-            yield MessageContent(PrePrepare, (proposed[node],))
+        if node in plan.proposed:
+            yield MessageContent(PrePrepare, (plan.proposed[node],))
         if own in plan.deciding.values():
             yield MessageContent(NodePrediction, (own,))
             yield MessageContent(Prepare, (own, own))
         if node in plan.deciding:
             yield MessageContent(Commit, (plan.deciding[node],))
-        elif have_left:
+        elif all(self._views[one] > state.view for one in plan.deciding):
             yield MessageContent(ViewChange, objects=True)
 
 

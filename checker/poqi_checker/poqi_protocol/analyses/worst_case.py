@@ -13,7 +13,8 @@ sample, or while the nodes stay in step (``docs/design/reductions.md``, "Certifi
 evidence.  Their agreement on the evidence is proved for N >= 3f+1 (``docs/design/hardened.md``).
 Evidence contains signed predictions of at least N-f nodes.  Honest nodes sign their true
 predictions.  Faulty nodes sign any label, abstain or are absent.  The analysis computes the label
-for every possible set of evidence.
+for every possible set of evidence.  With ``synchronous``, N >= 2f+1 is enough, and only faulty
+nodes can be absent.
 """
 
 from collections import Counter
@@ -22,7 +23,7 @@ from dataclasses import dataclass, replace
 from functools import lru_cache, partial
 from itertools import combinations, product
 
-from poqi_checker.instance import Instance, Pattern, QuestionError
+from poqi_checker.instance import Instance, Pattern, QuestionError, faulty_in
 from poqi_checker.poqi_protocol.analyses.outcomes import counts_answers, possible_outcomes
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
 from poqi_checker.poqi_protocol.compositional.conditions import obstacle_to_composition
@@ -252,11 +253,12 @@ class RepairedProtocol:
         """
         notice_edits()
         self._config = Config(nodes, faults, readings)
-        if not self._config.has_ballots:
+        if not self._config.uses_evidence:
             raise QuestionError("with these readings, nodes do not agree on evidence in ballots")
-        if nodes < 3 * faults + 1:
+        each = 2 if self._config.has_broadcast else 3
+        if nodes <= each * faults:
             raise QuestionError(
-                f"agreement on evidence needs N >= 3f+1, but {nodes} < {3 * faults + 1}"
+                f"agreement on evidence needs N >= {each}f+1, but {nodes} < {each * faults + 1}"
             )
         step = forbidden_step_if_edited(self._config, workers)
         if step is not None or not compares_labels(self._config):
@@ -273,7 +275,9 @@ class RepairedProtocol:
         # The conformance check has shown the plurality, for the support of each size of evidence.
         config = self._config
         sizes = range(config.nodes - config.faults, config.nodes + 1)
-        return config.counts_votes and len(set(map(config.support, sizes))) == 1
+        # In a broadcast only liars are absent, and each lowers the support by one.
+        supports = {config.support(size) - size * config.has_broadcast for size in sizes}
+        return config.counts_votes and len(supports) == 1
 
     def canonical(self, pattern: Pattern) -> tuple[Pattern, tuple[Label, ...]]:
         """Convert ``pattern`` to a canonical form, so that equivalent patterns can share a result.
@@ -314,8 +318,9 @@ class RepairedProtocol:
         predicted = _predicted(pattern)
         # One label that no honest node predicts stands for all such labels.
         anything = ABSTAINS, *predicted, 1 + max(predicted)
+        may_lack = faulty_in(pattern) if self._config.has_broadcast else range(len(pattern))
         for number in range(len(pattern) - self._config.evidence_size + 1):
-            for absent in combinations(range(len(pattern)), number):
+            for absent in combinations(may_lack, number):
                 choices = (
                     (None,) if node in absent else anything if label is None else (label,)
                     for node, label in enumerate(pattern)

@@ -1,0 +1,77 @@
+"""The paragraphs below the table of ``poqi certify``, which say how to read its rows."""
+
+from collections.abc import Iterator, Mapping
+
+from poqi.evaluating.certificates import Certified
+from poqi.evaluating.certification import CertificationRequest
+from poqi.evaluating.whole_run import WholeRun
+from poqi_common.words import counted, joined, percent
+from poqi_runner.kinds.outputs import LoadedAnswers
+
+
+def remarks(
+    request: CertificationRequest, reading: LoadedAnswers, methods: Mapping[str, Certified | str]
+) -> Iterator[str]:
+    """Yield a paragraph on the vote without liars, and one on each protocol that has figures."""
+    nodes, faults = request.outputs.nodes, request.faults
+    wrong = ~request.right_without_liars
+    yield (
+        f"Without any liar, a vote already misses the true label of {wrong.sum():,} of "
+        f"{counted(len(wrong), 'sample')} ({percent(float(wrong.mean()), 2)} %). The column "
+        "spoiled leaves these samples out."
+    )
+    if isinstance(paper := methods.get("PoQI, paper"), Certified):
+        yield (
+            f"paper: -f {faults} also sets the quorum, 2f+1 = {paper.quorum} of {nodes} nodes. "
+            + " ".join(_about_steps(request, reading, paper))
+        )
+    if isinstance(hardened := methods.get("PoQI, hardened"), Certified):
+        yield (
+            f"hardened: the quorum is {hardened.quorum} of {nodes} nodes. It is never blocked, but "
+            f"liars can keep the answers of {counted(faults, 'honest node')} out of the vote."
+        )
+    if isinstance(methods.get("PoQI, synchronous"), Certified):
+        cost = " The difference to hardened is the cost of an asynchronous network."
+        yield (
+            "synchronous: it assumes lock-step rounds, so every honest answer counts."
+            + (cost if isinstance(hardened, Certified) else "")
+        )
+
+
+def _about_steps(
+    request: CertificationRequest, reading: LoadedAnswers, paper: Certified
+) -> Iterator[str]:
+    """Yield sentences on what happens across samples in the published protocol."""
+    in_step, known = paper.in_step, paper.known_to_break
+    assert in_step is not None
+    assert known is not None
+    if in_step == request.outputs.samples:
+        yield "The nodes stay in step on all samples."
+        return
+    names = reading.answers.samples
+    first = names[in_step] if names else in_step
+    if in_step:
+        yield f"The nodes stay in step for {counted(in_step, 'sample')}."
+    yield (
+        f"From sample {first} on, they may be out of step, and nothing is guaranteed, as the "
+        "paper's messages name no sample."
+    )
+    if paper.run is not None and paper.run.broken.any():
+        yield _about_run(request, paper.run)
+    yield (
+        "Of the samples that are certified only if messages name theirs (the reading "
+        f"name_sample=yes), {known.sum():,} are known to break "
+        f"({percent(float(known.mean()), 2)} % of all)."
+    )
+
+
+def _about_run(request: CertificationRequest, run: WholeRun) -> str:
+    names = request.outputs.names
+    liars = joined([names[node] for node in run.liars])
+    where = "In one run over all samples"
+    if run.stretches > 1:
+        where = "In a run that begins anew wherever a vote or a true label is missing"
+    return (
+        f"{where}, {liars} lie{'s' * (len(run.liars) == 1)}, and {names[run.victim]} gives "
+        f"{counted(int(run.wrong[run.victim].sum()), 'sample')} a wrong label."
+    )
