@@ -6,7 +6,6 @@ import shlex
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import partial
 from typing import NamedTuple
 
 import poqi_traces
@@ -82,23 +81,25 @@ def compare_with_repair(arguments: argparse.Namespace, limits: Limits) -> int:
     def column(profile: str, workers: int, report: Callable[[Progress], None] | None) -> _Column:
         question, own = questions[profile], replace(limits, workers=workers)
         try:
-            found = answer(question, own.since(started), report)
+            # Of these runs only the predictions are shown.
+            found = answer(question, replace(own, shrinks=False).since(started), report)
         except QuestionError as error:
             raise CommandError(str(error)) from error
         found = _with_runs_of_commands(question, found, own.since(started), report)
         return _Column(profile, question, found)
 
+    def published_columns() -> tuple[_Column, list[_Column]]:
+        plain = column(_PROFILES["published"], 1, None)
+        return plain, _with_named_samples(plain, limits.since(started))
+
     # Random runs soon violate the published protocol.  It gets one core, or else the first turn.
     with (
         ctrl_c_ends_searches(),
-        in_background(
-            partial(column, _PROFILES["published"], 1, None), limits.workers
-        ) as published,
+        in_background(published_columns, limits.workers) as published,
         SearchProgress() as progress,
     ):
         repaired = column(_PROFILES["repaired"], limits.workers, progress.report)
-        plain = published()
-        named = _with_named_samples(plain, limits.since(started))
+        plain, named = published()
     columns = {"published": plain, "repaired": repaired}
     if arguments.json:
         print(json.dumps(_as_json(columns, named), indent=1))
@@ -126,16 +127,14 @@ def _with_named_samples(published: _Column, limits: Limits) -> list[_Column]:
 
     def column(nodes: int) -> _Column:
         asked = replace(question, nodes=nodes, readings=readings, properties=violated)
-        found = answer(asked, replace(limits, workers=1).since(started))
+        found = answer(asked, replace(limits, workers=1, shrinks=False).since(started))
         return _Column(published.profile, asked, found)
 
     if not violated or question.nodes > _MOST_NAMED:
         return []
     if question.nodes != 3 * question.faults + 1:
         return [column(question.nodes)]
-    with in_background(partial(column, question.nodes), limits.workers) as same_size:
-        larger = column(question.nodes + 1)
-        return [same_size(), larger]
+    return [column(question.nodes), column(question.nodes + 1)]
 
 
 def _named_in_words(named: Sequence[_Column]) -> str:

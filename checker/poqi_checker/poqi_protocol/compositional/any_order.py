@@ -18,6 +18,7 @@ from poqi_checker.poqi_protocol.compositional.engine import ComposedEngine, engi
 from poqi_checker.poqi_protocol.compositional.nodes import explored_view
 from poqi_checker.poqi_protocol.compositional.transitions import concrete_events, ways_to_leave
 from poqi_checker.poqi_protocol.compositional.view import Group
+from poqi_checker.poqi_protocol.results.cache import cached_on_disk
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
 from poqi_core.history import Facet, Record, extend_record
 from poqi_core.messages.prediction import Label
@@ -61,6 +62,7 @@ def holding_in_any_order(
     return left
 
 
+@cached_on_disk
 def decides_one_label(instance: Instance) -> bool:
     """Return whether all views of the one sample of ``instance`` can decide at most one label."""
     return len({*_decidable(instance)} - {None}) <= 1

@@ -6,7 +6,7 @@ and in which order, depends only on the question.
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import replace
 from random import Random
 
@@ -21,6 +21,9 @@ from poqi_checker.poqi_protocol.results.counterexamples import confirm
 from poqi_checker.question import Question
 from poqi_core.properties import EVERY_PROPERTY, Property
 from poqi_core.runs.run import Run
+
+_BITS = range(12)
+"""The binary digits of a number of runs."""
 
 
 def runs_for(question: Question) -> int:
@@ -50,22 +53,29 @@ class RandomRuns:
     def play(self, runs: int, is_enough: Callable[[], bool]) -> None:
         """Go on up to that many ``runs`` in all, or until ``is_enough`` returns True.
 
-        A property that has survived these runs before, with the same code, is not judged again.
+        A property is not judged again in the runs that it has survived before, with the same code.
 
         Raises:
             ExhaustedError: the budget of the running search is used up.
             RuleError: a rule is not deterministic.
         """
         subject = replace(self._question, properties=(), engine="auto")
-        checks = {one: ("runs", subject, one.name, runs, repr(self.aim)) for one in self.properties}
         # The code of a user's property is not part of what the cache knows.
         known = {entry.for_protocol(self._question.config) for entry in EVERY_PROPERTY}
-        asked = [one for one in checks if not (one in known and has_passed(checks[one]))]
+        keys = {one: (subject, one.name, repr(self.aim)) for one in self.properties if one in known}
+        before = {one: _runs_survived(keys[one]) if one in keys else 0 for one in self.properties}
+        survived = dict(before)
         while self.runs < runs and not is_enough():
-            self._play_next([entry for entry in asked if entry.name not in self.violations])
-        if self.runs >= runs and self.error is None:
-            passed = (one for one in asked if one in known and one.name not in self.violations)
-            note_passes(*(checks[one] for one in passed))
+            asked = [
+                entry
+                for entry in self.properties
+                if entry.name not in self.violations and before[entry] <= self.runs
+            ]
+            self._play_next(asked)
+            survived |= {one: self.runs for one in asked if one.name not in self.violations}
+        for entry in keys if self.error is None else ():
+            if survived[entry] > before[entry]:
+                _note_survival(keys[entry], survived[entry])
 
     def _play_next(self, properties: Sequence[Property]) -> None:
         check_budget()
@@ -85,6 +95,21 @@ class RandomRuns:
                 run = up_to_violation(drawn.run, entry)
                 confirm(run, entry)
                 self.violations[entry.name] = instance, run
+
+
+def _note_survival(key: Hashable, runs: int) -> None:
+    """Remember that a property has survived so many runs from the first."""
+    # The cache has only passes.  With one for each leading part in binary, few look-ups find it.
+    note_passes(*(("runs", key, least) for least in {runs >> bit << bit for bit in _BITS} - {0}))
+
+
+def _runs_survived(key: Hashable) -> int:
+    """Return the most runs that :func:`_note_survival` has noted."""
+    runs = 0
+    for bit in reversed(_BITS):
+        if has_passed(("runs", key, runs | 1 << bit)):
+            runs |= 1 << bit
+    return runs
 
 
 def _draws(question: Question) -> Iterator[tuple[Instance, str]]:

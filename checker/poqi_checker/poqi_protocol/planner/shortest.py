@@ -49,6 +49,8 @@ def shortened(
     report: Callable[[Progress], None] | None,
 ) -> QuestionResult:
     """Return ``found`` with shorter counterexamples, after a bounded amount of work."""
+    if not limits.shrinks:
+        return found
     started = time.monotonic() - found.seconds
     left = limits.since(started).seconds
     budget = Budget(seconds=None if left is None else max(left, _GRACE))
