@@ -188,7 +188,7 @@ def test_one_run_breaks_all_samples_after_a_split_and_none_of_hardened() -> None
     ("rows", "sample", "damage"),
     [
         ("b,a,a,a,a b,b,b,b,b", "1", "breakable"),
-        ("b,b,a,a,a,a,a a,a,a,a,b,a,a", "1", "differ"),
+        ("b,b,a,a,a,a,a c,c,c,c,c,c,c", "1", "differ"),
         pytest.param("a,a,b,b,c,c,a,a b,b,b,b,b,b,b,b", "0", "breakable", marks=pytest.mark.slow),
     ],
 )

@@ -2,11 +2,13 @@
 
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from itertools import pairwise
 from typing import NamedTuple
 
 from poqi_checker.budget import Budget, ExhaustedError, Resource, bounded_by, check_budget
 from poqi_checker.instance import Instance, QuestionError, pattern_text
+from poqi_checker.poqi_protocol.results.relays import with_late_relays
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.question import Question
 from poqi_core.messages.events import Received
@@ -36,6 +38,15 @@ def violates(run: Run, entry: Property) -> bool:
     if entry.when_stuck and next(execution.honest_steps(), None) is not None:
         return False
     return execution.violation(entry) is not None
+
+
+def _ends_in_violation(entry: Property, run: Run) -> bool:
+    """Return whether ``run`` is possible, and violates ``entry`` with its last step."""
+    try:
+        shorter = replace(run, deliveries=run.deliveries[:-1])
+        return violates(run, entry) and not violates(shorter, entry)
+    except DepartureError:
+        return False
 
 
 class CheckerError(Exception):
@@ -119,6 +130,7 @@ def shrunk(question: Question, found: QuestionResult, budget: Budget) -> Questio
             budget.stop(Resource.CTRL_C)
         best = shrinker.in_readable_order()
         confirm(best, entry)
+        best = with_late_relays(best, partial(_ends_in_violation, entry))
         rows = [tuple(map(row.get, range(question.nodes))) for row in best.predicted]
         predictions = tuple(map(pattern_text, rows[: question.samples]))
         results[entry] = replace(
