@@ -21,8 +21,11 @@ def remarks(
         "spoiled leaves these samples out."
     )
     if isinstance(paper := methods.get("PoQI, paper"), Certified):
+        of_all = (
+            f"of {nodes} nodes" if (paper.quorum or 0) <= nodes else "nodes, more than there are"
+        )
         yield (
-            f"paper: -f {faults} also sets the quorum, 2f+1 = {paper.quorum} of {nodes} nodes. "
+            f"paper: -f {faults} also sets the quorum, 2f+1 = {paper.quorum} {of_all}. "
             + " ".join(_about_steps(request, reading, paper))
         )
     if isinstance(hardened := methods.get("PoQI, hardened"), Certified):
@@ -53,7 +56,7 @@ def _about_steps(
     if in_step:
         yield f"The nodes stay in step for {counted(in_step, 'sample')}."
     yield (
-        f"From sample {first} on, they may be out of step, and nothing is guaranteed, as the "
+        f"From sample {first} on, the nodes may be out of step, and nothing is guaranteed, as the "
         "paper's messages name no sample."
     )
     if paper.run is not None and paper.run.broken.any():

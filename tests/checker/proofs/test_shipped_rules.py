@@ -22,7 +22,7 @@ from poqi_checker.symbolic.fingerprint import ReadLog
 from poqi_core import Config
 from poqi_core.node import state
 from poqi_core.protocols import hardened, plurality, rules
-from poqi_core.readings import HARDENED
+from poqi_core.readings import HARDENED, SYNCHRONOUS
 
 OUTDATED = f"the rules have changed; write their digest with: python -m {shipped.__name__}"
 
@@ -47,8 +47,11 @@ def test_the_digest_is_that_of_the_running_rules() -> None:
             for readings in shipped.PROVED_READINGS[1:]
         ),
         *in_soak(Config(9, 2, HARDENED), Config(10, 3, HARDENED)),
+        *in_soak(Config(7, 3, SYNCHRONOUS)),
     ],
-    ids=lambda config: f"{config.readings.outcome}-{config.nodes}-{config.faults}",
+    ids=lambda config: (
+        f"{config.readings.agree_on}-{config.readings.outcome}-{config.nodes}-{config.faults}"
+    ),
 )
 def test_the_rules_with_the_digest_are_proved(config: Config, monkeypatch) -> None:
     """A run of the tests begins with an empty cache, so this proof is one of these very rules."""

@@ -27,7 +27,7 @@ from poqi_core.step import step
 DIGEST = "945ad342b644fe8eaa6b4e38f2dd36083a937901f4bc6ea4f0fac76df3826c45"
 """The digest of the shipped rules."""
 
-PROVED_READINGS = HARDENED, replace(HARDENED, outcome="vote")
+PROVED_READINGS = HARDENED, replace(HARDENED, outcome="vote"), SYNCHRONOUS
 """The readings with which the test proves the shipped rules."""
 
 
