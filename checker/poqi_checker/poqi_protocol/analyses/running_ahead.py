@@ -68,8 +68,8 @@ def _can_split(config: Config, honest: int, voters: int, liars: int, *, is_liar:
     if honest < 2 or voters + liars < config.quorum:
         return False
     if is_liar:  # It proposes the label to no more nodes than a quorum needs, and cannot vote.
-        return config.rejects(honest - max(0, config.quorum - liars) + liars - 1)
-    return config.rejects(honest - voters + liars) and not config.rejects(honest - voters)
+        return honest - max(0, config.quorum - liars) + liars - 1 >= config.objections_needed
+    return honest - voters < config.objections_needed <= honest - voters + liars
 
 
 def certain(own: Prediction) -> Prediction:
@@ -318,7 +318,8 @@ class _Liars:
             return self._objections(present)
         config, label, liars = self._config, labels[primary], len(self._liars)
         voters = [node for node in labels if labels[node] == label]
-        if len(voters) + liars < config.quorum or config.rejects(len(labels) - len(voters)):
+        is_outvoted = len(labels) - len(voters) >= config.objections_needed
+        if is_outvoted or len(voters) + liars < config.quorum:
             return self._objections(present)
         if not is_ahead and _can_split(config, len(labels), len(voters), liars, is_liar=False):
             victim = self._choose_victim(labels, voters)
