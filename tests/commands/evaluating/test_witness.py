@@ -42,7 +42,7 @@ def test_a_sample_after_a_split_is_broken_by_the_command_that_ends_the_report(
     assert main(shlex.split(report.splitlines()[-1])[1:]) == 1
     assert "answer dog (3), and bob decides cat" in " ".join(capsys.readouterr().out.split())
     assert main(["trace", "replay", "out.itf.json"]) == 0
-    assert "node 1 (bob) decided cat for sample" in capsys.readouterr().out
+    assert "node 1 (bob) decided label A (cat) for sample" in capsys.readouterr().out
     assert main(["show", "--svg", "slide.svg", "--html", "page.html", "out.itf.json"]) == 0
     assert all("bob" in Path(name).read_text("utf-8") for name in ("slide.svg", "page.html"))
 
