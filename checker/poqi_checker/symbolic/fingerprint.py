@@ -189,11 +189,12 @@ class Fingerprint:
     def _parts_of_class(self, cls: type) -> Iterator[object]:
         name = name_of(cls)
         self.modules.add(name[0])
-        yield name
         self.opened.add(cls)
         if name[0].partition(".")[0] in sys.stdlib_module_names and not is_record(cls):
-            return  # The standard library counts by its names and its version.
-        yield cls.__bases__, _refusal_of(cls)
+            # Its name must do.  Versions of Python move a class from `_module` to `module`.
+            yield name[0].lstrip("_"), name[1]
+            return
+        yield name, cls.__bases__, _refusal_of(cls)
         members = dict(vars(cls))
         if issubclass(cls, Enum):
             yield tuple(cls.__members__.items())

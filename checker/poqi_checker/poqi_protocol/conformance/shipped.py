@@ -24,7 +24,7 @@ from poqi_core.protocols.running_timers import round_end
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 from poqi_core.step import step
 
-DIGEST = "945ad342b644fe8eaa6b4e38f2dd36083a937901f4bc6ea4f0fac76df3826c45"
+DIGEST = "b4c74dc0f50795c9d870921c507b5f08cc17d9bccaeb66f8cc36f3b909b81ee3"
 """The digest of the shipped rules."""
 
 PROVED_READINGS = HARDENED, replace(HARDENED, outcome="vote"), SYNCHRONOUS
