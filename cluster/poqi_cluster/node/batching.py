@@ -375,8 +375,15 @@ class Leadership:
 
     @property
     def is_left_behind(self) -> bool:
-        """Whether f+1 peers have left the ballot.  This node can follow them once it has voted."""
-        return len(self.peers_ahead()) >= self._core.config.nodes_to_follow
+        """Whether f+1 peers have left the ballot, or so many that the rest is no quorum.
+
+        Faulty peers alone cannot cause either, even if some of them disconnect.
+        """
+        ahead, config = self.peers_ahead(), self._core.config
+        if not ahead:
+            return False
+        remaining = {self._number, *self._connected()} - ahead
+        return len(ahead) >= config.nodes_to_follow or len(remaining) < config.quorum
 
     @property
     def lacks_votes(self) -> bool:

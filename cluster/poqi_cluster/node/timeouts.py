@@ -179,13 +179,12 @@ class Timeouts:
         idle_ballots = self._idle_ballots(waiting)
         where = state.sample, state.ballots.ballot
         seconds = self.timeout(state.ballots.ballot - idle_ballots)
-        is_absent = leadership.is_leader_absent or batch.is_refused
+        is_in_vain = leadership.is_leader_absent or batch.is_refused or leadership.is_left_behind
         if sender.unsent or leadership.is_pausing:
             pause = self.pause.seconds * (1 if sender.unsent else 2)
             yield DelayedAction(self.wake, state.sample, pause, self.pause.began)
         if waiting and not batch.has_voted and not batch.is_overdue:
-            at_once = is_absent or leadership.is_left_behind
-            yield DelayedAction(self._stop_waiting, where, 0 if at_once else seconds)
+            yield DelayedAction(self._stop_waiting, where, 0 if is_in_vain else seconds)
         if batch.lacking and self._fetched != batch.offer:
             yield DelayedAction(self._fetch, batch.offer, _WAIT_FOR_INPUTS)
         if batch.lacking and self._fetched_all != batch.offer:
@@ -197,7 +196,7 @@ class Timeouts:
             leads = leadership.leader() == self.number
             if leads and can_leave and state.ballots.candidate is None:
                 yield DelayedAction(self._propose, (where, idle_ballots), _COLLECTION * seconds)
-            at_once = is_absent and can_leave and not core.checks_journal
+            at_once = is_in_vain and can_leave and not core.checks_journal
             waits_for = where, idle_ballots, can_leave
             yield DelayedAction(self._leave_ballot, waits_for, 0 if at_once else seconds)
         if self._explained != state.sample and leadership.owes_proposal:

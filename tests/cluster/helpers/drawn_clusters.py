@@ -25,10 +25,9 @@ from poqi_cluster.history import keeper
 from poqi_cluster.history.entry import signed_time
 from poqi_cluster.inputs import request_of
 from poqi_cluster.server import health, service
-from poqi_cluster.server.health import problems_of
 from poqi_core.messages.prediction import ABSTAINS
 
-TIMEOUTS = {0: 5, 1: 5, 2: 12}
+TIMEOUTS = {1: 5, 2: 12}
 """Number of faulty members -> the guide's bound on the time to an answer, in multiples of T."""
 
 _WRONG_BY = 5.0
@@ -81,15 +80,13 @@ class DrawnRun:
         waits: for each request to an honest node, its seconds and the T of that time.
     """
 
-    def __init__(self, seed, *, liars=None, down=0):
-        """Draw the run.  ``liars`` fixes the number of faulty members; ``down`` never start."""
+    def __init__(self, seed):
         random = self._random = Random(seed)
         self.nodes = random.choice([4, 4, 4, 4, 7])
-        drawn = random.randint(1, self.nodes // 3)
-        members = random.sample(range(self.nodes), self.nodes)[down:]
-        liars = drawn if liars is None else liars
+        liars = random.randint(1, self.nodes // 3)
+        members = random.sample(range(self.nodes), self.nodes)
         self.faulty, self.honest = members[:liars], sorted(members[liars:])
-        self._bound = TIMEOUTS[liars + down]
+        self._bound = TIMEOUTS[liars]
         self._model = random.choice([0.001, 0.01, 0.07, 0.25, 0.6])
         self._per_input = random.choice([0, 0, 0, 0.05])
         self._speeds = random.choice(["equal", "equal", "equal", "unequal", "varying"])
@@ -174,7 +171,7 @@ class DrawnRun:
         async with asyncio.TaskGroup() as group:
             for step in range(_STEPS[self.nodes]):
                 if not step or random.random() < fickleness:
-                    share_of_faulty = random.choice([0.1, 0.4, 0.9]) if self.faulty else 0
+                    share_of_faulty = random.choice([0.1, 0.4, 0.9])
                     for number, member in self._members.items():
                         self._tell(f"node {number} now: {member.change_mind()}")
                 for member in self._members.values():
@@ -213,7 +210,8 @@ class DrawnRun:
             await asyncio.wait([asked], timeout=patience)
             if random.random() < 0.3:
                 node.give_up(asked)
-            if random.random() < (0.9 if asked.done() else 0.6):
+            asks_again = shown.nbytes == _PICTURE and not asked.done()
+            if random.random() < (0.9 if asked.done() else 0.6) and not asks_again:
                 return
         await self._ask(random.choice(self._honest), shown)
 
@@ -300,7 +298,7 @@ class DrawnRun:
         """A node's problems name a faulty member, and advise to replace no honest one."""
         if self._speeds != "equal":  # An honest model that is slower than the others may be named.
             return
-        for problem, told in problems_of(node).items():
+        for problem, told in health.problems_of(node).items():
             for sentence in told.split(".  ") if problem in ("leader", "model") else ():
                 named = {int(number) for number in re.findall(r"node (\d)\b", sentence)}
                 is_fair = not named.isdisjoint(self.faulty)

@@ -141,6 +141,19 @@ def test_a_failed_ballot_brings_in_a_node_that_has_no_request(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
+def test_nodes_do_not_wait_in_a_ballot_that_a_needed_node_has_left(tmp_path):
+    """Node 3 is down, and node 2 times out while the model of node 1 is slow for once."""
+
+    async def scenario(lab):
+        await with_models(lab, *[0.01] * 4)
+        await lab.kill(3)
+        await until_turn_of(lab, 0)
+        lab.models[1].seconds = 1
+        assert await seconds_to_answer(lab, 1, at=0) < 1.1
+
+    run_simulated(tmp_path, scenario)
+
+
 def test_a_running_timer_shrinks_with_the_timeout(tmp_path):
     """The timers start after a call of 3 s, and the next call is quick."""
 
