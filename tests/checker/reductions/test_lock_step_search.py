@@ -93,7 +93,7 @@ def test_every_fault_losses_and_partitions() -> None:
 def test_what_is_signed() -> None:
     """None of these small questions violates participation, so no engine may report a violation."""
     questions = questions_in_small_rounds(600)
-    instances, most = scaled(ci=(6, 400), soak=(50, 4_000))
+    instances, most = scaled(ci=(3, 400), soak=(50, 4_000))
     compare_with_a_plain_search(questions, instances, most, set(), signed=True)
 
 

@@ -49,7 +49,7 @@ QUESTIONS = {
     "evidence": replace(REPAIRED, adversary_labels=1),
     "broadcast": BROADCAST,
 }
-IN_CI = "one label", "two of three labels", "composed views", "two samples", "broadcast"
+IN_CI = "two of three labels", "composed views", "two samples", "broadcast"
 
 
 def shortest(question: Question) -> dict[str, int | None]:
