@@ -38,6 +38,8 @@ from poqi_core.readings import profile_named
 from poqi_core.runs.run import Names
 from poqi_runner.errors import DataError
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_traces.counterfactuals.needed_faults import cause_of
+from poqi_traces.itf.legacy_steps import recorded_steps
 
 PROFILES_WITH_WITNESSES = ("paper", "hardened")
 """The profiles that ``poqi certify --witness`` attacks."""
@@ -47,6 +49,9 @@ _WITNESS_RUNS = 40
 
 _TRACE_SIZE, _TRACED_SAMPLES = 600, range(3, 16)
 """The most samples of a trace times the square of N, and the range of that many samples."""
+
+_SHORT_RUN = 100
+"""The most steps of a run whose sentence is worth the test whether it needs a lie."""
 
 _LETTERS = 26
 """With more classes, a trace has the scores of only those classes that occur in the run."""
@@ -170,7 +175,7 @@ class Witnesses:
         about = name, self._class_name(int(self._sequence.truth[sample])), self._profile, damage
         if found := self._first_trace(self._short_attacks(sample, damage), damage, command):
             attack, trace = found
-            return SampleWitness(*about, "violated", _in_words(trace, attack, damage), trace)
+            return SampleWitness(*about, "violated", self._in_words(trace, attack, damage), trace)
         harm = _HARMS[damage].format(name)
         if piece := self._long_piece(sample, damage):
             return SampleWitness(
@@ -182,7 +187,9 @@ class Witnesses:
         attack = next(self._within_the_sample(sample, "breakable"))
         run = self._on_real_scores(attack).run
         trace = poqi_traces.record(run, None, profile=self._profile, command=command)
-        return SampleWitness(*about, verdict, f"{_in_words(trace, attack, damage)} {remark}", trace)
+        return SampleWitness(
+            *about, verdict, f"{self._in_words(trace, attack, damage)} {remark}", trace
+        )
 
     def _abridged(
         self, piece: Piece, sample: int, damage: str, command: str
@@ -202,8 +209,32 @@ class Witnesses:
         attack, trace = found
         kept = joined([self.name_of(one) for one in attack.samples])
         return (
-            f"{whole}, which has only the samples {kept}. {_in_words(trace, attack, damage)}",
+            f"{whole}, which has only the samples {kept}. {self._in_words(trace, attack, damage)}",
             trace,
+        )
+
+    def _in_words(self, trace: poqi_traces.Trace, attack: _Attack, damage: str) -> str:
+        """Say who lies, if the run needs a lie, and how it ends."""
+        run, models = trace.run, self._request.outputs.names
+        who = joined([models[node] for node in run.faulty]) if run.faulty else "Nobody"
+        deed = "lies" if len(run.faulty) < 2 else "lie"
+        if trace.breach and run.faulty and self._needs_no_lie(trace, attack):
+            deed = "may lie, but no lie is needed"
+        return f"{who} {deed}. {_outcome_in_words(trace, attack, damage)}"
+
+    def _needs_no_lie(self, trace: poqi_traces.Trace, attack: _Attack) -> bool:
+        """Return whether the damage remains if the liars are honest, with their own answers."""
+        if trace.steps > _SHORT_RUN:
+            return False
+        honest_run, names = cause_of(recorded_steps(trace)).honest_run, trace.run.names
+        if honest_run is None or names is None:
+            return False
+        classes = dict(names.classes)
+        return all(
+            (own := self._sequence.pattern(sample, ())[node]) is not None
+            and classes.get(row[node]) == self._class_name(own)
+            for sample, row in zip(attack.samples, honest_run.predicted, strict=True)
+            for node in trace.run.faulty
         )
 
     def _class_name(self, label: Label) -> str:
@@ -352,12 +383,11 @@ _HARMS = {
 }
 
 
-def _in_words(trace: poqi_traces.Trace, attack: _Attack, damage: str) -> str:
-    """Say who lies, what the honest models answer for the attacked sample, and how it ends."""
+def _outcome_in_words(trace: poqi_traces.Trace, attack: _Attack, damage: str) -> str:
+    """Say what the honest models answer for the attacked sample, and how it ends."""
     run, names, target = trace.run, trace.run.names, attack.plan.target
     assert names is not None
     classes = {ABSTAINS: "nothing", **dict(names.classes)}
-    liars = joined([names.models[node] for node in run.faulty]) if run.faulty else "Nobody"
     counts = Counter(run.predicted[target].values()).most_common()
     said = joined([f"{classes[label]} ({votes})" for label, votes in counts])
     deciders: dict[Label, list[str]] = {}
@@ -371,7 +401,4 @@ def _in_words(trace: poqi_traces.Trace, attack: _Attack, damage: str) -> str:
         for label, who in deciders.items()
     ]
     stuck = "they wait forever" if damage == "blocked" and trace.breach else "none decides"
-    return (
-        f"{liars} lie{'s' * (len(run.faulty) < 2)}. The honest models answer {said}, and "
-        f"{'; '.join(ends) or stuck}."
-    )
+    return f"The honest models answer {said}, and {'; '.join(ends) or stuck}."

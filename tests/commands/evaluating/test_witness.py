@@ -229,3 +229,16 @@ def test_the_report_tells_what_liars_spoil_and_offers_such_a_sample(tmp_path: Pa
     assert "--witness 1 " in report["witness"]
     text = " ".join(certify(table, tmp_path, capsys, "--profile", "paper")[1].split())
     assert "2f+1 = 3 of 4 nodes. The nodes stay in step for 1 sample. From sample 1 on" in text
+
+
+@pytest.mark.parametrize(
+    ("liar", "deed"), [("ann", "may lie, but no lie is needed"), ("joe", "lies")]
+)
+def test_a_model_that_sends_its_own_answer_has_not_lied(liar: str, deed: str) -> None:
+    votes = {"ann": ["cat"], "bob": ["cat"], "eve": ["cat"], "joe": ["dog"]}
+    found = poqi.witness(votes, ["dog"], sample=0, profile="paper", faulty_nodes=liar)
+    assert found.sentence.startswith(f"{liar} {deed}. ")
+    text = " ".join(poqi_traces.show(found.trace).split())
+    assert f"({liar}) is cat: node" in text
+    assert "No fault is needed if the real answer of node" in text
+    assert "lied" not in text

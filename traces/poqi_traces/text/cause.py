@@ -33,6 +33,9 @@ def cause_in_words(trace: Trace, cause: Cause, effect: str, *, is_brief: bool = 
     run = trace.run
     if not cause.is_tested:
         return f"{_without_cause(run)} {effect}."
+    if run.truth and cause.honest_run is not None and not (cause.missing or cause.losses):
+        # A false answer is a lie too, and the trace lacks the real answers of faulty nodes.
+        return f"No fault is needed {_if_predicted(run.faulty, cause.honest_run)}: {effect}."
     # Beside a lie, a late message is a detail: it gets a sentence of its own.
     late = [_missing(run, group) for group in cause.missing if group[0].absence is Absence.LATE]
     faults = [*_of_nodes(run, cause, is_brief=is_brief), *_of_the_network(run, cause)]
@@ -63,15 +66,25 @@ def _without_cause(run: Run) -> str:
     return f"{node_names(run.faulty).capitalize()} {are} {run.fault.adjective}, and"
 
 
-def _if_honest(nodes: Sequence[int], honest_run: Run) -> str:
+def _by_answers(nodes: Sequence[int], honest_run: Run) -> dict[str, list[int]]:
     alike: dict[str, list[int]] = {}
     for node in nodes:
-        answers = (answer_in_words(row[node]) for row in honest_run.predicted)
-        alike.setdefault(", then ".join(briefly([*answers])), []).append(node)
+        answers = [answer_in_words(row[node]) for row in honest_run.predicted]
+        alike.setdefault(", then ".join(briefly(answers)), []).append(node)
+    return alike
+
+
+def _if_honest(nodes: Sequence[int], honest_run: Run) -> str:
     parts = []
-    for answers_in_words, some in alike.items():
+    for answers, some in _by_answers(nodes, honest_run).items():
         verbs = "is honest and predicts" if len(some) == 1 else "are honest and predict"
-        parts.append(f"{node_names(some)} {verbs} {answers_in_words}")
+        parts.append(f"{node_names(some)} {verbs} {answers}")
+    return f"if {', and '.join(parts)}"
+
+
+def _if_predicted(nodes: Sequence[int], honest_run: Run) -> str:
+    alike = _by_answers(nodes, honest_run).items()
+    parts = (f"the real answer of {node_names(some)} is {answers}" for answers, some in alike)
     return f"if {', and '.join(parts)}"
 
 
