@@ -123,13 +123,11 @@ class _Votes:
     def _is_hard_task(self, one: int, shared: AnyArray) -> bool:
         """Return whether two models of their own would differ in some of the ``shared`` samples."""
         voters = range(len(self._names))
-        # Among many voters, some pair coincides by chance more easily.
-        least = max(_FEWEST_CASES, len(voters))
         cases = max(np.count_nonzero(self._differing(one, other) & shared) for other in voters)
         if self._truth is None:
-            return cases >= least or (not cases and shared.sum() >= _MANY_SAMPLES)
+            return cases >= _FEWEST_CASES or (not cases and shared.sum() >= _MANY_SAMPLES)
         is_wrong = shared & (self._truth >= 0) & (self._truth != self._votes[one, :, 0])
-        return max(cases, np.count_nonzero(is_wrong)) >= least
+        return max(cases, np.count_nonzero(is_wrong)) >= _FEWEST_CASES
 
     def _have_same_scores(self, one: int, other: int, *, is_called_a_copy: bool) -> bool:
         ours, theirs = self._scores[one], self._scores[other]

@@ -66,6 +66,12 @@ class _Saved(NamedTuple):
         return [f"{one} ({alias})" if alias else one for one in authors_in(self.all_about)]
 
     @property
+    def gives_fractions(self) -> bool:
+        """True for an estimator that predicts fractions, and is not marked as a regressor."""
+        is_unmarked = bool(self.about("labels")) and not self.about("kind")
+        return is_unmarked and np.ndim(self.arrays.get("scores", 0)) == 1
+
+    @property
     def given_classes(self) -> tuple[str, ...]:
         """The classes that the user named when the model was asked."""
         if self.note.get("has_given_classes"):
@@ -115,6 +121,8 @@ def described(
         arrays_of_all, notes = [own.arrays for own in voting], [own.note for own in voting]
         request = request._replace(classes=classes_of_folders(arrays_of_all, notes, files.later))
         files.has_folder_classes = bool(request.classes)
+    if not (request.kind or request.named_answers) and _score_signs(saved.values(), files, request):
+        request = request._replace(classes=(-1, 1))
     kinds = {
         name: _kind_of(
             own, request, _known_classes(own, saved.values(), files, request), files.warnings
@@ -280,6 +288,16 @@ def _known_classes(
             yield [*map(text_of, fitted_classes(model.all_about))]
 
 
+def _score_signs(models: Collection[_Saved], files: GivenFiles, request: ReadRequest) -> bool:
+    """Return whether boosters score the classes -1 and 1; elsewhere -1 can mean a missing label."""
+    return any(
+        {*labels} == {"-1", "1"} and are_two_classes(labels, model.arrays["scores"])
+        for model in models
+        if model.gives_fractions
+        for labels in _known_classes(model, models, files, request)
+    )
+
+
 def _kind_of(
     saved: _Saved, request: ReadRequest, known: Iterator[Collection[str]], warnings: list[str]
 ) -> str:
@@ -289,8 +307,8 @@ def _kind_of(
     """
     kind = str(saved.about("kind"))
     classes = [*map(text_of, request.classes or request.parts[0].classes or saved.given_classes)]
-    scores = saved.arrays.get("scores", np.zeros(()))
-    if saved.about("labels") and not (kind or classes) and scores.ndim == 1:
+    if saved.gives_fractions and not classes:
+        scores = saved.arrays["scores"]
         # Without classes_, only the task tells a binary booster from a regressor.
         return "" if any(are_two_classes(labels, scores) for labels in known) else "numbers"
     if kind != "texts" or not classes or request.kind == "texts" or request.parts[0].has_replies:

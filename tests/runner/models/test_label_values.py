@@ -104,6 +104,8 @@ def test_boosters_vote_only_where_there_are_two_classes(tmp_path):
     is_high = (NUMBERS > 1).astype(int)
     asked = poqi.ask(BOOSTERS, ROWS.assign(label=is_high), cache=tmp_path)
     assert poqi.agree(asked).answers.tolist() == asked.truth == is_high.tolist()
+    signed = poqi.ask(BOOSTERS, ROWS.assign(label=2 * is_high - 1), cache=tmp_path)
+    assert poqi.agree(signed).answers.tolist() == signed.truth == (2 * is_high - 1).tolist()
     assert isinstance(vote_on(asked, kind="numbers"), poqi.AgreedNumbers)
     beside = poqi.ask(BOOSTERS | {"bayes": GaussianNB().fit(ROWS, is_high)}, ROWS, cache=tmp_path)
     assert (poqi.agree(beside).predictions == is_high).all()
