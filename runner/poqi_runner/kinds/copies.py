@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from math import prod
 
 import numpy as np
+from numpy.typing import NDArray
 
 from poqi_common.errors import IN_COMMAND
 from poqi_runner.arrays import AnyArray
@@ -76,13 +77,14 @@ class _Votes:
     def __init__(self, reading: LoadedAnswers) -> None:
         self._names, answers = reading.names, reading.answers
         if isinstance(reading, LoadedNumbers):
-            votes: AnyArray = reading.numbers
+            votes: NDArray[np.float64] | NDArray[np.int64] = reading.numbers
             given = ~np.isnan(votes)
         else:
             votes = answers.labels
             given = votes >= 0
         shape = (*votes.shape[:2], prod(votes.shape[2:]))
-        self._votes, self._given = votes.reshape(shape), given.reshape(shape).all(axis=2)
+        self._votes = votes.reshape(shape)
+        self._given = np.asarray(given.reshape(shape).all(axis=2))
         self._some = slice(None, None, max(votes.shape[1] // _MANY_SAMPLES, 1))
         self._truth = reading.truth.values if reading.truth and reading.has_classes else None
         self._scores: AnyArray = np.zeros((len(votes), 0, 0))
@@ -115,19 +117,19 @@ class _Votes:
 
     def _differing(
         self, one: int, other: int, samples: "slice[None, None, int | None]" = _ALL
-    ) -> AnyArray:
+    ) -> NDArray[np.bool_]:
         """Return for each of ``samples`` whether both voters answer, and differently."""
         differ = (self._votes[one, samples] != self._votes[other, samples]).any(axis=1)
         return np.asarray(differ & self._given[one, samples] & self._given[other, samples])
 
-    def _is_hard_task(self, one: int, shared: AnyArray) -> bool:
+    def _is_hard_task(self, one: int, shared: NDArray[np.bool_]) -> bool:
         """Return whether two models of their own would differ in some of the ``shared`` samples."""
         voters = range(len(self._names))
         cases = max(np.count_nonzero(self._differing(one, other) & shared) for other in voters)
         if self._truth is None:
-            return cases >= _FEWEST_CASES or (not cases and shared.sum() >= _MANY_SAMPLES)
+            return bool(cases >= _FEWEST_CASES or (not cases and shared.sum() >= _MANY_SAMPLES))
         is_wrong = shared & (self._truth >= 0) & (self._truth != self._votes[one, :, 0])
-        return max(cases, np.count_nonzero(is_wrong)) >= _FEWEST_CASES
+        return bool(max(cases, np.count_nonzero(is_wrong)) >= _FEWEST_CASES)
 
     def _have_same_scores(self, one: int, other: int, *, is_called_a_copy: bool) -> bool:
         ours, theirs = self._scores[one], self._scores[other]

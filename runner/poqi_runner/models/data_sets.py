@@ -92,7 +92,7 @@ def read_data_set(given: object) -> DataSet:
                 )
             progress(len(inputs))
     warnings = [*_warnings_about_loader(given, len(inputs))]
-    if labels and (len(labels) < len(inputs) or any(np.size(label) != 1 for label in labels)):
+    if labels and (len(labels) < len(inputs) or not all(map(_is_single, labels))):
         warnings.append("the data set has not one label for each input, so its labels are not used")
         labels = []
     return DataSet(_joined(inputs), [*map(_text_of_label, labels)], warnings)
@@ -175,6 +175,12 @@ def _joined(inputs: list[object]) -> Iterable[object]:
     arrays = [one for one in inputs if isinstance(one, np.ndarray)]
     are_alike = len({(one.shape, one.dtype) for one in arrays}) == 1
     return np.stack(arrays) if are_alike and len(arrays) == len(inputs) else inputs
+
+
+def _is_single(label: object) -> bool:
+    if isinstance(label, np.ndarray):
+        return label.size == 1
+    return isinstance(label, str | int | float | None)
 
 
 def _text_of_label(label: object) -> str:
