@@ -32,7 +32,7 @@ class _Loader(Iterable[object], Protocol):
     drop_last: bool
 
 
-class DataSet(NamedTuple):
+class DataSetContent(NamedTuple):
     """The content of a data set.
 
     Attributes:
@@ -64,7 +64,7 @@ def _is_of_torch(given: object, name: str) -> bool:
     return module is not None and isinstance(given, getattr(module, name))
 
 
-def read_data_set(given: object) -> DataSet:
+def read_data_set(given: object) -> DataSetContent:
     """Read items that are each an input, or a pair of an input and its true label.
 
     Raises:
@@ -95,7 +95,7 @@ def read_data_set(given: object) -> DataSet:
     if labels and (len(labels) < len(inputs) or not all(map(_is_single, labels))):
         warnings.append("the data set has not one label for each input, so its labels are not used")
         labels = []
-    return DataSet(_joined(inputs), [*map(_text_of_label, labels)], warnings)
+    return DataSetContent(_joined(inputs), [*map(_text_of_label, labels)], warnings)
 
 
 def _items_of(given: object) -> Iterator[object]:
