@@ -59,7 +59,7 @@ ORDER = {
     "poqi_runner": "errors arrays provenance formats reading votes simulation voting report "
     "agreement kinds guessing models load agree paper",
     "poqi_cluster": "monitoring network storage membership models client history node server admin",
-    "poqi": "command_line checking evaluating explorer commands completion help main",
+    "poqi": "options command_line checking evaluating explorer commands completion help main",
 }
 """The folders of each package, and some modules beside them.  Each imports only earlier ones."""
 

@@ -13,7 +13,7 @@ import poqi_traces
 from poqi.checking.printing import CheckReport
 from poqi.checking.search import add_search_options, search
 from poqi.checking.simulation import add_simulation_options, try_random_runs
-from poqi.command_line.calls import CommandCall, GivenReadings
+from poqi.options.calls import CommandCall, GivenReadings
 from poqi_checker.budget import Resource
 from poqi_checker.verdict import Verdict, in_one_line
 from poqi_common.fileio import write_file

@@ -18,7 +18,7 @@ from poqi.checking.members import changes_of, protocol_name
 from poqi.checking.options import other_options
 from poqi.checking.printing import CheckReport, report_of_search
 from poqi.checking.scope_table import scope_table
-from poqi.command_line.options import readings_of
+from poqi.options.common import readings_of
 from poqi_checker.actors.saving.user_files import noting_files
 from poqi_checker.actors.search.engines import advice_on_speed
 from poqi_checker.budget import STOP_REASONS, Budget

@@ -3,7 +3,7 @@
 import argparse
 from collections.abc import Callable, Collection, Iterable, Iterator
 
-from poqi.command_line.options import add_readings_options, readings_of
+from poqi.options.common import add_readings_options, readings_of
 from poqi_checker.instance import QuestionError, parse_patterns
 from poqi_checker.question import Question, properties_named
 from poqi_common.errors import CommandError

@@ -13,7 +13,7 @@ from poqi.checking.loading import this_command
 from poqi.checking.options import add_question_options, question_of, require_nodes, warnings_about
 from poqi.checking.printing import CheckReport, add_output_options, report_of_search
 from poqi.checking.scope import deciding_bounds, scope_of, table_of_scope
-from poqi.command_line.options import seconds, whole_number_from
+from poqi.options.common import seconds, whole_number_from
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError

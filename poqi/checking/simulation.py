@@ -12,7 +12,7 @@ from poqi.checking.options import add_question_options, question_of, require_nod
 from poqi.checking.printing import CheckReport, add_output_options
 from poqi.checking.scope import rows_of_subject, subject_of
 from poqi.checking.scope_table import scope_table
-from poqi.command_line.options import seconds, whole_number_from
+from poqi.options.common import seconds, whole_number_from
 from poqi_checker.instance import QuestionError, pattern_text
 from poqi_checker.poqi_protocol.adversary.simulation import (
     Simulated,

@@ -1,1 +1,1 @@
-"""Code shared by all commands: options, and the report of a failure."""
+"""Code shared by commands: the options about a history, and the report of a failure."""

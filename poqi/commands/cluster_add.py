@@ -10,7 +10,7 @@ If the command says that the new node must be started first, start it, and run t
 import argparse
 from pathlib import Path
 
-from poqi.command_line.options import add_tolerance_option, model_name, whole_number_from
+from poqi.options.common import add_tolerance_option, model_name, whole_number_from
 from poqi_cluster.admin.folders import how_to_start
 from poqi_cluster.admin.nodes import add
 from poqi_common.errors import Exit

@@ -24,7 +24,7 @@ from poqi.command_line.history import (
     opened_history,
     read_note,
 )
-from poqi.command_line.options import seconds, whole_number_from
+from poqi.options.common import seconds, whole_number_from
 from poqi_cluster.history.audit import Audit, ReplicaAudit, audit
 from poqi_cluster.history.checkpoint import SignedHead, base64
 from poqi_cluster.history.reader import HistoryReader

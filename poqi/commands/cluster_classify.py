@@ -19,7 +19,7 @@ from functools import partial
 from pathlib import Path
 from time import perf_counter
 
-from poqi.command_line.options import seconds
+from poqi.options.common import seconds
 from poqi_cluster.certificate import certificate_text
 from poqi_cluster.client.cluster import Answer, Cluster, answer_fields
 from poqi_cluster.client.inputs import load_inputs

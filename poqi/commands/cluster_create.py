@@ -16,7 +16,7 @@ With --member, each node has made its own keys (poqi cluster keygen), and lab ha
 import argparse
 from pathlib import Path
 
-from poqi.command_line.options import add_tolerance_option, model_name, whole_number_from
+from poqi.options.common import add_tolerance_option, model_name, whole_number_from
 from poqi_cluster.admin.create import FIRST_PORT, NODES, THIS_MACHINE, create, create_from_members
 from poqi_cluster.errors import as_misuse
 from poqi_cluster.models.labels import DECIMALS, MOST_DECIMALS, number_text

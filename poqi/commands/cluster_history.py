@@ -30,7 +30,7 @@ from pathlib import Path
 from msgspec import UNSET
 
 from poqi.command_line.history import CLUSTER_HELP, add_file_option, iso_time, opened_history
-from poqi.command_line.options import whole_number_from
+from poqi.options.common import whole_number_from
 from poqi_cluster.admin.history import set_limits, start_history
 from poqi_cluster.client.inputs import load_inputs
 from poqi_cluster.config import NO_LIMIT, ClusterDescription

@@ -11,7 +11,7 @@ one, and start the node.
 import argparse
 from pathlib import Path
 
-from poqi.command_line.options import model_name, whole_number_from
+from poqi.options.common import model_name, whole_number_from
 from poqi_cluster.admin.create import FIRST_PORT, MEMBER_FILE, create_keys
 from poqi_cluster.errors import as_misuse
 from poqi_common.errors import Exit

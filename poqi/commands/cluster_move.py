@@ -11,7 +11,7 @@ keeps its settings and history.  It gets new keys, so the folder that is left be
 import argparse
 from pathlib import Path
 
-from poqi.command_line.options import whole_number_from
+from poqi.options.common import whole_number_from
 from poqi_cluster.admin.folders import how_to_start
 from poqi_cluster.admin.nodes import move
 from poqi_common.errors import CommandError, Exit

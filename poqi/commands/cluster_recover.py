@@ -12,7 +12,7 @@ If no node remains, unpack a backup (poqi cluster backup) first.
 import argparse
 from pathlib import Path
 
-from poqi.command_line.options import model_name, whole_number_from
+from poqi.options.common import model_name, whole_number_from
 from poqi_cluster.admin.recovery import recover
 from poqi_cluster.history.pruning import Retention
 from poqi_common.errors import Exit

@@ -12,7 +12,7 @@ folder, or add --yes to remove the node that has this number now.
 import argparse
 from pathlib import Path
 
-from poqi.command_line.options import add_tolerance_option
+from poqi.options.common import add_tolerance_option
 from poqi_cluster.admin.nodes import remove
 from poqi_cluster.errors import LeftError
 from poqi_common.errors import Exit

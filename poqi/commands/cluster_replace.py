@@ -11,7 +11,7 @@ lab/replaced.
 import argparse
 from pathlib import Path
 
-from poqi.command_line.options import model_name, whole_number_from
+from poqi.options.common import model_name, whole_number_from
 from poqi_cluster.admin.folders import how_to_start
 from poqi_cluster.admin.nodes import replace
 from poqi_common.errors import Exit

@@ -15,7 +15,7 @@ PoQI is run with the profile experiments.  --profile and --reading add rows for 
 import argparse
 from pathlib import Path
 
-from poqi.command_line.options import add_readings_options, readings_for_classes, whole_number_from
+from poqi.options.common import add_readings_options, readings_for_classes, whole_number_from
 from poqi_common.errors import CommandError, Exit
 from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress

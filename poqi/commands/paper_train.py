@@ -12,7 +12,7 @@ import argparse
 import json
 from pathlib import Path
 
-from poqi.command_line.options import whole_number_from
+from poqi.options.common import whole_number_from
 from poqi_common.errors import CommandError, Exit
 from poqi_common.fileio import cache_folder
 from poqi_common.output import STANDARD_STREAM, check_writable

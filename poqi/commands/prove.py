@@ -16,7 +16,7 @@ from typing import TypeAlias
 
 import z3
 
-from poqi.command_line.options import seconds
+from poqi.options.common import seconds
 from poqi_checker.poqi_protocol.proofs.solver import (
     LemmaResult,
     ProofVerdict,

@@ -19,7 +19,6 @@ import argparse
 import json
 from dataclasses import replace
 
-from poqi.command_line.options import readings_for_classes
 from poqi.evaluating.asking import ask_models
 from poqi.evaluating.inputs import how_it_was_read
 from poqi.evaluating.measurement import add_robustness_options, measured_robustness
@@ -31,6 +30,7 @@ from poqi.evaluating.report import (
     write_html,
 )
 from poqi.evaluating.robustness import as_text
+from poqi.options.common import readings_for_classes
 from poqi_checker.instance import QuestionError
 from poqi_common.errors import CommandError, Exit
 from poqi_common.terminal import print_warnings

@@ -27,7 +27,7 @@ from poqi.checking.recorded import (
     add_protocol_file_option,
     recorded_run,
 )
-from poqi.command_line.options import add_readings_options, changed_readings
+from poqi.options.common import add_readings_options, changed_readings
 from poqi_common.errors import CommandError, Exit
 from poqi_common.terminal import fitted
 from poqi_common.words import counted, joined

@@ -9,8 +9,6 @@ from typing import TypeAlias, TypedDict, Unpack
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi.command_line.calls import CommandCall, GivenReadings
-from poqi.command_line.options import readings_for_classes
 from poqi.evaluating.certificates import (
     add_certification_options,
     certification_request,
@@ -23,6 +21,8 @@ from poqi.evaluating.report import class_names as bundled_classes
 from poqi.evaluating.report import honest_vote, with_class_names
 from poqi.evaluating.robustness import Robustness
 from poqi.evaluating.witness import SampleWitness, Witnesses
+from poqi.options.calls import CommandCall, GivenReadings
+from poqi.options.common import readings_for_classes
 from poqi_checker.poqi_protocol.analyses.attacks import DAMAGES
 from poqi_common.words import joined, percent
 from poqi_runner.agreement.export import Results, save

@@ -8,8 +8,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from poqi.command_line.options import whole_number_from
 from poqi.evaluating.inputs import ONLY_FOR_EVALUATE, request_of
+from poqi.options.common import whole_number_from
 from poqi_common.errors import CommandError, Exit, install_hint
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_warnings, printable

@@ -3,7 +3,6 @@
 import argparse
 from typing import NamedTuple, TypeAlias
 
-from poqi.command_line.options import whole_number_from
 from poqi.evaluating.asking import add_model_options
 from poqi.evaluating.certification import (
     PROFILES_TO_CERTIFY,
@@ -15,6 +14,7 @@ from poqi.evaluating.certification import (
 from poqi.evaluating.harm import Flags, Harm, Liars
 from poqi.evaluating.inputs import add_outputs_options
 from poqi.evaluating.whole_run import AttackedSequence, WholeRun
+from poqi.options.common import whole_number_from
 from poqi_common.errors import CommandError
 from poqi_common.progress import StepProgress, TaskProgress
 from poqi_common.resources import cores

@@ -2,10 +2,10 @@
 
 import argparse
 
-from poqi.command_line.options import add_reading_option
 from poqi.evaluating.asking import add_model_options
 from poqi.evaluating.inputs import add_outputs_options, labelled_answers
 from poqi.evaluating.robustness import MOST_LIARS, Robustness, robustness
+from poqi.options.common import add_reading_option
 from poqi_core.readings import Readings
 from poqi_runner.kinds.outputs import LoadedAnswers
 

@@ -4,7 +4,7 @@ import argparse
 from dataclasses import replace
 from pathlib import Path
 
-from poqi.command_line.options import readings_for_classes
+from poqi.options.common import readings_for_classes
 from poqi_common.errors import CommandError
 from poqi_runner.errors import DataError
 from poqi_runner.kinds.classes.evaluation import needs_no_messages

@@ -12,10 +12,10 @@ import pytest
 
 import poqi
 import poqi_traces
-from poqi.command_line.calls import option_of
 from poqi.commands import module_of
 from poqi.evaluating.api import AnswerOptions
 from poqi.main import main
+from poqi.options.calls import option_of
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget
 from poqi_checker.instance import parse_patterns
