@@ -7,15 +7,18 @@ and how far to search.  The functions in ``poqi_protocol/planner/`` do the work.
 import time
 from collections.abc import Callable
 from dataclasses import replace
+from functools import reduce
 
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.poqi_protocol.planner.delivery import answer_by_network
 from poqi_checker.poqi_protocol.planner.stages import Stages
+from poqi_checker.poqi_protocol.planner.termination import Termination
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.declared_parts import UndeclaredPartError
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult, unanswered
 from poqi_checker.progress import Progress
 from poqi_checker.question import Question
+from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
 
 
 def answer(
@@ -37,19 +40,43 @@ def answer(
     limits, started = limits or Limits(), time.monotonic()
     notice_edits()
     of_network = tuple(entry for entry in question.properties if entry.of_lost is not None)
-    of_protocol = tuple(entry for entry in question.properties if entry.of_lost is None)
-    if not of_network:
-        found = _by_stages(question, limits, report, started)
-    else:
-        found = answer_by_network(replace(question, properties=of_network), limits)
-        if of_protocol and found.exhausted is not Resource.CTRL_C:
-            searched = _by_stages(
-                replace(question, properties=of_protocol), limits, report, started
-            )
-            found = _merged(searched, found)
-        known = {one.name: one for one in (*unanswered(question, None).results, *found.results)}
-        found = replace(found, results=tuple(known[entry.name] for entry in question.properties))
-    return replace(found, seconds=time.monotonic() - started)
+    of_timely = tuple(filter(question.assumes_timely, question.properties))
+    others = tuple(one for one in question.properties if one not in (*of_network, *of_timely))
+    parts: list[QuestionResult] = []
+
+    def goes_on() -> bool:
+        return all(part.exhausted is not Resource.CTRL_C for part in parts)
+
+    if of_network:
+        parts.append(answer_by_network(replace(question, properties=of_network), limits))
+    if others and goes_on():
+        # The stages come first, as their counts stand for the whole answer.
+        parts.insert(
+            0, _in_any_network(replace(question, properties=others), limits, report, started)
+        )
+    if of_timely and goes_on():
+        timely = replace(question, network=PARTIALLY_SYNCHRONOUS, properties=of_timely)
+        known_step = parts[0].forbidden_step if parts else None
+        parts.append(Termination(timely, limits.since(started), report, known_step).answer())
+    found = reduce(_merged, parts)
+    known = {one.name: one for one in (*unanswered(question, None).results, *found.results)}
+    results = tuple(known[entry.name] for entry in question.properties)
+    return replace(found, results=results, seconds=time.monotonic() - started)
+
+
+def _in_any_network(
+    question: Question, limits: Limits, report: Callable[[Progress], None] | None, started: float
+) -> QuestionResult:
+    """Go through the stages.  Up to any step, a run of partial synchrony is asynchronous."""
+    if question.network != PARTIALLY_SYNCHRONOUS:
+        return _by_stages(question, limits, report, started)
+    untimed = replace(question, network="asynchronous", adds_termination=True)
+    found = _by_stages(untimed, limits, report, started)
+    results = []
+    for result in found.results:
+        run = result.run and replace(result.run, network=PARTIALLY_SYNCHRONOUS)
+        results.append(replace(result, run=run))
+    return replace(found, results=tuple(results))
 
 
 def _by_stages(
@@ -62,10 +89,14 @@ def _by_stages(
         return _by_stages(replace(question, properties=declared), limits, report, started)
 
 
-def _merged(searched: QuestionResult, of_network: QuestionResult) -> QuestionResult:
-    """Return the answer ``searched``, with the verdicts that the network has settled."""
-    found = replace(searched, results=(*searched.results, *of_network.results))
+def _merged(searched: QuestionResult, other: QuestionResult) -> QuestionResult:
+    """Return the answer ``searched``, with the verdicts on some ``other`` properties."""
+    found = replace(
+        searched,
+        results=(*searched.results, *other.results),
+        missed_duty=searched.missed_duty or other.missed_duty,
+    )
     is_complete = searched.exhausted in (None, Resource.PROPERTIES)
-    if is_complete and of_network.exhausted not in (None, Resource.PROPERTIES):
-        return replace(found, exhausted=of_network.exhausted, finished=0)
+    if is_complete and other.exhausted not in (None, Resource.PROPERTIES):
+        return replace(found, exhausted=other.exhausted, finished=0)
     return found

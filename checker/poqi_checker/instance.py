@@ -13,7 +13,6 @@ from typing import TypeAlias
 from poqi_core.config import Config
 from poqi_core.messages.message_types import Evidence
 from poqi_core.messages.prediction import ABSTAINS, Label
-from poqi_core.node.state import NodeState
 from poqi_core.runs.faults_and_networks import BYZANTINE, Fault, Partition
 from poqi_core.runs.run import Delivery, Run
 
@@ -211,10 +210,6 @@ class Instance:
             {node: label for node, label in enumerate(row) if label is not None}
             for row in self.predicted
         )
-
-    def used_up(self, state: NodeState) -> bool:
-        """Return whether a node in ``state`` has used all the ballots that the question allows."""
-        return self.config.has_ballots and state.ballots.ballot >= self.ballots
 
     def run(self, network: str, deliveries: tuple[Delivery, ...]) -> Run:
         """Return the run of this instance in which ``deliveries`` happen, in this order."""

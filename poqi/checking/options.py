@@ -233,15 +233,16 @@ def warnings_about(question: Question, *, named: bool) -> Iterator[str]:
     if not config.has_ballots:
         return
     checks_termination = any(entry.when_stuck for entry in question.properties)
+    if question.adds_termination:
+        return
     if question.network == "asynchronous" and (checks_termination or not named):
         result = "cannot hold" if checks_termination else "is left out"
-        limit = " --adversary-evidence 2" if question.fault.forges else ""
         yield (
             f"termination {result}, as no protocol can promise it in an asynchronous network; to "
-            f"check it, add --network rounds{limit}"
+            "check it, add --network partially-synchronous"
         )
     elif not checks_termination and not named:
-        yield "termination is left out; to check it, add --adversary-evidence 2"
+        yield "termination is left out; to check it, use --network partially-synchronous"
 
 
 def other_options(

@@ -5,6 +5,7 @@ from dataclasses import replace
 from poqi.checking.scope_table import scope_table
 from poqi_checker.budget import STOP_REASONS, Resource
 from poqi_checker.instance import pattern_text
+from poqi_checker.poqi_protocol.conformance.duties import timeouts_needed
 from poqi_checker.poqi_protocol.conformance.explanation import (
     is_proved_at_its_size,
     only_tested_of_the_code,
@@ -26,8 +27,9 @@ _REDUCTIONS = "symmetry and other reductions, whose conditions were tested on ra
 
 _SEARCHED = {
     CheckMethod.ASSUMED: "nothing, as the network's assumption settles it",
-    CheckMethod.PROOF: (
-        "the outcome of every set of predictions on which nodes can agree, on one node"
+    **dict.fromkeys(
+        (CheckMethod.PROOF, CheckMethod.DUTIES),
+        "the outcome of every set of predictions on which nodes can agree, on one node",
     ),
     CheckMethod.BROADCAST: (
         "exhaustively: all nodes' broadcast, by sample and author; then every outcome"
@@ -44,6 +46,8 @@ def scope_of(profile: str, question: Question, answer: QuestionResult) -> str:
     sentence = f"Scope: {_extent(answer)} {subject_of(profile, question, answer)}"
     if answer.rests_on_proof:
         sentence += _proved_in_a_sentence(question, answer)
+    if parts := _of_termination(question, answer):
+        sentence += "".join(f"; {words}" for _, words in parts)
     if _has_holds(answer):
         sentence += _ASSUMED
     return f"{sentence}."
@@ -59,8 +63,35 @@ def table_of_scope(profile: str, question: Question, answer: QuestionResult) -> 
         ("proved", proved_part(question, answer)),
         ("tested", tested(question, answer)),
         ("trusted", "; ".join(trusted)),
+        *_of_termination(question, answer),
     ]
     return scope_table([*rows_of_subject(profile, question, answer), *rows])
+
+
+def _of_termination(question: Question, answer: QuestionResult) -> list[tuple[str, str]]:
+    """Return the rows that say what a verdict under partial synchrony assumes, and rests on."""
+    pairs = zip(question.properties, answer.results, strict=True)
+    results = [result for entry, result in pairs if question.assumes_timely(entry)]
+    if not results:
+        return []
+    assumed = (
+        "termination assumes partial synchrony: from some point on, honest messages arrive within "
+        "a bound, all nodes get the same inputs, and callers run timers as poqi_core/step.py says"
+    )
+    if not any(result.method is CheckMethod.DUTIES for result in results):
+        return [("assumed", f"{assumed}; only random runs were tried")]
+    proved = (
+        f"z3 proved of the code at N={question.nodes} that each step does its duties, in ballots "
+        "below 2^31-1 (retries from the buffer: of up to three messages; a full buffer is tested)"
+    )
+    if not answer.rests_on_proof:
+        proved += ", and keeps to the proof of agreement"
+    modelled = (
+        "z3 proves of a model, for every N and f, the lemmas that lead from the duties to a "
+        f"decision (poqi prove); that they chain to {timeouts_needed(question.faults)} timeouts "
+        "a sample is argued in docs/design/proofs.md"
+    )
+    return [("assumed", assumed), ("duties", proved), ("lemmas", modelled)]
 
 
 def rows_of_subject(
@@ -194,7 +225,7 @@ def deciding_bounds(question: Question) -> str:
 def _length_of_sample(question: Question, each: str = "per sample") -> str:
     """Describe the bound on the views or ballots of a sample."""
     if question.config.has_ballots:
-        if proof_covers(question):
+        if proof_covers(question) or all(map(question.assumes_timely, question.properties)):
             return "any number of ballots"
         return f"{counted(question.ballots_a_sample, 'ballot')} {each}"
     views = question.views_a_sample
@@ -211,6 +242,8 @@ def _network(question: Question) -> str:
     match question.network:
         case "asynchronous":
             return "asynchronous network (the paper assumes synchrony)"
+        case "partially-synchronous":
+            return "partially synchronous network, in which nodes keep early messages"
         case "rounds":
             return "network of lock-step rounds (the synchrony that the paper assumes)"
     partition = question.partition
@@ -224,6 +257,8 @@ def _extent(answer: QuestionResult) -> str:
     For a complete search, the words are "every run of".
     """
     if answer.forbidden_step is not None or answer.exhausted is Resource.PROPERTIES:
+        return "some runs of"
+    if answer.methods == {CheckMethod.RANDOM_RUN} and answer.exhausted is None:
         return "some runs of"
     return "every run of" if answer.exhausted is None else f"{_progress(answer)}, of"
 

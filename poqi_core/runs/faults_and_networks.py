@@ -37,13 +37,24 @@ BYZANTINE = Fault(
 FAULTS = {fault.name: fault for fault in (NONE, SILENCE, CRASH, BYZANTINE)}
 """All kinds of faults, by name."""
 
+PARTIALLY_SYNCHRONOUS = "partially-synchronous"
+"""The name of the network of :mod:`.partial_synchrony`."""
+
 NETWORKS = {
     "asynchronous": "messages arrive at any later time or never, in any order, any number of times",
+    PARTIALLY_SYNCHRONOUS: "asynchronous for some time; from then on messages of honest nodes "
+    "arrive within a bound, and timers keep their lengths",
     "rounds": "lock-step rounds: messages of honest nodes arrive in the next round, in any order",
     "lossy": "lock-step rounds in which a few messages are lost, timers expire early, or a "
     "partition separates nodes",
 }
 """Network name -> its explanation for users."""
+
+
+def has_rounds(network: str) -> bool:
+    """Return whether the network with this name works in lock-step rounds."""
+    return network not in ("asynchronous", PARTIALLY_SYNCHRONOUS)
+
 
 _PARTITION = re.compile(
     r"(?P<groups>\d{1,4}(?:,\d{1,4})*(?:/\d{1,4}(?:,\d{1,4})*)+)"

@@ -16,7 +16,7 @@ from poqi_core.messages.events import Event
 from poqi_core.messages.message_types import BallotChange, Message
 from poqi_core.messages.prediction import Label
 from poqi_core.node.state import NodeState, finished
-from poqi_core.runs.faults_and_networks import BYZANTINE, Fault, Partition
+from poqi_core.runs.faults_and_networks import BYZANTINE, Fault, Partition, has_rounds
 
 
 class Delivery(NamedTuple):
@@ -24,12 +24,20 @@ class Delivery(NamedTuple):
 
     Attributes:
         node: a node that runs the protocol (:attr:`Run.running`).
-        round: the lock-step round, from 0; always 0 in asynchronous networks.
+        round: the lock-step round, from 0; always 0 in the asynchronous network.  In the
+            partially synchronous one, it is the time.
     """
 
     node: int
     event: Event
     round: int = 0
+
+
+class Loop(NamedTuple):
+    """The times of a run that repeat forever: from ``start`` on, and before ``end``."""
+
+    start: int
+    end: int
 
 
 class Names(NamedTuple):
@@ -86,6 +94,7 @@ class Run:
             rewards.
         truth: ``(sample, true label)`` for the samples that the property ``true-label`` judges.
         names: the names for a run on real data; they have no effect on it.
+        loop: what repeats at the end of a partially synchronous run; None if nothing does.
     """
 
     config: Config
@@ -103,6 +112,12 @@ class Run:
     start_rewards: tuple[Fraction, ...] | None = None
     truth: tuple[tuple[int, Label], ...] = ()
     names: Names | None = None
+    loop: Loop | None = None
+
+    @property
+    def has_rounds(self) -> bool:
+        """True if the network works in lock-step rounds."""
+        return has_rounds(self.network)
 
     @cached_property
     def predicted_by_sample(self) -> Sequence[Mapping[int, Label]]:
@@ -120,7 +135,7 @@ class Run:
 
         In an asynchronous network there are no crashes, since a crash looks like a delay.
         """
-        crash = self.fault.crashes and self.network != "asynchronous"
+        crash = self.fault.crashes and self.has_rounds
         return (*self.honest, *(self.faulty if crash else ()))
 
     def separates(self, sender: int, recipient: int, arrival: int) -> bool:

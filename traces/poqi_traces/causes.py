@@ -11,6 +11,7 @@ from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import Message
 from poqi_core.messages.quoted_signatures import Statement, quoted, statements
 from poqi_core.node.step_outputs import Send
+from poqi_core.runs.faults_and_networks import has_rounds
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.trace import Trace
 
@@ -51,7 +52,7 @@ def causes(executed_steps: Sequence[ExecutedStep], network: str) -> list[Causes]
         others = [changed[node]] if node in changed else []
         if isinstance(event, Received):
             sendings = sent.get((event.sender, node, event.message), [])
-            if network != "asynchronous":
+            if has_rounds(network):
                 sendings = [
                     at for at in sendings if executed_steps[at].delivery.round < delivery.round
                 ][-1:]
@@ -82,6 +83,8 @@ def steps_behind_violation(trace: Trace, executed_steps: Sequence[ExecutedStep])
     if trace.breach is None or trace.unknown_settings or trace.lacks_function:
         return range(len(executed_steps))
     entry = trace.violated_property
+    if trace.run.loop is not None:  # A loop may only send messages again.
+        return range(len(executed_steps))
     if entry.when_stuck:
         return {index for index, step in enumerate(executed_steps) if step.after != step.before}
     # For each node, the last step that changed anything on which the property depends.

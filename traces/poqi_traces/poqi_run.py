@@ -6,6 +6,7 @@ from typing import NamedTuple, Self
 
 from poqi_core.history import Record
 from poqi_core.properties import Property, Violation
+from poqi_core.runs.endless_runs import violation_in_the_end
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep, Execution
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.ongoing import OngoingRun, StepText
@@ -114,13 +115,11 @@ class PoqiRun(Execution, OngoingRun[Delivery, RecordedStep]):
 def violation_now(entry: Property, execution: Execution) -> Violation | None:
     """Return how the run so far violates the property ``entry``, or None if it does not.
 
-    Properties with ``when_stuck`` are violated only if no honest node can take another step.
+    Properties with ``when_stuck`` are violated only by a run that never ends.
     """
-    violation = execution.violation(entry)
-    if violation is not None and entry.for_protocol(execution.run.config).when_stuck:
-        if next(execution.honest_steps(), None) is not None:
-            return None
-    return violation
+    if entry.for_protocol(execution.run.config).when_stuck:
+        return violation_in_the_end(execution, entry)
+    return execution.violation(entry)
 
 
 def _difference(in_file: object, on_core: object, path: str = "") -> str | None:

@@ -23,7 +23,7 @@ from poqi_traces.ongoing import Step
 from poqi_traces.poqi_run import PoqiRun
 from poqi_traces.recording import record, replay
 from poqi_traces.shrinking.freedom import Freedom
-from poqi_traces.shrinking.guided_replay import followed, is_cut_off
+from poqi_traces.shrinking.guided_replay import followed
 from poqi_traces.shrinking.plans import Plan, Plans, is_lie
 from poqi_traces.shrinking.renaming import labels_in
 from poqi_traces.shrinking.slicing import needed_events
@@ -224,7 +224,6 @@ class RunShrinker:
         self._prefixes: list[PoqiRun] = []
         """The runs with the first 0, 1, 2, ... steps of ``_prefixes_of``."""
         self._spare_labels = max(1, _spare_labels(run))
-        self._may_be_cut_off = not entry.when_stuck or is_cut_off(best)
 
     @property
     def run(self) -> Run:
@@ -232,7 +231,12 @@ class RunShrinker:
         return _run_of(self._best)
 
     def shrink(self) -> None:
-        """Try changes until none helps.  Single steps come last, when no larger change helps."""
+        """Try changes until none helps.  Single steps come last, when no larger change helps.
+
+        A run with a loop stays as it is, since each of its steps has its time.
+        """
+        if self._best.run.loop is not None:
+            return
         self._take(self._without_bystanders(self._best))
         before = None
         while before is not self._best:
@@ -249,6 +253,8 @@ class RunShrinker:
 
     def _reordered(self) -> PoqiRun:
         best = self._best
+        if best.run.loop is not None:
+            return best
         deliveries = with_fewest_switches(best.executed_steps, best.run.network)
         return self._replayed(replace(best.run, deliveries=deliveries)) or best
 
@@ -312,8 +318,6 @@ class RunShrinker:
     def _take(self, found: PoqiRun | None) -> bool:
         """Keep ``found`` if it is smaller, and as much a run of the question as the first one."""
         if found is None or _size(run := _run_of(found)) >= _size(self.run):
-            return False
-        if not self._may_be_cut_off and is_cut_off(found):
             return False
         if run.predicted != self._best.run.predicted and _spare_labels(run) > self._spare_labels:
             return False

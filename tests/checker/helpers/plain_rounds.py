@@ -323,8 +323,8 @@ class PlainRounds:
     def _is_stuck(self, world: World) -> bool:
         """Return whether the run ends here, because no remaining event would affect a node.
 
-        An honest node that has merely reached the question's bound on views is not stuck, since it
-        could continue.
+        An honest node that has merely reached the question's bound on views or ballots is not
+        stuck, since it could continue.
         """
         partition = self._instance.partition
         if partition is not None and partition.first is not None and world.round <= partition.last:
@@ -334,9 +334,7 @@ class PlainRounds:
                 continue
             changes = any(self._acts(node.state, event) for event in node.due)
             if not self._run.is_within_limits(node.state):
-                # Unlike the bound on views, the bound on ballots must suffice for a decision.
-                gave_up = self._instance.used_up(node.state)
-                if self._is_honest(index) and (not gave_up or changes or node.next_round):
+                if self._is_honest(index):
                     return False
                 continue
             ends = [timer(self._config, node.state) for timer in (collection_timer, time_out)]

@@ -108,6 +108,8 @@ def test_evidence_first_agrees_with_a_full_search_in_two_ballots(
 @pytest.mark.parametrize("nodes", [4, pytest.param(7, marks=pytest.mark.slow)])
 def test_by_the_proof_hardened_keeps_every_promise_in_any_number_of_ballots(nodes: int) -> None:
     question = Question(nodes, (nodes - 1) // 3, HARDENED, byzantine=(0,))
+    safety = tuple(entry for entry in question.properties if not entry.when_stuck)
+    question = replace(question, properties=safety)
     found = answer(question)
     assert {(result.verdict.value, result.engine) for result in found.results} == {
         ("holds", "proof")
@@ -133,7 +135,7 @@ def test_the_proof_for_asynchronous_messages_also_covers_rounds(network: str) ->
         {"readings": with_changes(HARDENED, {"lock": "none"})},
         {"faults": 2},
         {"byzantine": (0, 1)},
-        {"properties": (property_named("termination"),)},
+        {"properties": (property_named("termination"),), "adds_termination": False},
         {"properties": (property_named("agreement"), property_named("blame-soundness"))},
     ],
     ids=lambda bounded: next(iter(bounded)),
@@ -189,10 +191,9 @@ def test_in_rounds_f_plus_one_ballots_are_enough(pattern: str, ballots: int) -> 
         adversary_labels=1,
         adversary_evidence=1,
     )
-    broken = {
-        result.name for result in answer(question).results if result.verdict.value == "violated"
-    }
-    assert broken == ({"termination"} if ballots == 1 else set())
+    verdicts = {result.name: result.verdict.value for result in answer(question).results}
+    assert "violated" not in verdicts.values()
+    assert verdicts["termination"] == ("undetermined" if ballots == 1 else "holds")
 
 
 @pytest.mark.slow

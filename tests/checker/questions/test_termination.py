@@ -94,14 +94,18 @@ class TestBounds:
         assert ask("AABB", "asynchronous", views=1, engine="fast").beyond
 
     def test_ballots_can_be_changed_for_ever_so_termination_is_asked_by_name(self) -> None:
-        """By default, ``termination`` is not checked if nodes can change ballots forever."""
+        """By default, it is checked within few lies in rounds, or else under partial synchrony."""
         asked = {
             (network, most): TERMINATION
             in Question(4, 1, HARDENED, network=network, adversary_evidence=most).properties
             for network in NETWORKS
             for most in (1, None)
         }
-        assert {case for case, is_asked in asked.items() if is_asked} == {("rounds", 1)}
+        assert {case for case, is_asked in asked.items() if is_asked} == {
+            ("rounds", 1),
+            ("asynchronous", None),
+        }
+        assert Question(4, 1, HARDENED).assumes_timely(TERMINATION)
         result = ask("AAA", "asynchronous", HARDENED, faults=0)
         assert (result.verdict.value, result.beyond) == ("undetermined", True)
 

@@ -45,7 +45,7 @@ def test_each_theorem_is_told_with_its_statement_bound_verdict_and_counter_model
     assert lines[2].strip() == "bound: every N and f, at most f faulty"
     assert "(N+f)/2: N=5, f=1: quorums {0, 1, 2} and {0, 3, 4}" in lines[3]
     assert any(line.startswith("2 of 2 theorems proved") for line in lines)
-    assert lines[-1].endswith("termination is not proved.")
+    assert lines[-1].endswith("the duties of the code.")
     assert max(map(len, lines)) <= 100
 
 

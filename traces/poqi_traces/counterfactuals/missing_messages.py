@@ -61,7 +61,7 @@ class MissingMessageTests:
     def of_honest_nodes(self) -> list[Missing]:
         """Return the lost and the late messages; those that a partition blocks are not listed."""
         found: dict[tuple[int, Received], Missing] = {}
-        delay = int(self._run.network != "asynchronous")
+        delay = int(self._run.has_rounds)
         for index, (delivery, _, _, outputs, _) in enumerate(self._steps):
             sends = (one for one in outputs if isinstance(one, Send))
             for send in sends if delivery.node in self._run.honest else ():

@@ -67,6 +67,10 @@ def cause_of(recorded: RecordedSteps) -> Cause:
     trace, cause = recorded.trace, Cause()
     if trace.breach is None or trace.lacks_function or recorded.departure is not None:
         return cause
+    if any(delivery.round for delivery in trace.run.deliveries) and not trace.run.has_rounds:
+        return cause  # With other faults, the steps of a timely network would have other times.
+    if trace.run.loop is not None:
+        return cause
     entry = trace.violated_property
     if entry.of_lost is not None:  # The violation is the loss itself, and names the message.
         return Cause(is_tested=True, is_complete=True, losses=True)
@@ -124,7 +128,7 @@ class _Tests:
         run, senders = self._run, [node for node in nodes if self._lies.steps_of([node])]
         if not self._lies.needs(self._lies.steps_of(senders)):
             return []
-        if run.network == "asynchronous" or run.config.has_broadcast or self._entry.when_stuck:
+        if not run.has_rounds or run.config.has_broadcast or self._entry.when_stuck:
             return senders
         # If honest nodes could send the same over a slow network, only the timing is faulty.
         untimed = tuple(one._replace(round=0) for one in run.deliveries)
@@ -177,7 +181,7 @@ class _Tests:
             cause.missing += islice(self._missing.needed(withheld), 1)
         # In rounds, the order within a round is no fault; it is named only for want of one.
         is_explained = cause.lies or cause.missing or cause.losses or cause.partition
-        if run.network == "asynchronous" or not is_explained:
+        if not run.has_rounds or not is_explained:
             late = [one for one in self._missing.of_honest_nodes() if one.absence is Absence.LATE]
             # The proof of one decision would prevent any other, whatever has led to it.
             late = [one for one in late if not isinstance(one.message, DecisionProof)]

@@ -14,7 +14,6 @@ from poqi_core.properties import Property
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.counterfactuals.stand_ins import ReplayWithStandIns
 from poqi_traces.poqi_run import PoqiRun
-from poqi_traces.shrinking.guided_replay import is_cut_off
 
 _MOST_EVENTS = 20_000
 """How many events all trials of one counterexample may try; about two seconds."""
@@ -37,14 +36,13 @@ class Trials:
         self._entry, self._left = entry, float(_MOST_EVENTS)
         self._known: dict[tuple[object, ...], bool] = {}
         # To see that an asynchronous run is stuck, every message is tried at every node.
-        is_costly = entry.when_stuck and run.network == "asynchronous"
+        is_costly = entry.when_stuck and not run.has_rounds
         self._cost = max(1, run.config.nodes**2 // 16) if is_costly else 1
         if len(run.deliveries) * self._cost > _MOST_EVENTS // 2:
             raise TrialLimitError
         for losses in range(run.losses + 1):
             self.run = replace(run, losses=losses)
-            if (found := self._exactly(self.run)) is not None:
-                self._may_be_cut_off = not entry.when_stuck or is_cut_off(found)
+            if self._exactly(self.run) is not None:
                 return
         raise AssertionError("only a counterexample has causes")
 
@@ -65,7 +63,7 @@ class Trials:
 
     def violates_in(self, plan: Run) -> bool:
         """Return whether ``plan``, which may have another network, violates the property."""
-        return self._counts(self._guided(plan, {})) or self._counts(self._exactly(plan))
+        return self._guided(plan, {}) is not None or self._exactly(plan) is not None
 
     def with_stand_ins(self, stand_ins: Mapping[int, Sequence[Sample]], run: Run) -> Run | None:
         """Return ``run`` with honest nodes in place of faulty ones, if it violates the property.
@@ -89,13 +87,9 @@ class Trials:
             deliveries=(*answers, *kept),
         )
         found = self._guided(plan, stand_ins)
-        if found is None or not self._counts(found):
+        if found is None:
             return None
         return replace(plan, deliveries=tuple(one.delivery for one in found.executed_steps))
-
-    def _counts(self, found: PoqiRun | None) -> bool:
-        """Return whether there is a violation; a run that only the bounds stop is not stuck."""
-        return found is not None and (self._may_be_cut_off or not is_cut_off(found))
 
     def _guided(self, plan: Run, stand_ins: Mapping[int, Sequence[Sample]]) -> PoqiRun | None:
         start = PoqiRun(plan, [self._entry])

@@ -22,7 +22,7 @@ from poqi_traces.causes import causes
 from poqi_traces.drawings.presentation import with_attributes
 from poqi_traces.text.run import describe_steps, meaning, reason
 from poqi_traces.text.steps import Step
-from poqi_traces.text.words import letter
+from poqi_traces.text.words import letter, time_in_words
 from poqi_traces.trace import Trace
 
 HEAD = 48
@@ -388,7 +388,7 @@ def _row(trace: Trace, step: Step, executed: ExecutedStep, sending: int | None) 
         arrivals,
         is_bold=_changes_record(executed),
         is_idle=executed.after == executed.before,
-        heading="" if trace.run.network == "asynchronous" else f"round {step.round}",
+        heading=time_in_words(trace.run, step.round),
     )
 
 

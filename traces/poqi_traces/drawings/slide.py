@@ -123,7 +123,7 @@ def _marks(
         facts = tuple(_facts(steps[index], run))
         if isinstance(event, Sample) and index not in sendings and not facts:
             continue  # The name of the lane has the prediction.
-        if run.network != "asynchronous" and in_round != current_round:
+        if run.has_rounds and in_round != current_round:
             first_of_round, current_round = max(free.values(), default=0), in_round
         sending = caused[index].sending
         earlier = [marks[at].column + 1 for at in (sending, *caused[index].others) if at in marks]
@@ -214,7 +214,7 @@ class _Arrows:
         return round(self._top + distance * (place + 0.5))
 
     def _rounds(self) -> Iterator[str]:
-        if self._trace.run.network == "asynchronous":
+        if not self._trace.run.has_rounds:
             return
         begins: dict[int, int] = {}
         for mark in self._marks.values():

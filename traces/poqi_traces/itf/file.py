@@ -24,7 +24,7 @@ from poqi_core.runs.faults_and_networks import (
     check_network,
     parse_partition,
 )
-from poqi_core.runs.run import Names, Run
+from poqi_core.runs.run import Loop, Names, Run
 from poqi_core.version import too_new_error
 from poqi_traces.custom.trace import OWN, OwnTrace, own_from_text
 from poqi_traces.itf.codec import Json, as_line, decode, encode, outline, parse, unexpected, written
@@ -90,6 +90,7 @@ class Header(NamedTuple):
     truth: tuple[tuple[int, Label], ...] = ()
     names: Names | None = None
     promise: str | None = None
+    loop: Loop | None = None
 
 
 def is_too_large(run: Run) -> bool:
@@ -168,6 +169,7 @@ def _header_of(trace: Trace) -> Header:
         proofs=config.proofs,
         truth=run.truth,
         names=run.names,
+        loop=run.loop,
         promise=None if trace.own_property is None else as_line(trace.own_property.meaning),
     )
 
@@ -367,6 +369,7 @@ def _run_without_deliveries(header: Header) -> tuple[Run, dict[str, str]]:
         partition,
         truth=header.truth,
         names=header.names,
+        loop=header.loop,
     )
     return run, unknown
 

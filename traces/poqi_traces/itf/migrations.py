@@ -14,6 +14,7 @@ from itertools import pairwise
 
 from poqi_core.config import Config
 from poqi_core.messages.events import Received
+from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
 from poqi_core.version import __version__
 from poqi_traces.itf.codec import Json
 from poqi_traces.trace import Trace
@@ -180,6 +181,8 @@ _Object = dict[str, Json]
 
 def schema_for(trace: Trace) -> int:
     """Return the oldest format that says what ``trace`` means, so that older releases read it."""
+    if trace.run.network == PARTIALLY_SYNCHRONOUS:
+        return 6
     is_validity = trace.breach is not None and trace.breach.property == "validity"
     return 6 if is_validity and not trace.run.config.uses_evidence else 5
 

@@ -12,7 +12,6 @@ from poqi_core.messages.events import BallotTimeOut, Crash, Event, Received, Sam
 from poqi_core.messages.message_content import with_value
 from poqi_core.messages.message_types import ACCEPTING, Message, Relay
 from poqi_core.messages.prediction import Batch, label_of
-from poqi_core.node.state import finished
 from poqi_core.node.step_outputs import Output, Send
 from poqi_core.protocols.running_timers import time_out
 from poqi_core.runs.lock_step_rounds import waits
@@ -31,13 +30,6 @@ def followed(plan: Run, start: PoqiRun, most: int, spend: Callable[[], object]) 
         spend: called for each event that is tried.
     """
     return GuidedReplay(plan, start, spend).play(most)
-
-
-def is_cut_off(ongoing: PoqiRun) -> bool:
-    """Return whether an honest node has stopped only as the run's views or ballots are used up."""
-    run = ongoing.run
-    states = (ongoing.states[node] for node in run.honest)
-    return not all(finished(run.config, one) or run.is_within_limits(one) for one in states)
 
 
 def kind_of(sender: int, message: Message) -> tuple[object, ...]:

@@ -233,7 +233,7 @@ class Plans:
 
     def without_single_lies(self) -> Iterator[Plan]:
         """Drop one lie.  Unlike in delta debugging, honest messages can then take its place."""
-        if self._run.network != "asynchronous":
+        if self._run.has_rounds:
             yield from self._without_lies(lambda index, _: index)
 
     def _without_lies(self, group_of: Callable[[int, Received], object]) -> Iterator[Plan]:
@@ -250,12 +250,12 @@ class Plans:
 
     def earlier(self) -> Iterator[Plan]:
         """Let everything happen as early as the rounds allow."""
-        if self._run.network != "asynchronous":
+        if self._run.has_rounds:
             yield partial(_at_once, lambda: self._run)
 
     def _timings(self, plan: Plan) -> Iterator[Plan]:
         yield plan
-        if self._run.network != "asynchronous":
+        if self._run.has_rounds:
             yield partial(_at_once, plan)
 
     # Predictions

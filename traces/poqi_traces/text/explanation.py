@@ -29,6 +29,7 @@ from poqi_core.node.state import NodeState, finished
 from poqi_core.node.step_outputs import AppliedRule, Decided, DecisionRule, Rejected, Send
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.causes import causes
+from poqi_traces.text.endless import why_endless
 from poqi_traces.text.evidence import why_decided
 from poqi_traces.text.steps import Step, name_in_words
 from poqi_traces.text.words import letter, node_names
@@ -96,6 +97,8 @@ def explanation(trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[
     """Say why the violation is possible; the result is empty if none of the reasons applies."""
     if trace.breach is None:
         return ""
+    if trace.run.loop is not None:
+        return why_endless(trace, executed)
     needed = [taken for step, taken in zip(steps, executed, strict=True) if step.needed]
     involved = trace.breach.nodes
     own = [taken for taken in needed if taken.delivery.node in involved]

@@ -13,6 +13,7 @@ from poqi_common.words import briefly, counted
 from poqi_core.history import Record
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.readings import PAPER, PROFILES
+from poqi_core.runs.endless_runs import steps_of_loop
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
 from poqi_traces.causes import steps_behind_violation
@@ -30,7 +31,7 @@ from poqi_traces.text.steps import (
     node_in_words,
     summary,
 )
-from poqi_traces.text.words import letter, node_names, pattern
+from poqi_traces.text.words import letter, node_names, pattern, time_in_words
 from poqi_traces.trace import Trace
 
 _NUMBER = re.compile(r"-?\d+")
@@ -47,6 +48,10 @@ def headline(trace: Trace) -> str:
     if "loop" in trace.unknown_settings:
         loop = f"the steps {trace.unknown_settings['loop']} to {trace.steps} repeat forever"
         return f"{trace.breach.property} is violated: {loop}"
+    if steps_of_loop(trace.run):
+        return (
+            f"{trace.breach.property} is violated after {steps}, of which the last repeat forever"
+        )
     return f"{trace.breach.property} is violated after {steps}"
 
 
@@ -273,8 +278,8 @@ def _steps(shown: list[Step], total: int, run: Run, style: Style) -> Iterator[st
     inner = " " * (wide + 6)
     last_round: int | None = None
     for step in shown:
-        if run.network != "asynchronous" and step.round != last_round:
-            yield f"{'round':>{wide + 3}} {step.round}"
+        if step.round != last_round and (heading := time_in_words(run, step.round)):
+            yield f"{'':>{max(wide - 2, 0)}}{heading}"
             last_round = step.round
         colour = "" if step.byzantine is None else style.faulty
         for line in style.wrapped(
@@ -321,6 +326,7 @@ def _waiting(trace: Trace, style: Style) -> Iterator[str]:
         trace.breach is None
         or trace.breach.property != "termination"
         or "loop" in trace.unknown_settings
+        or trace.run.loop is not None
     ):
         return
     alike: dict[tuple[str, ...], list[int]] = {}

@@ -21,6 +21,8 @@ from poqi_core.messages.prediction import (
     LabelOrBatch,
     labels_of,
 )
+from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
+from poqi_core.runs.run import Run
 
 
 def node_names(nodes: Collection[int]) -> str:
@@ -176,3 +178,15 @@ def meanings(text: str) -> dict[str, str]:
         forms = (name for form, name in _FORMS.items() if re.fullmatch(form, match[0]))
         found.add(word if word in GLOSSARY else next(forms, ""))
     return {word: meaning for word, meaning in GLOSSARY.items() if word in found}
+
+
+def time_in_words(run: Run, number: int) -> str:
+    """Return the heading for the steps of one round or time; empty if the network has neither."""
+    if run.has_rounds:
+        return f"round {number}"
+    if run.network != PARTIALLY_SYNCHRONOUS:
+        return ""
+    if number == 0:
+        return "time 0, before messages arrive in time"
+    is_repeated = run.loop is not None and number >= run.loop.start
+    return f"time {number}, in the loop" if is_repeated else f"time {number}"

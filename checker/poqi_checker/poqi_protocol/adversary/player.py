@@ -13,6 +13,7 @@ from poqi_core.messages.events import Crash, Event, Received
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Output, Send
 from poqi_core.properties import Property
+from poqi_core.runs.endless_runs import violation_in_the_end
 from poqi_core.runs.possible_events import ExecutedStep, Execution
 from poqi_core.runs.run import Delivery, Run
 from poqi_core.step import step
@@ -54,7 +55,9 @@ class Player:
         round: the current lock-step round; always 0 in the asynchronous network.
     """
 
-    def __init__(self, run: Run, properties: Sequence[Property]) -> None:
+    def __init__(
+        self, run: Run, properties: Sequence[Property], most_steps: int | None = None
+    ) -> None:
         """Begin with the nodes, faults and network of ``run``, before its first event."""
         self.execution = Execution(run)
         self.deliveries: list[Delivery] = []
@@ -64,10 +67,12 @@ class Player:
         self._violated: set[str] = set()
         phases = len(run.predicted) * max(run.views or 1, run.ballots or 1)
         self._most_steps = _STEPS_OF_A_PAIR * run.config.nodes**2 * phases
+        if most_steps is not None:
+            self._most_steps = min(most_steps, self._most_steps)
 
     @property
     def is_cut_off(self) -> bool:
-        """True if the run is far longer than any of the shipped rules, and has to end."""
+        """True if the run has had its steps, or is far longer than any of the shipped rules."""
         return len(self.deliveries) >= self._most_steps
 
     def effect(self, node: int, event: Event) -> Result:
@@ -112,7 +117,7 @@ class Player:
         return executed
 
     def next_round(self) -> None:
-        """End the lock-step round, and begin the next."""
+        """End the lock-step round, or the present time, and begin the next."""
         self.round += 1
         self.execution.advance_to(self.round)
 
@@ -174,6 +179,9 @@ def up_to_violation(run: Run, entry: Property) -> Run:
 
     A run can have thousands of steps, so the property is checked only where it can begin to fail.
     """
+    if entry.when_stuck and run.loop is not None:
+        return run
+    run = replace(run, loop=None)
     execution = Execution(run)
     asked = True
     for steps, delivery in enumerate(run.deliveries):
@@ -183,7 +191,7 @@ def up_to_violation(run: Run, entry: Property) -> Run:
             sender = delivery.event.sender if isinstance(delivery.event, Received) else None
             asked = run.losses > 0 or not {delivery.node, sender} <= {None, *run.honest}
         if asked and is_violated(execution, entry):
-            if not entry.when_stuck or next(execution.honest_steps(), None) is None:
+            if not entry.when_stuck or violation_in_the_end(execution, entry) is not None:
                 return replace(run, deliveries=run.deliveries[:steps])
         before = execution.records.get(delivery.node)
         asked = execution.perform(delivery).record != before or entry.of_signed is not None

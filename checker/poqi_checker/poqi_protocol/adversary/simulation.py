@@ -23,14 +23,21 @@ from poqi_checker.poqi_protocol.adversary.ballots import BallotAdversary
 from poqi_checker.poqi_protocol.adversary.broadcast import RelayAdversary
 from poqi_checker.poqi_protocol.adversary.inputs import Inputs, draw_instance
 from poqi_checker.poqi_protocol.adversary.phases import Adversary, play_by_phases
-from poqi_checker.poqi_protocol.adversary.player import Player, RandomRun, up_to_violation
+from poqi_checker.poqi_protocol.adversary.player import (
+    Player,
+    RandomRun,
+    is_violated,
+    up_to_violation,
+)
 from poqi_checker.poqi_protocol.adversary.steering import SteeredAdversary, ballots_needed
+from poqi_checker.poqi_protocol.adversary.timely import draw_length, with_timely_end
 from poqi_checker.poqi_protocol.adversary.uniform import play_uniformly
 from poqi_checker.poqi_protocol.adversary.views import ViewAdversary
 from poqi_checker.question import Question
 from poqi_checker.random_runs import RunSource, Series, draw_runs
 from poqi_checker.verdict import Verdict
 from poqi_core.properties import EVERY_PROPERTY, Property
+from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS, has_rounds
 from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Run
 
@@ -61,7 +68,10 @@ def run_of(
     random: Random,
     aim: Aim | None = None,
 ) -> RandomRun:
-    """Draw a run of ``instance``, and judge ``properties``; the run does not depend on them.
+    """Draw a run of ``instance``, and judge ``properties``.
+
+    The run does not depend on them, except that a partially synchronous network becomes timely
+    only for a property about the end of runs.
 
     A run with an ``aim`` is steered to that step.  It has as many ballots as that takes, unless the
     question limits them.
@@ -70,10 +80,37 @@ def run_of(
         ExhaustedError: the budget of the running search is used up.
         RuleError: an edited rule raises an exception, or is not deterministic.
     """
+    if question.network != PARTIALLY_SYNCHRONOUS:
+        return _played(question, instance, properties, random, aim)
+    at_any_time = [entry for entry in properties if not entry.when_stuck]
+    ending = Random(random.random())
+    length = draw_length(instance, ending) if aim is None else None
+    first = _played(question, instance, at_any_time, random, aim, None if at_any_time else length)
+    if first.violated or len(at_any_time) == len(properties):
+        return first
+    asked = [entry for entry in properties if entry.premise(first.run.predicted)]
+    player = with_timely_end(first.run, length, ending, aim)
+    ended, execution = player.result(), player.execution
+    judged = [one for one in asked if ended.run.loop is not None or not one.when_stuck]
+    return ended._replace(
+        violated=frozenset(entry.name for entry in judged if is_violated(execution, entry)),
+        vacuous=frozenset(entry.name for entry in properties if entry not in asked),
+    )
+
+
+def _played(
+    question: Question,
+    instance: Instance,
+    properties: Sequence[Property],
+    random: Random,
+    aim: Aim | None,
+    most_steps: int | None = None,
+) -> RandomRun:
+    """Play a run; in a partially synchronous network, only the part before it is timely."""
     is_uniform = aim is None and random.random() < _UNIFORM
     # Phases are planned for liars and delays.  Losses and crashes are left to chance.
     if is_uniform or question.network == "lossy" or instance.fault.crashes:
-        player = Player(instance.run(question.network, ()), properties)
+        player = Player(instance.run(question.network, ()), properties, most_steps)
         play_uniformly(player, instance, random)
         return player.result()
     if aim is not None and instance.config.has_ballots and question.ballots is None:
@@ -87,7 +124,8 @@ def run_of(
         properties = [entry for entry in properties if _is_for_real_nodes(entry)]
     # In rounds, a node's label for its sample is due, and would take the place of its batch.
     has_batches = is_real and (config.has_broadcast or question.network == "asynchronous")
-    player, inputs = Player(run, properties), Inputs(instance, random, has_batches=has_batches)
+    player = Player(run, properties, most_steps)
+    inputs = Inputs(instance, random, has_batches=has_batches)
     play_by_phases(player, _adversary(instance, inputs, random, aim))
     return player.result()
 
@@ -118,7 +156,7 @@ def run_without_faults(instance: Instance, network: str) -> Execution:
         for row in instance.predicted_by_honest
     )
     instance = replace(instance, predicted=predicted, losses=0, partition=None)
-    player = Player(instance.run(network if network == "asynchronous" else "rounds", ()), ())
+    player = Player(instance.run("rounds" if has_rounds(network) else "asynchronous", ()), ())
     random = Random(0)
     play_by_phases(player, Adversary(instance, Inputs(instance, random, has_batches=False), random))
     return player.execution
@@ -128,7 +166,9 @@ def has_real_nodes(question: Question) -> bool:
     """Return whether some runs use what only real nodes have, and no search covers."""
     bounds = question.ballots, question.adversary_labels, question.adversary_evidence
     is_free = question.drawn and question.fault.forges and bounds == (None,) * 3
-    return question.config.uses_evidence and is_free and question.network != "lossy"
+    return (
+        question.config.uses_evidence and is_free and question.network in ("asynchronous", "rounds")
+    )
 
 
 def _is_for_real_nodes(entry: Property) -> bool:

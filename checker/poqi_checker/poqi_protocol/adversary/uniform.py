@@ -259,8 +259,8 @@ class _LockStep(_Schedule):
         )
         self._delivered_before = len(self.player.deliveries)
         if self._quiet and all(
-            self.execution.run.is_within_limits(state) or self.instance.used_up(state)
-            for state in (self.execution.states[node] for node in self.instance.honest)
+            self.execution.run.is_within_limits(self.execution.states[node])
+            for node in self.instance.honest
         ):
             self.player.judge_end()
         self.player.next_round()

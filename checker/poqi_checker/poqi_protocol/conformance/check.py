@@ -9,15 +9,22 @@ from importlib import import_module
 from typing import NamedTuple, TypeAlias
 
 from poqi_checker.budget import bounded_by, check_budget
+from poqi_checker.poqi_protocol.conformance.duty_tests import unfinished_retries, wrong_first_state
 from poqi_checker.poqi_protocol.conformance.kinds import (
+    BufferKind,
+    LeaderKind,
+    MoveKind,
     Proved,
     StepKind,
     actions_of,
     direct_kinds,
+    move_kinds,
     retried_kinds,
 )
+from poqi_checker.poqi_protocol.conformance.layout import MOST_PROOFS
 from poqi_checker.poqi_protocol.conformance.obligations import RETRY, STEP_MODULE
 from poqi_checker.poqi_protocol.conformance.shipped import is_proved_as_shipped
+from poqi_checker.poqi_protocol.conformance.summaries import HANDLE
 from poqi_checker.poqi_protocol.results.cache import (
     has_passed,
     note_passes,
@@ -44,8 +51,6 @@ _STAND_IN = 7
 """The N that is proved in place of a larger one, and the largest for the outcome."""
 _FEWEST_NODES = 4
 """The N for retries and batches, and the last that is tried if z3 runs out of work."""
-MOST_PROOFS = 2
-"""The most decision proofs that a node keeps in the proof."""
 LONGEST_BATCH = 2
 """The most inputs of a batch whose outcome is proved."""
 _WORK = 1_000_000_000
@@ -71,7 +76,7 @@ class _VoteKind(NamedTuple):
     batch: int
 
 
-_Kind: TypeAlias = _StartKind | StepKind | _VoteKind
+_Kind: TypeAlias = _StartKind | StepKind | _VoteKind | MoveKind | BufferKind | LeaderKind
 
 
 def _at_most(config: Config, nodes: int) -> Config:
@@ -121,6 +126,32 @@ def forbidden_step_if_edited(config: Config, workers: int = 1) -> ForbiddenStep 
     return forbidden_step(config, workers, with_buffer=False)
 
 
+def missed_duty(config: Config, workers: int = 1) -> ForbiddenStep | None:
+    """Return a step of the code that may miss one of the :mod:`.duties`; None if there is none.
+
+    Only together with :func:`forbidden_step` is that a proof, as it assumes the same invariant.
+
+    Raises:
+        ExhaustedError: the budget of the running search is used up.
+    """
+    config = replace(config, samples=None, keep_early=True)
+    for name in HANDLE, RETRY:
+        if not hasattr(STEP_MODULE, name):
+            return _without_function(config, name)
+    kinds: list[_Kind] = [LeaderKind(config), *move_kinds(config)]
+    kinds.append(BufferKind(config, retries=False, on_message=True))
+    kinds += (BufferKind(config, True, on_message) for on_message in (False, True))
+    found = _all_of(kinds, workers)
+    if isinstance(found, ForbiddenStep):
+        return found
+    return wrong_first_state(config) or unfinished_retries(config)
+
+
+def _without_function(config: Config, name: str) -> ForbiddenStep:
+    reason = f"cannot be followed, as {STEP_MODULE.__file__} has no {name}; keep that name"
+    return _doubt(config, reason)
+
+
 def wrong_outcome(config: Config) -> ForbiddenStep | None:
     """Return only the part of :func:`forbidden_step` that is about :mod:`.outcome`."""
     return _of_outcome(replace(_general(config, keep_early=False), proofs=0))
@@ -160,6 +191,11 @@ def _of_steps(config: Config, agrees: bool, workers: int) -> tuple[Config, Forbi
     """Return the largest size for which z3's work is enough, and what it has found there."""
     if config.nodes > MOST_NODES:
         config = _at_most(config, _STAND_IN)
+    for proofs in range(config.proofs + 1, MOST_PROOFS + 1):
+        # What is proved of nodes that keep more proofs is proved of those that keep fewer.
+        larger = _results().get((replace(config, proofs=proofs), agrees))
+        if larger is not None and larger[1] is None:
+            return replace(larger[0], proofs=config.proofs), None
     if (config, agrees) not in _results():
         sizes = config, _at_most(config, _STAND_IN), smallest_config(config)
         for size in dict.fromkeys(sizes):
@@ -174,8 +210,7 @@ def _at_size(config: Config, agrees: bool, workers: int) -> ForbiddenStep | None
     kinds = list(direct_kinds(config, agrees))
     if config.keep_early:
         if not hasattr(STEP_MODULE, RETRY):
-            reason = f"cannot be followed, as {STEP_MODULE.__file__} has no {RETRY}; keep that name"
-            return _doubt(config, reason)
+            return _without_function(config, RETRY)
         kinds += retried_kinds(smallest_config(config), agrees)
     # A refutation is found soonest among the small formulas.
     kinds.sort(key=lambda kind: (kind.is_slow, kind.is_slow and kind.config.nodes))
@@ -245,12 +280,24 @@ def _key_of(subject: Hashable) -> Hashable:
 
 def _prove(kind: _Kind) -> Proved | ForbiddenStep:
     # Lazy import: the result is usually in the cache, and z3 takes a while to load.
-    from poqi_checker.poqi_protocol.conformance import refutation, start, votes
+    from poqi_checker.poqi_protocol.conformance import (
+        buffer_duties,
+        duty_check,
+        refutation,
+        start,
+        votes,
+    )
     from poqi_checker.symbolic.solver import OutOfWorkError
 
     try:
         if isinstance(kind, StepKind):
             found = refutation.check(kind, _WORK)
+        elif isinstance(kind, MoveKind):
+            found = duty_check.check_moves(kind.steps, _WORK)
+        elif isinstance(kind, BufferKind):
+            found = buffer_duties.check_buffer(kind, _WORK)
+        elif isinstance(kind, LeaderKind):
+            found = duty_check.check_leaders(kind.config, _WORK)
         elif isinstance(kind, _StartKind):
             found = start.check_start(kind.config, kind.agrees, _WORK)
         else:

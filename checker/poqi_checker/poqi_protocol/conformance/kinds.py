@@ -11,7 +11,14 @@ from typing import NamedTuple
 from poqi_checker.poqi_protocol.conformance.ballots import ACTIONS
 from poqi_checker.symbolic.fingerprint import ReadSet
 from poqi_core.config import Config
-from poqi_core.messages.events import Event, NextSample, Received, Sample
+from poqi_core.messages.events import (
+    BallotCollectionClosed,
+    BallotTimeOut,
+    Event,
+    NextSample,
+    Received,
+    Sample,
+)
 from poqi_core.messages.message_types import (
     EVIDENCE_MESSAGES,
     BallotChange,
@@ -48,6 +55,31 @@ class StepKind(NamedTuple):
         return self.config.has_ballots and self.form in (SignedPrediction, BallotChange, Sample)
 
 
+class MoveKind(NamedTuple):
+    """The duties of the rules on one type of event."""
+
+    steps: StepKind
+
+    @property
+    def config(self) -> Config:
+        """N, f and the readings."""
+        return self.steps.config
+
+
+class BufferKind(NamedTuple):
+    """The duties of the buffer: with or without its retries, on a message or on another event."""
+
+    config: Config
+    retries: bool
+    on_message: bool
+
+
+class LeaderKind(NamedTuple):
+    """The duty of the leaders to take turns."""
+
+    config: Config
+
+
 class Proved(NamedTuple):
     """The result of a formula whose obligations all hold.
 
@@ -80,6 +112,12 @@ def direct_kinds(config: Config, agrees: bool) -> Iterator[StepKind]:
     others = [form for form in alternatives(Event) if form not in (Received, NextSample)]
     for form in (*_message_forms(config), *others):
         yield StepKind(config, agrees, form)
+
+
+def move_kinds(config: Config) -> Iterator[MoveKind]:
+    """Yield a kind for each message, for the input, and for the two timers of a ballot."""
+    for form in (BallotTimeOut, BallotCollectionClosed, *_message_forms(config), Sample):
+        yield MoveKind(StepKind(config, True, form))
 
 
 def retried_kinds(config: Config, agrees: bool) -> Iterator[StepKind]:

@@ -5,7 +5,9 @@ refutation small and real.
 """
 
 from bisect import bisect_left
+from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import cast
 
 from poqi_checker.poqi_protocol.conformance.examples import Examples, NoExampleError
@@ -46,7 +48,8 @@ def check(kind: StepKind, work: int) -> Proved | ForbiddenStep:
         return Proved(formula.executor.reads.names())
     solver = Solver(formula.premises(), work)
     if (model := solver.model(or_(*goals))) is not None:
-        return as_run(_Refutation(formula, solver).best(goals, model), kind.agrees)
+        confirm = partial(_missed_obligation, kind)
+        return as_run(Refutation(formula, solver, confirm).best(goals, model), kind.agrees)
     actions = []
     # Each action is also taken in a kind whose questions are easy.
     if kind.way is Way.DIRECT and not kind.is_slow:
@@ -55,11 +58,23 @@ def check(kind: StepKind, work: int) -> Proved | ForbiddenStep:
     return Proved(formula.executor.reads.names(), frozenset(actions))
 
 
-class _Refutation:
+def _missed_obligation(
+    kind: StepKind, config: Config, state: NodeState, event: Event
+) -> str | None:
+    return failure_of(config, state, event, kind.agrees, is_retried=kind.way is Way.RETRIED)
+
+
+class Refutation:
     """The search for a small step that misses an obligation in CPython too."""
 
-    def __init__(self, formula: StepFormula, solver: Solver) -> None:
-        self._formula, self._solver = formula, solver
+    def __init__(
+        self,
+        formula: StepFormula,
+        solver: Solver,
+        confirm: Callable[[Config, NodeState, Event], str | None],
+    ) -> None:
+        """Begin a search; ``confirm`` calls the real code, and returns what that misses."""
+        self._formula, self._solver, self._confirm = formula, solver, confirm
         self._examples = Examples(formula.executor, formula.inputs)
 
     def best(self, goals: list[Bool], model: Assignment) -> ForbiddenStep:
@@ -122,7 +137,7 @@ class _Refutation:
             event = cast("Event", self._examples.real(formula.event, model))
         except NoExampleError:
             return ForbiddenStep(kind.config, initial(kind.config, 0), (), doubt, False)
-        failure = failure_of(config, state, event, kind.agrees, is_retried=kind.way is Way.RETRIED)
+        failure = self._confirm(config, state, event)
         if failure is None:
             return ForbiddenStep(config, state, (event,), doubt, is_confirmed=False)
         return ForbiddenStep(config, state, (event,), failure + kind.way.value)

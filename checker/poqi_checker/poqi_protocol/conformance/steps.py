@@ -26,7 +26,7 @@ from poqi_checker.poqi_protocol.conformance.obligations import (
     obligations,
 )
 from poqi_checker.symbolic.source import UnsupportedError
-from poqi_checker.symbolic.terms import Bool, and_, fresh, natural, not_, or_, predicate
+from poqi_checker.symbolic.terms import Bool, and_, fresh, le, natural, not_, or_, predicate
 from poqi_checker.symbolic.values import (
     Items,
     ItemSlot,
@@ -47,7 +47,7 @@ class StepFormula(Formulas):
     """All steps of one kind.
 
     Attributes:
-        config: the kind's configuration, with any number of samples.
+        config: the kind's configuration, with any number of samples, and as many proofs or fewer.
         state: any state with the layout; :meth:`premises` has the rest of the invariant.
         event: any event of the kind.
         signatures: the :class:`.Signatures` that exist before the step.
@@ -61,6 +61,9 @@ class StepFormula(Formulas):
         self.config = self.any_config(kind.config)
         if not kind.config.keep_early:
             self.config.fields["keep_early"] = False
+        if kind.config.proofs:
+            self.config.fields["proofs"] = proofs = fresh()
+            self.given = and_(self.given, le(0, proofs), le(proofs, kind.config.proofs))
         self.event = self.inputs.event(kind.form)
         self._evidence_in_event = self.inputs.evidence
         self.state = self.inputs.state(kind.config)

@@ -105,7 +105,10 @@ def proof_covers(question: Question) -> bool:
         and question.fault.forges
         and not question.drawn
         and question.faulty_count <= question.faults
-        and all(rests_on_evidence(question, entry) for entry in question.properties)
+        and all(
+            rests_on_evidence(question, entry) or question.assumes_timely(entry)
+            for entry in question.properties
+        )
     )
 
 

@@ -329,19 +329,10 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         return [self._snapshots.values[number] for number in global_state.nodes]
 
     def _is_beyond(self, global_state: StateBeforeRound) -> bool:
-        """Return whether an honest node has left the bounds of the question.
-
-        Running out of ballots does not put a node out of bounds.  The protocol promises a decision
-        before the ballots run out, so a node that is still undecided then violates termination.
-        """
-        rules, used_up = self._rules, self._tables.instance.used_up
+        """Return whether an honest node has left the bounds of the question."""
+        rules = self._rules
         return any(
-            not (
-                node.crashed
-                or rules.is_within_limits(node.state)
-                or rules.can_crash(node.state)
-                or used_up(rules.states.values[node.state])
-            )
+            not (node.crashed or rules.is_within_limits(node.state) or rules.can_crash(node.state))
             for node, _ in self._snapshots_in(global_state)
         )
 

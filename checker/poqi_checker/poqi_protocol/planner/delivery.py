@@ -21,6 +21,7 @@ from poqi_checker.poqi_protocol.results.verdicts import (
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.words import counted
+from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
 
 
 def answer_by_network(question: Question, limits: Limits) -> QuestionResult:
@@ -40,6 +41,8 @@ def delivery_assumption(question: Question) -> str | None:
     """Say why every message between honest nodes arrives; None if the network can lose one."""
     if question.network == "asynchronous":
         return "by the network's assumption that every message arrives in a fair run"
+    if question.network == PARTIALLY_SYNCHRONOUS:
+        return None
     if question.network == "rounds" or not (question.losses or _separates_honest(question)):
         return "by the network's assumption that every message arrives in the next round"
     return None

@@ -23,6 +23,8 @@ from poqi_checker.question import Question
 def failure_notes(question: Question, answer: QuestionResult) -> Iterator[str]:
     """Yield a note for each reduction that was disabled because the protocol failed its test."""
     config = question.config
+    if answer.missed_duty is not None and answer.missed_duty != answer.forbidden_step:
+        yield f"the proof of termination fails: {step_in_words(answer.missed_duty)}"
     if answer.forbidden_step is not None:
         # A search of few ballots cannot tell whether locks work, so none is advised.
         advice = "" if config.has_ballots else "; --engine reduced searches all runs of a few nodes"

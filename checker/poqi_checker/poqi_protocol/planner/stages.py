@@ -139,6 +139,8 @@ class Stages:
         with bounded_by(self._budget_for("checking the code against the proof")):
             # If all is violated, the check only explains why, and a small one will do.
             config = question.config if self._open() else smallest_config(question.config)
+            if question.adds_termination:  # One proof then serves for termination, too.
+                config = replace(config, proofs=question.samples)
             step = forbidden_step(config, self._limits.workers)
         if step is None:
             self._play(runs, runs_for(question))

@@ -4,8 +4,9 @@ import time
 from dataclasses import dataclass
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
-from poqi_checker.poqi_protocol.conformance.check import MOST_PROOFS, forbidden_step
+from poqi_checker.poqi_protocol.conformance.check import forbidden_step
 from poqi_checker.poqi_protocol.conformance.explanation import proved_of_the_code, step_in_words
+from poqi_checker.poqi_protocol.conformance.layout import MOST_PROOFS
 from poqi_checker.poqi_protocol.proofs.solver import LemmaResult, ProofVerdict, Theorem
 from poqi_common.resources import cores
 from poqi_core.config import Config

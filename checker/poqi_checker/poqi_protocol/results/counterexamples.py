@@ -13,6 +13,7 @@ from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.question import Question
 from poqi_core.messages.events import Received
 from poqi_core.properties import Property
+from poqi_core.runs.endless_runs import violation_in_the_end
 from poqi_core.runs.possible_events import DepartureError, Execution
 from poqi_core.runs.run import Delivery, Run
 from poqi_core.step import step
@@ -35,8 +36,8 @@ def violates(run: Run, entry: Property) -> bool:
     execution = Execution(run)
     for delivery in run.deliveries:
         execution.perform(delivery)
-    if entry.when_stuck and next(execution.honest_steps(), None) is not None:
-        return False
+    if entry.when_stuck:
+        return violation_in_the_end(execution, entry) is not None
     return execution.violation(entry) is not None
 
 

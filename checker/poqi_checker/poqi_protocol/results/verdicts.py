@@ -39,6 +39,7 @@ class CheckMethod(Enum):
     RANDOM_RUN = "a random run violates it"
     RUN_AFTER_SEARCH = "a random run violates it, though a search or an argument said that it holds"
     PROOF = "agreement on evidence is proved, and the outcome of all evidence was computed"
+    DUTIES = "the code is proved to do the duties that lead to a decision"
     BROADCAST = "the broadcast was searched, and the outcome of all evidence was computed"
     EVIDENCE = "agreement on evidence was searched, and the outcome of all evidence was computed"
     ONE_NODE = "one node alone keeps it, whatever it receives"
@@ -54,6 +55,7 @@ _ENGINES = {
     CheckMethod.RANDOM_RUN: "directed",
     CheckMethod.RUN_AFTER_SEARCH: "random",
     CheckMethod.PROOF: "proof",
+    CheckMethod.DUTIES: "proof",
     **dict.fromkeys(
         (CheckMethod.ONE_NODE, CheckMethod.SINGLE_VIEWS, CheckMethod.COMPOSED), "composed"
     ),
@@ -132,6 +134,7 @@ class QuestionResult:
             if the question has several instances.
         forbidden_step: a step of the code that kept the proof from being used; None if none did.
         random_runs: the number of whole random runs that looked for a violation.
+        missed_duty: a step of the code that kept the proof of termination from being used.
     """
 
     results: tuple[PropertyResult, ...]
@@ -144,6 +147,7 @@ class QuestionResult:
     covered: int = 0
     forbidden_step: ForbiddenStep | None = None
     random_runs: int = 0
+    missed_duty: ForbiddenStep | None = None
 
     @property
     def methods(self) -> set[CheckMethod | None]:

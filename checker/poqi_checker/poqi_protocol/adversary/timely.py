@@ -1,0 +1,218 @@
+"""The end of a partially synchronous run: the network becomes timely, and the liars go on.
+
+The run begins as any asynchronous random run, up to a step that is drawn.  All messages that are on
+their way then are lost.  After that, network and liars keep to habits that are drawn once, so that
+a run which does not end soon comes back to an earlier moment (:mod:`poqi_core.runs.endless_runs`).
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from random import Random
+from typing import NamedTuple
+
+from poqi_checker.budget import count_work
+from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.adversary.aim import Aim
+from poqi_checker.poqi_protocol.adversary.player import Player
+from poqi_core.messages.events import Event, Received
+from poqi_core.messages.message_types import (
+    EVIDENCE_MESSAGES,
+    BallotChange,
+    Evidence,
+    PreparedCertificate,
+    SignedPrediction,
+)
+from poqi_core.node.state import NodeState, finished
+from poqi_core.runs.endless_runs import (
+    RunMoment,
+    confirmed_shift,
+    keeps_leaders,
+    moment_of,
+    shift_between,
+    split_ballots,
+)
+from poqi_core.runs.partial_synchrony import TIMEOUT, has_effect
+from poqi_core.runs.run import Delivery, Loop, Run
+
+_WORK_OF_A_TICK = 100
+
+
+class Habits(NamedTuple):
+    """What the network and the liars do again and again.
+
+    Attributes:
+        order: the senders and the types of messages, in the order in which messages arrive.
+        first_timeouts: for each honest node, when the timeout from before time 1 expires.
+        told: the nodes to which the liars send ballot changes.
+        tells_leader: True if they also send one to the leader of each ballot.
+        lead: by how many ballots these changes are ahead of their recipient.
+        forges_lock: True if these changes have a lock that only the liars have signed.
+    """
+
+    order: Sequence[object]
+    first_timeouts: dict[int, int]
+    told: Sequence[int] = ()
+    tells_leader: bool = False
+    lead: int = 0
+    forges_lock: bool = False
+
+
+def _draw_habits(run: Run, random: Random) -> Habits:
+    order: list[object] = [*range(run.config.nodes), *EVIDENCE_MESSAGES]
+    random.shuffle(order)
+    habits = Habits(order, {node: random.randint(1, TIMEOUT) for node in run.honest})
+    if not (run.faulty and run.fault.forges) or random.random() < 0.4:
+        return habits
+    if random.random() < 0.4:
+        return habits._replace(tells_leader=True, forges_lock=random.random() < 0.5)
+    return habits._replace(
+        told=random.sample(run.honest, random.randint(1, len(run.honest))),
+        lead=random.choice((0, 1, 1, 2, run.config.nodes)),
+        forges_lock=random.random() < 0.2,
+    )
+
+
+def draw_length(instance: Instance, random: Random) -> int:
+    """Return after how many steps the network becomes timely; a ballot takes about 3 N² steps."""
+    return int(random.choice((2, 6, 12)) * random.random() * len(instance.honest) ** 2)
+
+
+def _length_near(run: Run, aim: Aim, random: Random) -> int:
+    """Return a number of steps after which a steered ``run`` has come to its aim's ballot."""
+    named = (getattr(one.event, "ballot", -1) for one in run.deliveries)
+    late = (at for at, ballot in enumerate(named) if ballot >= max(aim.ballots) - 1)
+    least = next(late, 0)
+    return min(least + int(9 * random.random() * len(run.honest) ** 2), len(run.deliveries))
+
+
+def with_timely_end(run: Run, length: int | None, random: Random, aim: Aim | None) -> Player:
+    """Play ``length`` steps of ``run``, or else up to ``aim``, and go on in a timely network.
+
+    If the nodes never finish, the player's run has the loop.
+    """
+    if length is None:
+        assert aim is not None
+        length = _length_near(run, aim, random)
+    habits = _draw_habits(run, random)
+    played = _TimelyRun(run, length, habits).play()
+    if played.execution.run.loop is not None:
+        # A shorter beginning often stalls too, and is easier to read.
+        for shorter in sorted({0, length // 8, length // 4, length // 2} - {length}):
+            other = _TimelyRun(run, shorter, habits).play()
+            if other.execution.run.loop is not None:
+                return other
+    return played
+
+
+class _TimelyRun:
+    def __init__(self, run: Run, length: int, habits: Habits) -> None:
+        self._player = Player(replace(run, deliveries=(), ballots=None, views=None), ())
+        self._execution, self._habits = self._player.execution, habits
+        self._run, self._states = self._execution.run, self._execution.states
+        assert self._execution.clock is not None
+        self._clock = self._execution.clock
+        self._seen: dict[RunMoment, list[tuple[int, list[int]]]] = {}
+        """Each moment so far without its ballots -> its times, each with these ballots."""
+        for delivery in run.deliveries[:length]:
+            self._perform(delivery)
+
+    def play(self) -> Player:
+        """Go on until all nodes have finished, the run repeats, or it has had its time."""
+        config = self._run.config
+        # Three turns of each leader for each sample: one to settle, one for the loop, one spare.
+        timeouts = (3 * config.nodes + 4) * len(self._run.predicted)
+        for _ in range(timeouts * (TIMEOUT + 1)):
+            if next(self._clock.pending(self._states), None) is not None:
+                break  # An edited rule never comes to rest, so time cannot pass.
+            self._player.next_round()
+            waiting = [one for one in self._states.values() if not finished(config, one)]
+            if not waiting or self._closes_loop(waiting[0].node):
+                break
+            self._tick()
+        return self._player
+
+    def _closes_loop(self, node: int) -> bool:
+        """Return whether the run is at an earlier moment again; if so, give it that loop."""
+        timers, now = self._clock.timers.get(node), self._clock.time
+        is_new = now % TIMEOUT == 0 if timers is None else timers.started == now - 1
+        if now <= TIMEOUT or not is_new:
+            return False
+        moment = moment_of(self._execution)
+        shape, ballots = split_ballots(moment)
+        for time, earlier in reversed(self._seen.setdefault(shape, [])):
+            shift = shift_between(earlier, ballots)
+            if shift is not None and keeps_leaders(self._run, moment, shift):
+                run = replace(self._run, loop=Loop(time, now))
+                if confirmed_shift(replace(run, deliveries=tuple(self._player.deliveries))):
+                    self._execution.run = run
+                    return True
+        self._seen[shape].append((now, ballots))
+        return False
+
+    def _tick(self) -> None:
+        count_work(_WORK_OF_A_TICK)
+        for node in self._run.honest:
+            for lie in self._lies(self._states[node]):
+                self._deliver(node, lie)
+        ignored: list[tuple[int, Delivery]] = []
+        due = self._clock.due(self._states)
+        for node, event in sorted((one for one in due if _is_message(one[1])), key=self._place):
+            if not self._deliver(node, event):
+                self._clock.note(event, self._states[node], ())
+                ignored.append((len(self._player.deliveries), self._now(node, event)))
+        for node, timers in list(self._clock.timers.items()):
+            if timers.started == 0 and self._clock.time == self._habits.first_timeouts[node]:
+                self._deliver(node, timers.time_out)
+        for _ in range(4 * len(self._states) * len(self._run.predicted)):
+            others = list(self._clock.due(self._states))
+            if not any(self._deliver(node, event) for node, event in others):
+                break
+        # The run must say when an ignored message came, if it would have an effect by now.
+        for place, delivery in reversed(ignored):
+            if self._has_effect(delivery.node, delivery.event):
+                self._player.deliveries.insert(place, delivery)
+
+    def _place(self, due: tuple[int, Event]) -> tuple[int, int]:
+        event, order = due[1], self._habits.order
+        assert isinstance(event, Received)
+        places = order.index(event.sender), order.index(type(event.message))
+        return places if isinstance(order[0], int) else places[::-1]
+
+    def _lies(self, state: NodeState) -> Iterator[Received]:
+        habits, config, sample = self._habits, self._run.config, state.sample
+        ballot = state.ballots.ballot + habits.lead
+        is_leader = habits.tells_leader and config.leader(sample, ballot) == state.node
+        if ballot == 0 or state.prediction is None or not (is_leader or state.node in habits.told):
+            return
+        lock = None
+        if habits.forges_lock:
+            signers = sum(1 << liar for liar in self._run.faulty)
+            lock = PreparedCertificate(ballot - 1, self._evidence(sample), signers)
+        for liar in self._run.faulty:
+            yield Received(liar, BallotChange(liar, sample, ballot, lock))
+
+    def _evidence(self, sample: int) -> Evidence:
+        predicted = self._run.predicted_by_sample[sample]
+        return tuple(SignedPrediction(node, sample, predicted[node]) for node in self._run.honest)
+
+    def _now(self, node: int, event: Event) -> Delivery:
+        return Delivery(node, event, self._clock.time)
+
+    def _has_effect(self, node: int, event: Event) -> bool:
+        return has_effect(self._states[node], *self._player.effect(node, event))
+
+    def _deliver(self, node: int, event: Event) -> bool:
+        """Deliver ``event`` if it is possible and has an effect; return whether it was."""
+        delivery = self._now(node, event)
+        if not self._has_effect(node, event) or self._execution.why_impossible(delivery):
+            return False
+        self._perform(delivery)
+        return True
+
+    def _perform(self, delivery: Delivery) -> None:
+        self._execution.perform(delivery)
+        self._player.deliveries.append(delivery)
+
+
+def _is_message(event: Event) -> bool:
+    return isinstance(event, Received)

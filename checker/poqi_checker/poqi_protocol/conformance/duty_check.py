@@ -1,0 +1,124 @@
+"""Prove that the rules do their duties on each kind of event, or find a move that misses one.
+
+A *move* is one call of the function that gives an event to the rules.  :mod:`.buffer_duties` is
+about the rest of ``step``.
+"""
+
+from poqi_checker.poqi_protocol.conformance.formulas import (
+    Formulas,
+    cannot_be_followed,
+    problem_in_words,
+)
+from poqi_checker.poqi_protocol.conformance.kinds import Proved, StepKind
+from poqi_checker.poqi_protocol.conformance.obligations import first_failure
+from poqi_checker.poqi_protocol.conformance.refutation import Refutation
+from poqi_checker.poqi_protocol.conformance.steps import StepFormula
+from poqi_checker.poqi_protocol.conformance.summaries import (
+    ASSUMED,
+    assumed_of,
+    duties_of,
+    handled,
+    is_covered,
+    is_signed,
+    of_leaders,
+)
+from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
+from poqi_checker.symbolic.solver import Solver
+from poqi_checker.symbolic.source import UnsupportedError
+from poqi_checker.symbolic.terms import Bool, and_, fresh, not_, or_
+from poqi_checker.symbolic.values import Native, Struct, Value, Vector
+from poqi_common.garbage import collector_paused
+from poqi_core.config import Config
+from poqi_core.messages.events import Event
+from poqi_core.node.state import NodeState, initial
+
+
+class _MoveFormula(StepFormula):
+    """All moves on one kind of event."""
+
+    def __init__(self, kind: StepKind) -> None:
+        super().__init__(kind)
+        self.signed = Native(is_signed)
+        self.config.fields["proofs"] = kind.config.proofs
+
+    def premises(self) -> Bool:
+        premises = [self.given]
+        for part in ASSUMED:
+            assumed, is_unclear = self.obligations(part, self.config, self.state)
+            premises.append(or_(is_unclear, and_(*assumed.values())))
+        covered, has_problem = self.run(is_covered, self.config, self.state, self.event)
+        premises.append(or_(has_problem, self.executor.truth(covered)))
+        # The code tests evidence before it uses it, so z3 must know what makes it valid.
+        for _, proof in self.executor.singles(self.state.fields["proofs"]):
+            fields = self.record(proof).fields
+            if isinstance(fields["evidence"], Vector):
+                premises.append(self.meaning_of_valid(fields["sample"], fields["evidence"]))
+        if isinstance(message := self.event.fields.get("message"), Struct):
+            named = message.fields["sample"]
+            premises += [self.meaning_of_valid(named, one) for one in self._evidence_in_event]
+        sample = self.state.fields["sample"]
+        premises += [self.meaning_of_valid(sample, one) for one in self.inputs.evidence]
+        return and_(*premises)
+
+    def transition(self) -> tuple[Value, Bool]:
+        return self.run(handled, self.config, self.state, self.event)
+
+    def goals(self, taken: Value, is_stuck: Bool) -> list[Bool]:
+        if taken is None:
+            return [is_stuck]
+        named, has_problem = self.obligations(duties_of, self.config, *self.executor.fixed(taken))
+        is_stuck = or_(is_stuck, has_problem)
+        return [*(and_(not_(is_stuck), not_(holds)) for holds in named.values()), is_stuck]
+
+
+def missed_duty_in(config: Config, state: NodeState, event: Event) -> str | None:
+    """Call the real rules, and return the first duty that they miss.
+
+    The result is None, too, if the premises are false.
+    """
+    try:
+        if first_failure(assumed_of(config, state)) or not is_covered(config, state, event):
+            return None
+    except (ValueError, IndexError):  # Such as a negative node in a mask.
+        return None
+    try:
+        return first_failure(duties_of(config, *handled(config, state, event)))
+    except Exception as error:
+        return f"raises {type(error).__name__} ({error})"
+
+
+@collector_paused()
+def check_moves(kind: StepKind, work: int) -> Proved | ForbiddenStep:
+    """Prove the duties of all moves of a kind, or return a move that may miss one.
+
+    Raises:
+        OutOfWorkError: z3 needs more than ``work`` for a question.
+    """
+    try:
+        formula = _MoveFormula(kind)
+    except UnsupportedError as error:  # A class of the state or event is outside the subset.
+        reason = cannot_be_followed(str(error))
+        return ForbiddenStep(kind.config, initial(kind.config, 0), (), reason, is_confirmed=False)
+    goals = formula.goals(*formula.transition())
+    solver = Solver(formula.premises(), work)
+    # z3 needs many times as long for the disjunction of these goals.
+    for goal in goals:
+        if goal is not False and (model := solver.model(goal)) is not None:
+            return Refutation(formula, solver, missed_duty_in).best([goal], model)
+    return Proved(formula.executor.reads.names())
+
+
+def check_leaders(config: Config, work: int) -> Proved | ForbiddenStep:
+    """Prove that the leaders take turns in all samples and ballots.
+
+    Raises:
+        OutOfWorkError: z3 needs more than ``work``.
+    """
+    formulas, sample, ballot = Formulas(config.nodes), fresh(), fresh()
+    named, is_stuck = formulas.obligations(of_leaders, formulas.any_config(config), sample, ballot)
+    model = Solver(formulas.given, work).model(or_(is_stuck, not_(and_(*named.values()))))
+    if model is None:
+        return Proved(formulas.executor.reads.names())
+    failure = first_failure(of_leaders(config, model[sample], model[ballot]))
+    reason = failure or problem_in_words(formulas.executor.problems, model)
+    return ForbiddenStep(config, initial(config, 0), (), reason, failure is not None)
