@@ -165,9 +165,14 @@ def _coverage_fields(findings: Findings) -> dict[str, object] | None:
     """Return the JSON fields of what a check has covered."""
     if findings.coverage is None:
         return None
-    unreached = findings.coverage.unreached
+    coverage, unreached = findings.coverage, findings.coverage.unreached
     lines = None if unreached is None else [one._asdict() for one in unreached]
-    return {**asdict(findings.coverage), "unreached": lines}
+    return {
+        **asdict(coverage),
+        "depth": coverage.depth,
+        "depths": dict(coverage.depths),
+        "unreached": lines,
+    }
 
 
 def _verdict(result: ModelResult) -> str:

@@ -443,7 +443,10 @@ class Protocol(Runnable, Generic[Kind]):
         if any(one.reason in (NOT_REPEATED, NOT_COPIED) for one in found.results):
             return None
         verdicts = {one.verdict for one in found.results}
-        is_finished = found.finished == found.instances
+        names = {runs: runs.faults_in_words or "no faults" for runs in sweep.choices}
+        settled = dict.fromkeys(
+            sweep.choices if found.finished == found.instances else sweep.settled
+        )
         # A search ends once each property has its run, whatever else can happen.
         has_seen_all = found.complete and (Verdict.HOLDS in verdicts or not verdicts)
         unreached = None
@@ -451,11 +454,12 @@ class Protocol(Runnable, Generic[Kind]):
             unreached = probes.unreached(random.probes)
         return Coverage(
             choices=found.instances,
-            settled=tuple(
-                runs.faults_in_words or "no faults"
-                for runs in (sweep.choices if is_finished else sweep.settled)
+            settled=tuple(names[runs] for runs in settled),
+            depths=tuple(
+                (names[runs], covered - 1)
+                for runs, covered in sweep.covered.items()
+                if covered and runs not in settled
             ),
-            depth=None if is_finished or not found.covered else found.covered - 1,
             has_all_lies=found.complete or not self.liars,
             random_runs=random.number,
             # The name of a message has a blank, and comes first: an ignored one is a likely slip.

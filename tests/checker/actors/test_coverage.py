@@ -33,7 +33,7 @@ def unrelated():
 
 class Node(Process):
     def start(self):
-        self.count = self.view = 0
+        self.count = self.view = self.unrelated = 0
         self.send(self.others, ("new-view", 1))
 
     @timer
@@ -89,6 +89,7 @@ def test_an_undetermined_check_says_what_it_has_covered(tmp_path: Path) -> None:
     assert f"covered: every run of up to {coverage.depth} steps; " in str(found)
 
 
+@slow
 def test_the_command_has_it_in_text_and_json(tmp_path: Path, capsys) -> None:
     path = counters(tmp_path, 10**9)
     command = ["check", str(path), "--max-states", "100", "--workers", "1"]
@@ -191,12 +192,14 @@ def test_the_text_has_at_most_six_lines() -> None:
     coverage = Coverage(
         choices=2_000,
         settled=tuple(f"replica {it} can lie, replica 9 can crash" for it in range(1_000)),
-        depth=12,
+        depths=(("no faults", 12),),
         has_all_lies=False,
         random_runs=10**7,
         idle_handlers=tuple(f"Replica receives {'view-change' * it}" for it in range(1, 50)),
         unreached=tuple(SourceLines(f"{it // 9}.py", it, it + 1, "receive") for it in range(999)),
     )
     statements = list(coverage.statements(is_undetermined=True))
+    assert coverage.depth is None
+    assert "up to 12 steps in 1 open case, with the lies known" in statements[0]
     assert all(" more" in one for one in statements)
     assert sum(len(wrap(one, 80)) for one in statements) <= 6

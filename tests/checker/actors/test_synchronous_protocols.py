@@ -331,6 +331,7 @@ def test_a_proof_without_synchrony_is_one_with_it() -> None:
     }
 
 
+@slow
 def test_the_states_that_synchrony_adds_lose_no_verdict() -> None:
     never = {"odd": lambda all: all[0].is_awake is None}
     plain, waiting = (

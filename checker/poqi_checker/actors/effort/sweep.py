@@ -58,6 +58,8 @@ class Sweep(RacingMethod, Generic[Kind]):
     """The searches of all choices of faulty processes, which share their lies.
 
     Attributes:
+        covered: for each choice, how far its best search got (:attr:`.Findings.covered`), with the
+            lies that were known then.
         may_have_help: whether another method may answer for all runs.
         may_be_proved, goal_names: what a proof, and searches that stop at a goal, may decide.
     """
@@ -81,8 +83,7 @@ class Sweep(RacingMethod, Generic[Kind]):
         self._queue = deque(choices)
         self._round: _Round[Kind] | None = None
         self._parts: dict[ProtocolRuns[Kind], Findings] = {}
-        self._covered = dict.fromkeys(choices, 0)
-        """For each choice: how far its best search got, with the lies that were known then."""
+        self.covered = dict.fromkeys(choices, 0)
         self._checkpoints: dict[ProtocolRuns[Kind], SearchStore] = {}
         self._known: dict[ProtocolRuns[Kind], int] = {}
         """For each finished search: the number of messages that its liars could use."""
@@ -111,7 +112,7 @@ class Sweep(RacingMethod, Generic[Kind]):
         part = self._parts[present.runs] = present.runs.check(
             self._engine, budget, checkpoint, ends=min(ends, began + present.work)
         )
-        self._covered[present.runs] = max(self._covered[present.runs], part.covered)
+        self.covered[present.runs] = max(self.covered[present.runs], part.covered)
         present.work -= budget.work.done - began
         if present.runs.is_waiting and present.work >= 0:
             return Paused()
@@ -182,7 +183,7 @@ class Sweep(RacingMethod, Generic[Kind]):
         results = tuple(one for one in results if one.run is not None or not self._parts)
         violations = Findings(results, 0, 0, 0, True, 0, None)
         found = merged([*self._parts.values(), violations])
-        covered = min(self._covered[runs] for runs in left or self.choices)
+        covered = min(self.covered[runs] for runs in left or self.choices)
         if left or budget.exhausted is not None:
             found = found.without_proofs()
         elif self.lies.is_cut:

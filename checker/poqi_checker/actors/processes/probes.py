@@ -10,6 +10,7 @@ since a state can hold copies of them.
 """
 
 import ast
+import dis
 import linecache
 import warnings
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -136,6 +137,11 @@ def _functions_in(value: object) -> Iterator[FunctionType]:
     return (part for part in parts if type(part) is FunctionType)
 
 
+@lru_cache(1024)
+def _globals_in(code: CodeType) -> tuple[str, ...]:
+    return tuple(it.argval for it in dis.get_instructions(code) if it.opname == "LOAD_GLOBAL")
+
+
 def _members(kind: type, names: Iterable[str], *, overridden: bool) -> Iterator[object]:
     for name in names:
         found = [vars(base)[name] for base in kind.__mro__ if name in vars(base)]
@@ -164,9 +170,9 @@ def _used_by(kind: type[Process], *, restarts: bool) -> list[FunctionType]:
             return list(used)
         for function in dict.fromkeys(new):
             used[function] = None
-            mentioned = [name for code in codes_in(function.__code__) for name in code.co_names]
-            names.update(name for name in mentioned if not name.endswith("__"))
-            named += map(function.__globals__.get, mentioned)
+            for code in codes_in(function.__code__):
+                names.update(name for name in code.co_names if not name.endswith("__"))
+                named += map(function.__globals__.get, _globals_in(code))
             for cell in function.__closure__ or ():
                 with suppress(ValueError):  # The variable is not set yet.
                     named.append(cell.cell_contents)

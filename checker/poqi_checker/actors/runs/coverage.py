@@ -22,9 +22,9 @@ class Coverage:
     Attributes:
         choices: the number of choices of faulty processes.
         settled: those whose runs were all searched, such as "voter 0 can crash".
-        depth: in the other choices, every run of up to so many steps was searched; None if all
-            are settled, or if a search has not begun.
-        has_all_lies: False if ``settled`` and ``depth`` are only for the lies known at the time;
+        depths: for each other choice whose search has begun, every run of up to so many steps was
+            searched.
+        has_all_lies: False if ``settled`` and ``depths`` are only for the lies known at the time;
             an unfinished search can teach liars more.
         random_runs: the number of random runs.
         idle_handlers: the timers, and the kinds of messages that were sent, which had no effect in
@@ -36,11 +36,21 @@ class Coverage:
 
     choices: int
     settled: tuple[str, ...]
-    depth: int | None
+    depths: tuple[tuple[str, int], ...]
     has_all_lies: bool
     random_runs: int
     idle_handlers: tuple[str, ...]
     unreached: tuple[SourceLines, ...] | None
+
+    @property
+    def depth(self) -> int | None:
+        """The depth that is complete in all choices that are not settled; None if there is none."""
+        have_begun = len(self.settled) + len(self.depths) == self.choices
+        return self._least_depth if have_begun else None
+
+    @property
+    def _least_depth(self) -> int | None:
+        return min((depth for _, depth in self.depths), default=None)
 
     def statements(self, *, is_undetermined: bool) -> Iterator[str]:
         """Yield the text; beside a verdict, it has only the unreached lines."""
@@ -54,20 +64,17 @@ class Coverage:
             yield named if _fits(named) else _fitting(_unreached_as_text, places)
 
     def _searched(self, settled: Sequence[str]) -> str:
-        is_whole = len(self.settled) == self.choices
-        depth = "no complete depth"
-        if self.depth is not None:
-            depth = f"every run of up to {counted(self.depth, 'step')}"
-        if self.choices == 1:
-            searched = "the whole search" if is_whole else depth
-        elif is_whole:
-            searched = f"all {self.choices} cases"
+        parts, least = list[str](), self._least_depth
+        if self.choices > 1:
+            named = f" ({'; '.join(settled)})" if 0 < len(self.settled) < self.choices else ""
+            parts.append(f"{len(self.settled)} of {self.choices} cases{named}")
         elif self.settled:
-            cases = f"{len(self.settled)} of {self.choices} cases ({'; '.join(settled)})"
-            searched = f"{cases}, and {depth} in the others"
-        else:
-            searched = f"0 of {self.choices} cases, and {depth}"
-        has_lies = not self.has_all_lies and (self.settled or self.depth is not None)
+            parts.append("the whole search")
+        if least is not None:
+            cases = f" in {counted(len(self.depths), 'open case')}" if self.choices > 1 else ""
+            parts.append(f"every run of up to {counted(least, 'step')}{cases}")
+        searched = ", and ".join(parts) or "no complete depth"
+        has_lies = not self.has_all_lies and (self.settled or self.depths)
         lies = ", with the lies known at the time" if has_lies else ""
         return f"covered: {searched}{lies}; {counted(self.random_runs, 'random run')}"
 
