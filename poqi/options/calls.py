@@ -98,7 +98,7 @@ class CommandCall:
     def warn(self, warning: str) -> None:
         """Issue a warning of the command as one of Python, at the line of the user's call."""
         frame, level = sys._getframe(), 1
-        while frame.f_back is not None and frame.f_globals["__name__"].startswith("poqi."):
+        while frame.f_back is not None and frame.f_globals.get("__name__", "").startswith("poqi."):
             frame, level = frame.f_back, level + 1
         warnings.warn(self.with_arguments(warning), stacklevel=level)
 
