@@ -129,6 +129,7 @@ SPLIT = Question(
 )
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("search_that_misses_everything")
 def test_random_runs_refute_a_holds_that_a_shortcut_got_wrong() -> None:
     found = answering.answer(SPLIT)
@@ -138,6 +139,7 @@ def test_random_runs_refute_a_holds_that_a_shortcut_got_wrong() -> None:
     assert "a random run violates termination" in next(failure_notes(SPLIT, found))
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("search_that_misses_everything")
 def test_nothing_holds_without_its_random_runs() -> None:
     found = answering.answer(SPLIT, Limits(seconds=-60))

@@ -155,6 +155,7 @@ def test_without_scripts_there_are_the_drawing_and_the_end(
     page.close()
 
 
+@pytest.mark.slow
 def test_what_a_hostile_file_says_is_shown_and_not_run(browser: Browser, tmp_path: Path) -> None:
     hostile = "</script><script>document.title = 'taken'</script><img src=x onerror=alert(1)>"
     trace = by_name()["forged final"].trace()

@@ -229,6 +229,7 @@ def assert_keeps_the_laws(system: System[State, Event, Message, Shown]) -> None:
                             sent.append(message)
 
 
+@pytest.mark.slow
 def test_the_examples_keep_the_laws_of_the_interface() -> None:
     assert_keeps_the_laws(TwoPhaseCommit(3))
     assert_keeps_the_laws(ReliableBroadcast(4, 1, frozenset({3}), ["V0", "V1"]))

@@ -25,6 +25,7 @@ def code() -> str:
     return text
 
 
+@pytest.mark.slow
 def test_the_code_of_the_page_prints_what_the_page_says(tmp_path: Path) -> None:
     program = tmp_path / "election.py"
     program.write_text(code(), encoding="utf-8")

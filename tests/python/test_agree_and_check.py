@@ -311,6 +311,7 @@ def test_without_time_check_answers_neither_yes_nor_no() -> None:
     assert result.verdicts == {"agreement": "undetermined"}
 
 
+@pytest.mark.slow
 def test_a_counterexample_is_shown_and_saved(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

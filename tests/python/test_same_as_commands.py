@@ -113,6 +113,7 @@ QUESTIONS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("command", "options", "named"), QUESTIONS)
 def test_a_check_has_the_verdicts_and_warnings_of_its_command(
     command, options, named, capsys, tmp_path
@@ -148,6 +149,7 @@ def table(tmp_path):
     return file
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "options", "named"),
     [
@@ -242,6 +244,7 @@ class Light(poqi.Process):
         self.on = True
 
 
+@pytest.mark.slow
 def test_a_result_is_true_only_if_all_holds():
     small = {"predictions": "?AAB", "views": 1}
     lit = poqi.Protocol([Light], never={"dark": lambda all: all[0].on})

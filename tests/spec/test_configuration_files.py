@@ -115,6 +115,7 @@ def test_every_file_about_what_must_happen_is_asked() -> None:
     assert about == {asked.file for asked in ASKED} | {"HardenedHolds"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "asked",
     [*ASKED[:-1], pytest.param(ASKED[-1], marks=pytest.mark.slow)],

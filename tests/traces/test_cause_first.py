@@ -58,6 +58,7 @@ ATTACKS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("profile", "nodes", "name"), ATTACKS)
 def test_the_lies_that_are_named_are_drawn(profile: str, nodes: int, name: str) -> None:
     trace = attack(profile, nodes, name)
@@ -90,6 +91,7 @@ def test_a_label_that_only_liars_signed_is_the_cause() -> None:
     )
 
 
+@pytest.mark.slow
 def test_evidence_needs_no_legend() -> None:
     trace = attack("hardened", 4, "evidence-agreement")
     for text in poqi_traces.show(trace, everything=True), " ".join(texts(trace, "")):
@@ -97,6 +99,7 @@ def test_evidence_needs_no_legend() -> None:
         assert not re.search(r"(evidence|prediction) [A-Z]*[_-]|evidence [A-Z]{2}", text)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nodes", [7, pytest.param(10, marks=slow)])
 def test_nodes_that_act_alike_are_drawn_as_one(nodes: int) -> None:
     trace = poqi_traces.shrink(attack("paper", nodes, "view-consistency"))

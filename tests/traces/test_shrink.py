@@ -102,6 +102,7 @@ def long_attack() -> poqi_traces.Trace:
     return next(trace for trace in found_at_random("obedience") if trace.steps > 50)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "known"),
     [
@@ -124,6 +125,7 @@ def test_a_long_random_run_comes_within_twice_the_known_length(name: str, known:
         assert poqi_traces.shrink(shrunk) == shrunk
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "keeps_predictions"),
     [

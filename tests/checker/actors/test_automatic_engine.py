@@ -106,6 +106,7 @@ def test_a_budget_of_states_suffices_if_it_does_for_macro_steps() -> None:
     assert protocol.check("auto", Budget(states=500)).verdict.value == "holds"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("looks", range(2, 20, 3))
 def test_no_step_is_lost_wherever_the_engine_reduced_is_interrupted(
     looks: int, monkeypatch: pytest.MonkeyPatch

@@ -355,6 +355,7 @@ class Participant(Process):
             self.done = self.prepared[number]
 
 
+@pytest.mark.slow
 def test_a_method_may_rely_on_what_its_protocol_makes_sure() -> None:
     """The checker reports an error in a method only if a run can lead to the error.
 
@@ -441,6 +442,7 @@ class Alone(Server):
     keeps = "vote"
 
 
+@pytest.mark.slow
 def test_an_attribute_that_is_kept_over_a_restart_must_exist():
     """``keeps`` names the attributes that survive a restart, and a misspelt name is refused.
 
@@ -504,6 +506,7 @@ class Backup(Process):
             self.value = message[1]
 
 
+@pytest.mark.slow
 def test_a_liar_says_what_only_its_own_role_says() -> None:
     differ = {"differ": lambda all: len({one.value for one in all if one.me} - {None}) > 1}
 

@@ -65,6 +65,7 @@ def test_best_effort_broadcast_loses_agreement(kind: type[Process], network: str
     protocol.replay(result.run, "agreement")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "uniform", "verdict"),
     [(Eager, False, "holds"), (Eager, True, "violated"), (RelaysFirst, True, "holds")],
@@ -75,6 +76,7 @@ def test_relaying_keeps_agreement(kind: type[Process], uniform: bool, verdict: s
     assert "also while sending" in found.scope
 
 
+@pytest.mark.slow
 def test_without_the_option_the_scope_names_it() -> None:
     found = broadcast(BestEffort).check("full")
     assert found.verdict.value == "holds"

@@ -103,6 +103,7 @@ def source(**parts: str) -> str:
     return GATE.format(**{"top": "", "body": "", "default": "", **parts})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", [one if one in ("mode", "") else pytest.param(one, marks=slow) for one in PLACES]
 )
@@ -118,6 +119,7 @@ def test_state_outside_the_processes_gives_no_wrong_verdict(
     assert name in found.notes[0]
 
 
+@pytest.mark.slow
 def test_a_counterexample_that_needs_an_earlier_run_is_taken_back(module, fresh_process) -> None:
     # The gate stays unlocked for later runs, and no run of its own gets past two guests.
     parts = {"top": "worn = []", "write": "worn.append(1)", "read": "len(worn) > 2"}
@@ -127,6 +129,7 @@ def test_a_counterexample_that_needs_an_earlier_run_is_taken_back(module, fresh_
     assert "worn (of library)" in notes[0]
 
 
+@pytest.mark.slow
 def test_a_property_that_reads_a_class_attribute_gives_no_verdict(module, fresh_process) -> None:
     library = module(source(body="on = False", write="Gate.on = yes", read="False"))
     found = gate(library, never={"unlocked": lambda all: all[0].gate.on}).check()
@@ -134,6 +137,7 @@ def test_a_property_that_reads_a_class_attribute_gives_no_verdict(module, fresh_
     assert "the property 'unlocked' is" in found.notes[0]
 
 
+@pytest.mark.slow
 def test_a_default_argument_that_processes_share_gives_no_verdict(fresh_process) -> None:
     class Ledger:
         def __init__(self, entries=[]):  # noqa: B006
@@ -154,6 +158,7 @@ def test_a_default_argument_that_processes_share_gives_no_verdict(fresh_process)
     assert "a default argument of" in found.notes[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("top", "use"),
     [
@@ -190,6 +195,7 @@ def test_the_order_of_a_set_of_numbers_is_only_a_note() -> None:
     assert "depends on the order of a set" in found.notes[0]
 
 
+@pytest.mark.slow
 def test_no_fresh_process_outlives_its_check(module, fresh_process) -> None:
     def children() -> str:
         return Path(f"/proc/self/task/{os.getpid()}/children").read_text()
@@ -200,6 +206,7 @@ def test_no_fresh_process_outlives_its_check(module, fresh_process) -> None:
     assert children() == before
 
 
+@pytest.mark.slow
 def test_a_cycle_is_no_counterexample_if_a_random_run_diverges(module, fresh_process) -> None:
     class Lamp(Process):
         def start(self):
@@ -217,6 +224,7 @@ def test_a_cycle_is_no_counterexample_if_a_random_run_diverges(module, fresh_pro
         assert verdict is None or result.run.for_ever
 
 
+@pytest.mark.slow
 def test_each_run_starts_afresh(module, fresh_process) -> None:
     made = module("""
         from poqi import Process, Protocol, timer
@@ -405,6 +413,7 @@ def reading(make: Callable, leaves: tuple[str, ...] = (), **never: Callable) -> 
     return Protocol([Listener, Talker], network="fifo", never=never)
 
 
+@pytest.mark.slow
 def test_a_generator_is_rebuilt_from_its_calls_without_calling_back_again() -> None:
     protocol = reading(
         lambda report: Rebuilt(Reader, report=report),
@@ -421,6 +430,7 @@ def test_a_generator_is_rebuilt_from_its_calls_without_calling_back_again() -> N
     protocol.replay(run, "eleven")
 
 
+@pytest.mark.slow
 def test_a_coroutine_can_be_rebuilt_and_can_be_called_from_its_callback() -> None:
     class Pause:
         def __await__(self):
@@ -457,6 +467,7 @@ def test_a_coroutine_can_be_rebuilt_and_can_be_called_from_its_callback() -> Non
     assert (verdicts(found.check("full")), found.check("full").states) == (["holds"], 4)
 
 
+@pytest.mark.slow
 def test_a_generator_that_a_method_returns_works_on_the_rebuilt_object() -> None:
     class Queue:
         def __init__(self):
@@ -480,6 +491,7 @@ def test_a_generator_that_a_method_returns_works_on_the_rebuilt_object() -> None
     assert (verdicts(found), found.states) == (["holds"], 4)
 
 
+@pytest.mark.slow
 def test_what_refers_back_to_the_state_is_not_to_be_left_out() -> None:
     heard = {"heard": lambda all: all[0].heard}
     with pytest.raises(ModelError, match=r"reader\.parser .* Rebuilt\(") as refusal:
@@ -570,6 +582,7 @@ def test_a_text_is_not_used_if_a_copy_has_its_digits_in_another_order() -> None:
     assert "#" not in value_as_text(Numbered())
 
 
+@pytest.mark.slow
 def test_addresses_stay_out_of_a_trace_and_arrays_are_state(module) -> None:
     runs = [module(ODD).protocol.check("full").results[0].run for _ in range(2)]
     assert runs[0] == runs[1]

@@ -258,6 +258,7 @@ class Triple(Process):
         self.is_fooled |= message == (0, 1, 2)
 
 
+@pytest.mark.slow
 def test_random_runs_try_their_lies_before_a_short_search_ends() -> None:
     never = {"fooled": lambda all: any(one.is_fooled for one in all)}
     protocol = Protocol([Triple] * 3, liars=1, never=never)
@@ -280,6 +281,7 @@ class Adder(Process):
             self.send(self.others, ("count", round + 1, total + 1))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("lies", "work"), [(20, 20_000_000), (50_000, 50_000)])
 def test_lies_without_end_leave_the_verdict_for_whole_messages(lies, work, monkeypatch) -> None:
     monkeypatch.setattr(byzantine, "_MOST_LIES", lies)
@@ -290,6 +292,7 @@ def test_lies_without_end_leave_the_verdict_for_whole_messages(lies, work, monke
     assert "did not end" in found.notes[0]
 
 
+@pytest.mark.slow
 def test_assembled_lies_without_end_leave_no_verdict_if_they_were_asked_for(monkeypatch) -> None:
     monkeypatch.setattr(byzantine, "_MOST_LIES", 20)
     protocol = Protocol([Adder] * 2, liars=1, never={"it": lambda all: False}, lies="assembled")

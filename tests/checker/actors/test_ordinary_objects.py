@@ -73,6 +73,7 @@ def described(value, known: dict[int, int]):
     return [type(value).__name__, *(described(part, known) for part in parts)]
 
 
+@pytest.mark.slow
 def test_a_copy_of_any_graph_is_the_same_graph() -> None:
     for seed in range(150):
         roots = random_graph(seed)
@@ -97,6 +98,7 @@ def test_objects_with_equal_fields_stay_several_objects() -> None:
     assert (len(three), len(two), len(three - {first, second})) == (3, 2, 1)
 
 
+@pytest.mark.slow
 def test_the_order_of_dictionaries_is_dropped_in_any_graph() -> None:
     def reversed_dictionaries(value, met):
         if not isinstance(value, int | str | None) and id(value) not in met:
@@ -116,6 +118,7 @@ def test_the_order_of_dictionaries_is_dropped_in_any_graph() -> None:
             assert freeze_together(others, [False] * 3) == frozen, seed
 
 
+@pytest.mark.slow
 def test_a_dictionary_that_is_filled_from_a_set_is_no_mistake_until_its_order_is_read() -> None:
     def start(self):
         self.core = Thing(peers={"a", "b", "c"}, next={})
@@ -172,6 +175,7 @@ def test_every_kind_of_object_keeps_what_is_added(name: str) -> None:
     assert len(counterexample(protocol).steps) == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "wire", [lambda self: self.send, lambda self: lambda to, it: self.send(to, it)]
 )
@@ -283,6 +287,7 @@ FOLLOWER, LEADER, MISSING = Thing(name="follower"), Thing(name="leader"), object
 SHARED = Thing(term=0)
 
 
+@pytest.mark.slow
 def test_a_global_object_keeps_its_identity() -> None:
     def start(self):
         self.core = Thing(role=FOLLOWER, vote=MISSING)
@@ -314,6 +319,7 @@ class Transport:
         self.__release, self.calls = Lock().release, 0
 
 
+@pytest.mark.slow
 def test_what_cannot_be_copied_is_named_and_can_be_left_out() -> None:
     def protocol(*paths):
         def step(self):
@@ -360,6 +366,7 @@ class Core:
         return "a core"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("step", "changes"),
     [

@@ -195,6 +195,7 @@ class Holder(Process):
         self.block = message[1]
 
 
+@pytest.mark.slow
 def test_a_computed_field_of_a_lie_is_computed_again() -> None:
     def with_property(condition):
         never = {"it": lambda all: condition(all[-1].block)}
@@ -313,6 +314,7 @@ class Spreader(Process):
         self.knows = True
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mid_step", [False, True])
 def test_a_crash_interrupts_a_broadcast_only_on_request(mid_step: bool) -> None:
     def knowing(all):

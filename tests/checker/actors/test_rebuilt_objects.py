@@ -131,6 +131,7 @@ def checked(bag: str, make: str, **parts: str) -> dict[str, str]:
     return verdicts(names["protocol"].check("full"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "seed",
     [it if it in (2, 3, 6, 9, 11, 13, 15) else pytest.param(it, marks=slow) for it in range(51)],
@@ -299,6 +300,7 @@ class Counts:
         self.counts = defaultdict(int)
 
 
+@pytest.mark.slow
 def test_a_change_of_a_part_is_noticed_also_in_a_step_that_no_random_run_takes() -> None:
     class Safe(Process):
         def start(self):
@@ -315,6 +317,7 @@ def test_a_change_of_a_part_is_noticed_also_in_a_step_that_no_random_run_takes()
     assert "changes a part of Rebuilt(Counts)" in found.notes[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("make", [Counts, lambda: Rebuilt(Counts)])
 def test_a_property_can_change_what_it_reads(make) -> None:
     class Node(Process):
@@ -331,6 +334,7 @@ def test_a_property_can_change_what_it_reads(make) -> None:
     assert verdicts(Protocol([Node], never={"odd": is_odd}).check()) == {"odd": "holds"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mid_step", [False, pytest.param(True, marks=slow)])
 def test_a_rebuilt_object_can_be_on_disk(mid_step: bool) -> None:
     class Node(Process):
@@ -351,6 +355,7 @@ def test_a_rebuilt_object_can_be_on_disk(mid_step: bool) -> None:
     assert verdicts(found) == {"lost": "holds"}
 
 
+@pytest.mark.slow
 def test_a_connection_is_not_taken_for_immutable() -> None:
     class Node(Process):
         def start(self):
@@ -372,6 +377,7 @@ def test_a_copy_has_a_history_of_its_own() -> None:
     assert not callable(first)
 
 
+@pytest.mark.slow
 def test_discarded_copies_print_nothing(tmp_path) -> None:
     source = """
         import asyncio, gc, logging, sys

@@ -49,6 +49,7 @@ def test_random_runs_find_a_violation_that_takes_many_steps() -> None:
     assert protocol.simulate(5_000, steps=40) == (found, runs)
 
 
+@pytest.mark.slow
 def test_a_seed_has_one_result_for_any_number_of_workers() -> None:
     protocol = Protocol([Counted, Disturber], never=reached(14))
     alone, together = Counter[str](), Counter[str]()

@@ -45,6 +45,7 @@ def without_random_runs() -> Budget:
     return Budget(first=True, shares=Shares(("searches", "proof"), shorter_runs=0))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("make", "mistake", "seed"), scaled(IN_CI, IN_SOAK))
 def test_every_spelling_has_the_same_verdict(make, mistake: str, seed: int) -> None:
     spelling, protocol = make(seed, mistake)
@@ -212,6 +213,7 @@ def test_an_error_on_an_empty_certificate_is_a_note() -> None:
     assert "empty or built from single signatures, but forging" in found.scope
 
 
+@pytest.mark.slow
 def test_the_scope_names_the_lies_that_were_left_to_random_runs(monkeypatch) -> None:
     monkeypatch.setattr(byzantine, "_MOST_BUILT", 0)
     scope = heard([("bid", 5)], lambda it: False).check("full").scope

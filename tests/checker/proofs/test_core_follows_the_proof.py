@@ -100,6 +100,7 @@ def test_the_check_fails_if_an_action_is_never_taken(monkeypatch) -> None:
     assert "never takes the action commit" in step_in_words(forbidden_step(Config(2, 0, HARDENED)))
 
 
+@pytest.mark.slow
 def test_a_relay_whose_signatures_are_not_verified_is_refused(monkeypatch) -> None:
     edit(monkeypatch, quoted_signatures, "quoted", "in nodes_of(signers)", "in [prediction.node]")
     assert "that `quoted` omits" in refutation(of_steps(ROUNDS, Relay))
@@ -108,6 +109,7 @@ def test_a_relay_whose_signatures_are_not_verified_is_refused(monkeypatch) -> No
 SENDS = "node.send(Relay(state.node, prediction, signers), but=author)"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "sends",
     [
@@ -275,6 +277,7 @@ def first_by_default(names, count):
     return [*list(names)[:count], *map(slow, list(names)[count:])]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", first_by_default(UNSAFE_BALLOTS, 2))
 def test_an_unsafe_edit_of_the_ballots_is_refuted(name: str, monkeypatch) -> None:
     change, form, reason = UNSAFE_BALLOTS[name]
@@ -282,6 +285,7 @@ def test_an_unsafe_edit_of_the_ballots_is_refuted(name: str, monkeypatch) -> Non
     assert reason in refutation(of_steps(BALLOTS, form))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", first_by_default(UNSAFE_BROADCASTS, 1))
 def test_an_unsafe_edit_of_the_broadcast_is_refuted(name: str, monkeypatch) -> None:
     change, reason = UNSAFE_BROADCASTS[name]
@@ -337,6 +341,7 @@ def test_the_outcome_is_proved_for_each_number_of_votes(votes: int, monkeypatch)
     assert "for the evidence" in refutation(wrong_outcome(BALLOTS))
 
 
+@pytest.mark.slow
 def test_python_outside_the_subset_is_named_with_its_line(monkeypatch) -> None:
     edit(monkeypatch, hardened, "_repeat_messages", "    log = ", "    import os\n    log = ")
     found = of_steps(BALLOTS, BallotTimeOut)
@@ -346,6 +351,7 @@ def test_python_outside_the_subset_is_named_with_its_line(monkeypatch) -> None:
     )
 
 
+@pytest.mark.slow
 def test_a_replaced_function_is_read_and_not_its_file(monkeypatch) -> None:
     monkeypatch.setattr(hardened, "is_quorum", lambda config, signers: signers == 1)
     assert "quorum has committed" in refutation(of_steps(BALLOTS, DecisionProof))

@@ -42,6 +42,7 @@ def question(
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "asked",
     [

@@ -91,6 +91,7 @@ def test_nodes_settle_on_exactly_the_evidence_that_the_checker_lists(pattern: st
     assert settled == set(EvidenceAdversary(instance).evidence(0))
 
 
+@pytest.mark.slow
 def test_two_samples_of_three_nodes() -> None:
     """With three nodes and two consecutive samples, the checker finds no violation."""
     question = Question(
@@ -121,6 +122,7 @@ def test_five_nodes_of_which_two_are_faulty_agree_on_what_one_of_them_says() -> 
     assert broken(question) == {}
 
 
+@pytest.mark.slow
 def test_two_faulty_nodes_break_agreement_if_the_rounds_are_for_one() -> None:
     """The number of rounds is enough for one faulty node, but two of the five nodes are faulty."""
     question = Question(

@@ -63,6 +63,7 @@ def test_a_stolen_old_key_deceives_a_node_that_is_late():
     assert run.index("sends its old key to the liars") < run.index("label B: no membership change")
 
 
+@pytest.mark.slow
 def test_rewards_that_do_not_follow_their_node_are_noticed(monkeypatch):
     """The checker must notice if rewards go to the wrong nodes after a membership change.
 

@@ -44,6 +44,7 @@ def small(changes: dict[str, str], pattern: str, ballots: int = 1) -> Question:
     return Question(len(pattern), 1, readings, predictions=parse_patterns(pattern), ballots=ballots)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("changes", [{}, {"support": "1"}], ids=["whole", "a liar alone"])
 def test_anonymous_signers_change_no_verdict_and_no_length(changes: dict[str, str]) -> None:
     """The default engine merges states that differ only in the signers of a certificate."""
@@ -105,6 +106,7 @@ def test_evidence_first_agrees_with_a_full_search_in_two_ballots(
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nodes", [4, pytest.param(7, marks=pytest.mark.slow)])
 def test_by_the_proof_hardened_keeps_every_promise_in_any_number_of_ballots(nodes: int) -> None:
     question = Question(nodes, (nodes - 1) // 3, HARDENED, byzantine=(0,))
@@ -146,6 +148,7 @@ def test_questions_that_the_proof_does_not_cover_are_explored(bounded: dict[str,
     assert not agreement_is_proved(replace(question, **bounded))  # type: ignore[arg-type]
 
 
+@pytest.mark.slow
 def test_a_proof_hides_no_wrong_outcome(monkeypatch: pytest.MonkeyPatch) -> None:
     """The checker reports a wrongly computed label, even if agreement on evidence is proved."""
 
@@ -172,6 +175,7 @@ def test_hardened_keeps_every_promise_in_one_ballot_whoever_is_faulty(placement:
     assert found.instances == found.finished == 4**3  # Three labels, or no answer.
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("pattern", "ballots"),
     [("?AAB", 1), ("A?AB", 2), pytest.param("AB?A", 2, marks=pytest.mark.slow)],

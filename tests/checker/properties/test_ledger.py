@@ -34,6 +34,7 @@ def verdicts(recovers, *asked):
     return {result.name: result.verdict.value for result in found.results}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("recovers", [True, *in_soak(False)])
 def test_heads_extend_each_other_and_every_gap_is_filled(recovers):
     assert verdicts(recovers) == dict.fromkeys(("append-only", "complete", "available"), "holds")

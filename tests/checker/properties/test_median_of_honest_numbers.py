@@ -27,6 +27,7 @@ def verdict(question: Question) -> tuple[str, int | None]:
     return result.verdict.value, result.steps
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("nodes", "readings", "network"),
     [

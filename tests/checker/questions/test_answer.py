@@ -38,6 +38,7 @@ def timeless(found: QuestionResult) -> QuestionResult:
     return replace(found, seconds=0)
 
 
+@pytest.mark.slow
 def test_one_worker_and_two_give_the_same_answer() -> None:
     one, two = (answer(SWEPT, Limits(workers=workers)) for workers in (1, 2))
     assert timeless(one) == timeless(two)
@@ -45,6 +46,7 @@ def test_one_worker_and_two_give_the_same_answer() -> None:
     assert {result.verdict.value for result in one.results} == {"holds", "violated"}
 
 
+@pytest.mark.slow
 def test_a_counterexample_runs_on_the_core_to_its_violation() -> None:
     (result,) = answer(FORGED).results
     assert result.run is not None
@@ -59,6 +61,7 @@ def test_a_counterexample_runs_on_the_core_to_its_violation() -> None:
     )
 
 
+@pytest.mark.slow
 def test_the_counterexample_of_a_sweep_is_the_shortest_of_its_instances() -> None:
     swept = answer(SWEPT)
     alone = [
@@ -99,6 +102,7 @@ def test_a_budget_of_memory_that_runs_out_leaves_a_property_undetermined() -> No
     assert (fields["verdict"], fields["exhausted"]) == ("undetermined", "memory")
 
 
+@pytest.mark.slow
 def test_a_budget_that_suffices_changes_nothing() -> None:
     unbounded = answer(SWEPT)
     bounded = answer(SWEPT, Limits(seconds=3_600, states=10_000_000, mebibytes=1_000_000))

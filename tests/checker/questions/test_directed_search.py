@@ -36,6 +36,7 @@ NO_LOCK = replace(TWO_LIARS, readings=replace(HARDENED, lock="none"), byzantine=
 FIRST = Limits(shortest_work=0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "question",
     [LIAR_DECIDES, TWO_LIARS, NO_LOCK, Question(4, 1, LITERAL, "rounds")],

@@ -96,6 +96,7 @@ SLOW = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", [*QUICK, *(pytest.param(one, marks=pytest.mark.slow) for one in SLOW)]
 )
@@ -115,6 +116,7 @@ def test_the_runs_before_a_holds_violate_an_unsafe_edit(name: str, monkeypatch, 
     assert violates(run, entry)
 
 
+@pytest.mark.slow
 def test_the_runs_go_where_the_link_does_not() -> None:
     question, seen = replace(SAME_EVIDENCE, samples=2), Counter[object]()
     for number in range(40):

@@ -40,6 +40,7 @@ def renamings(pattern: Pattern, groups: list[int]) -> set[Pattern]:
     return {tuple(None if label is None else name[label] for label in pattern) for name in names}
 
 
+@pytest.mark.slow
 @settings(max_examples=60)
 @given(nodes=st.integers(1, 5), groups=st.lists(st.integers(1, 3), max_size=2), data=st.data())
 def test_each_pattern_up_to_renaming_labels_comes_once(

@@ -166,6 +166,7 @@ def simulated(capsys: Capture, options: str, workers: int = 1) -> dict[str, Any]
     return report
 
 
+@pytest.mark.slow
 def test_five_nodes_are_split_by_a_random_run(capsys: Capture) -> None:
     options = "-n 5 -f 1 --property agreement --predictions ?AABB --seed 1 --runs 100"
     (result,) = simulated(capsys, options)["results"]

@@ -32,6 +32,7 @@ def asking(names: str, *size: int, **options) -> Question:
 MAJORITY = replace(PAPER, quorum="majority")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "question",
     [

@@ -49,6 +49,7 @@ def violations(question: Question, aim: Aim | None, count: int) -> list:
     return [drawn.run for drawn in runs if drawn.violated]
 
 
+@pytest.mark.slow
 def test_steered_runs_reach_a_late_ballot_unless_the_question_forbids_it(monkeypatch) -> None:
     limit_retries(monkeypatch, 12)
     aim = Aim.of(time_out_in(11))

@@ -93,6 +93,7 @@ class TestBounds:
         pytest.importorskip("numba")
         assert ask("AABB", "asynchronous", views=1, engine="fast").beyond
 
+    @pytest.mark.slow
     def test_ballots_can_be_changed_for_ever_so_termination_is_asked_by_name(self) -> None:
         """By default, it is checked within few lies in rounds, or else under partial synchrony."""
         asked = {

@@ -58,6 +58,7 @@ def in_view_0(pattern: Pattern) -> WorstCase:
     return PUBLISHED.worst_case_from_view_0(plain).renamed(names)
 
 
+@pytest.mark.slow
 @settings(max_examples=30)
 @given(
     labels=LABELS,
@@ -214,6 +215,7 @@ def test_a_label_is_safe_if_it_leads_without_f_of_its_votes_and_against_all_liar
     assert (worst.labels, worst.every_label, worst.conflict) == (labels, False, conflict)
 
 
+@pytest.mark.slow
 def test_settings_that_cannot_be_certified_are_refused() -> None:
     with pytest.raises(QuestionError, match="needs N >= 3f\\+1, but 5 < 7"):
         RepairedProtocol(5, 2)

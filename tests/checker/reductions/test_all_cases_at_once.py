@@ -48,6 +48,7 @@ def other_readings():
                     yield replace(PAPER, **{entry.name: value})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "question",
     [

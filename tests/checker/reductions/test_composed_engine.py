@@ -52,6 +52,7 @@ def test_large_systems_are_exhausted_up_to_a_conflict(
     assert {one.run.network for one in answered.results if one.run is not None} <= {network}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("nodes", "patterns"),
     [

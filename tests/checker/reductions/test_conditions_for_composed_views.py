@@ -162,6 +162,7 @@ def test_a_message_of_another_view_has_no_effect(seed: int) -> None:
                 assert step(here.config, here.state, event)[0] == here.state
 
 
+@pytest.mark.slow
 @settings(max_examples=500)
 @given(SEEDS)
 def test_a_node_acts_the_same_if_two_validators_swap_their_messages(seed: int) -> None:

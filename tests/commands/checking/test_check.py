@@ -46,6 +46,7 @@ def ask(capsys: Capture, question: str, status: int) -> Answer:
     return answer
 
 
+@pytest.mark.slow
 def test_five_nodes_can_be_split_by_a_faulty_primary(capsys: Capture) -> None:
     """Among five nodes, two quorums of three may overlap in the faulty primary alone."""
     command = "check --nodes 5 --faulty 1 --property agreement --predictions ?AABB --views 1"
@@ -68,6 +69,7 @@ def test_five_nodes_can_be_split_by_a_faulty_primary(capsys: Capture) -> None:
     )
 
 
+@pytest.mark.slow
 def test_an_unchecked_final_decision_is_found_and_its_run_replays(
     capsys: Capture, tmp_path: Path
 ) -> None:
@@ -109,6 +111,7 @@ def test_four_of_seven_is_a_dead_zone(capsys: Capture) -> None:
     assert "no honest step is left" in str(result["conjunct"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("budget", "resource"), [("--max-states 3", "states"), ("--max-seconds 0.000001", "time")]
 )
@@ -138,6 +141,7 @@ def test_the_output_says_if_a_run_may_not_be_a_shortest_one(
     assert re.search(r"agreement violated in \d+ steps \(not necessarily a shortest run\)", out)
 
 
+@pytest.mark.slow
 def test_violated_comes_before_undetermined(capsys: Capture) -> None:
     """One property is violated and the others are undetermined, so the answer is ``violated``."""
     question = "-n 4 -f 1 --profile literal --predictions ?AAB --max-states 40 --workers 1"
@@ -146,6 +150,7 @@ def test_violated_comes_before_undetermined(capsys: Capture) -> None:
     assert {"violated", "undetermined"} <= {result["verdict"] for result in answer["results"]}
 
 
+@pytest.mark.slow
 def test_ctrl_c_ends_with_what_is_known(monkeypatch: pytest.MonkeyPatch, capsys: Capture) -> None:
     def interrupted(self: object, progress: Progress) -> None:
         raise KeyboardInterrupt
@@ -179,6 +184,7 @@ def test_a_question_whose_answer_says_little_gets_a_warning(
     assert bool(expected) == bool(printed)
 
 
+@pytest.mark.slow
 def test_the_scope_says_which_labels_the_adversary_has(capsys: Capture) -> None:
     """With the pattern ``?AC``, faulty nodes can also use B, which no honest node predicts."""
     question = "-n 3 -f 1 --views 1 --property integrity --predictions"

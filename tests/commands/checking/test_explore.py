@@ -86,6 +86,7 @@ def test_every_honest_step_is_offered_and_no_forged_name(predictions: str, profi
         run.take(chance.choice(offered))
 
 
+@pytest.mark.slow
 def test_a_violated_property_is_shown_at_the_step_that_breaks_it(
     server: Explorer, tmp_path: Path
 ) -> None:

@@ -20,6 +20,7 @@ def result_of(name: str, report: dict) -> dict:
     return next(one for one in report["results"] if one["property"] == name)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     [
@@ -87,6 +88,7 @@ def test_a_property_with_nothing_to_break_says_why(name, options, reason, capsys
     assert reason in (result["reason"] or "")
 
 
+@pytest.mark.slow
 def test_a_lost_broadcast_violates_validity(tmp_path, capsys) -> None:
     trace = str(tmp_path / "run.json")
     options = "-n 2 -f 0 --profile synchronous --network lossy --losses 1 --property validity"
@@ -96,6 +98,7 @@ def test_a_lost_broadcast_violates_validity(tmp_path, capsys) -> None:
     assert main(["trace", "shrink", trace]) == 0
 
 
+@pytest.mark.slow
 def test_side_by_side_a_limit_gives_no_verdict(capsys) -> None:
     assert main(["compare", "--paper", "--max-seconds", "0.01", "--workers", "1"]) == 3
     assert "undetermined" in capsys.readouterr().out

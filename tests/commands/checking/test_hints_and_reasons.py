@@ -24,6 +24,7 @@ def test_a_hint_knows_the_words_of_the_paper(given: str, meant: str) -> None:
     assert refusal(f"-n 4 -f 1 {given}").endswith(f"did you mean {meant}?")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "names", ["agreement,integrity", "'agreement, integrity'", "agreement --property integrity"]
 )
@@ -50,6 +51,7 @@ protocol = Protocol([Idler], never=never)
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("given", "names"), [("a,b", ["a", "b"]), ("b, or c", ["b, or c"])])
 def test_a_name_of_a_custom_property_can_have_a_comma(given: str, names, tmp_path) -> None:
     (tmp_path / "own.py").write_text(OWN)
@@ -57,6 +59,7 @@ def test_a_name_of_a_custom_property_can_have_a_comma(given: str, names, tmp_pat
     assert [result["property"] for result in results] == names
 
 
+@pytest.mark.slow
 def test_the_reason_for_vacuous_covers_that_of_each_case() -> None:
     question = "-n 4 -f 1 --network rounds --fault silence --views 1 --property agreement"
     (whole,) = report(f"{question} --faulty-nodes 3")["results"]
@@ -68,6 +71,7 @@ def test_the_reason_for_vacuous_covers_that_of_each_case() -> None:
     assert whole["reason"] == f"in each case, {', or '.join(sorted(reasons))}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("protocol", "options"),
     [

@@ -77,6 +77,7 @@ def test_a_trace_starts_no_other_file(trace, command, named, capsys) -> None:
     assert not Path("marker").exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_absolute", [False, True])
 def test_a_trace_replays_where_it_was_recorded(trace, is_absolute, monkeypatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(Path("cache").resolve()))

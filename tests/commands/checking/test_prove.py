@@ -87,6 +87,7 @@ def test_ctrl_c_is_no_answer(
     assert capsys.readouterr() == ("", "poqi prove: interrupted; nothing was written\n")
 
 
+@pytest.mark.slow
 def test_the_core_and_the_checker_do_without_z3() -> None:
     program = (
         "import sys; sys.modules['z3'] = None\n"

@@ -155,6 +155,7 @@ class TestShow:
             "node 2 decided label C for sample 0, which no honest node predicted"
         )
 
+    @pytest.mark.slow
     def test_a_page_and_a_picture_are_written(
         self, tmp_path: Path, capsys: pytest.CaptureFixture[str]
     ) -> None:

@@ -55,6 +55,7 @@ def test_a_violation_is_handed_over_as_a_trace_that_replays_and_shrinks(
     assert 10 <= int(shrunk[1]) < result["steps"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("network", ["rounds", "lossy --losses 2"])
 def test_what_a_crash_breaks_is_handed_over_and_replays(
     capsys: Capture, tmp_path: Path, network: str
@@ -77,6 +78,7 @@ def test_a_single_run_is_found_again_by_its_number(capsys: Capture) -> None:
     assert only_result(again) == {**result, "violating_runs": 1}
 
 
+@pytest.mark.slow
 def test_a_forged_final_decision_needs_the_lax_reading(capsys: Capture) -> None:
     strict = BROKEN.replace("--reading check_final=no", "--workers 1")
     assert report(capsys, f"{strict} --runs 100")[1]["verdict"] == "undetermined"

@@ -48,6 +48,7 @@ def test_a_lost_proposal_violates_it(loss, tmp_path, capsys) -> None:
     assert not any(isinstance(getattr(event, "message", None), PrePrepare) for event in events)
 
 
+@pytest.mark.slow
 def test_a_run_violates_it_exactly_if_a_node_misses_the_proposal() -> None:
     question = Question(
         4, 1, network="lossy", losses=1, predictions=parse_patterns("AAAB"), views=1

@@ -198,6 +198,7 @@ def test_programs_speak_http_and_json(lab: Path) -> None:
         assert json.loads(caught.value.read())["error"]
 
 
+@pytest.mark.slow
 def test_the_folder_of_a_node_is_enough_to_ask_and_watch_the_cluster(
     lab: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -339,6 +340,7 @@ def test_under_load_with_kills_a_node_needs_no_more_and_more(tmp_path: Path) -> 
     assert late[2] < 100
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "says"),
     [

@@ -119,6 +119,7 @@ def sizes(*others: tuple[int, int]) -> pytest.MarkDecorator:
     return pytest.mark.parametrize(("nodes", "faults"), [(4, 1), *slow])
 
 
+@pytest.mark.slow
 @sizes((3, 0), (6, 1), (7, 2))
 @pytest.mark.parametrize("profile", ["hardened", "synchronous"])
 def test_counting_gives_what_the_core_does_with_all_evidence(

@@ -66,6 +66,7 @@ def test_bad_weights_are_refused(votes, options: str, message: str, capsys) -> N
     assert message in " ".join(capsys.readouterr().err.split())
 
 
+@pytest.mark.slow
 def test_scores_keep_the_protocol_of_the_paper_and_classes_have_names(capsys) -> None:
     assert main(["evaluate", "--samples", "100"]) == 0
     shown = capsys.readouterr().out

@@ -60,6 +60,7 @@ def test_certify_adds_its_table_and_names_the_liars(capsys: Captured) -> None:
     assert "What if 2 lie?" in words()
 
 
+@pytest.mark.slow
 def test_the_results_of_the_functions_have_pages_too() -> None:
     votes = {"ann": [*"aab"], "bob": [*"aab"], "eve": [*"aac"], "joe": [*"abd"]}
     pickle.loads(pickle.dumps(poqi.certify(votes, [*"aab"]))).save("report.html")

@@ -31,6 +31,7 @@ def paper(table: str, folder: Path, capsys, *options: str) -> dict:
     return json.loads(printed)["methods"][0]
 
 
+@pytest.mark.slow
 def test_a_sample_after_a_split_is_broken_by_the_command_that_ends_the_report(
     tmp_path: Path, capsys, monkeypatch
 ) -> None:
@@ -47,6 +48,7 @@ def test_a_sample_after_a_split_is_broken_by_the_command_that_ends_the_report(
     assert all("bob" in Path(name).read_text("utf-8") for name in ("slide.svg", "page.html"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("profile", ["paper", pytest.param("hardened", marks=pytest.mark.slow)])
 def test_the_explorer_continues_a_witness(profile: str, tmp_path: Path) -> None:
     votes = [[0, 1], [0, 1], [0, 1], [2, 1]]
@@ -74,6 +76,7 @@ def test_paper_is_certified_until_the_nodes_can_be_out_of_step(
     assert paper(table, tmp_path, capsys)["every_placement"]["certified"] == certified
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("nodes", "faults", "classes"),
     [

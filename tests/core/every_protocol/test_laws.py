@@ -201,6 +201,7 @@ def random_messages(
     ]
 
 
+@pytest.mark.slow
 @settings(max_examples=100)
 @given(config=configs(), seed=SEEDS)
 def test_law_a_message_outside_the_views_heard_has_no_effect(config: Config, seed: int) -> None:
@@ -215,6 +216,7 @@ def test_law_a_message_outside_the_views_heard_has_no_effect(config: Config, see
                 assert after is state
 
 
+@pytest.mark.slow
 @settings(max_examples=100)
 @given(config=configs(), seed=SEEDS)
 def test_law_what_need_not_be_heeded_has_no_effect_then_or_later(config: Config, seed: int) -> None:
@@ -232,6 +234,7 @@ def test_law_what_need_not_be_heeded_has_no_effect_then_or_later(config: Config,
                     assert step(config, executed, event)[0] is executed
 
 
+@pytest.mark.slow
 @settings(max_examples=100)
 @given(config=configs(), seed=SEEDS)
 def test_law_only_a_next_sample_or_a_decision_ends_a_sample_without_conflict(

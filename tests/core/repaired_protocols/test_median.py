@@ -36,6 +36,7 @@ def decided(config: Config, said: dict[int, LabelOrBatch]) -> list[int | None]:
     return [getattr(fact, "label", None) for fact in outcome.facts]
 
 
+@pytest.mark.slow
 @given(st.lists(st.integers(-50, 50), min_size=1), st.integers(0, 5))
 def test_the_middle_of_numbers_is_the_median_that_everybody_knows(
     numbers: list[int], support: int

@@ -24,6 +24,7 @@ def assert_that_all_vote(votes: Columns, others: Columns, folder: Path, **option
         assert answers_of(given) == expected, type(given)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "seeds",
     [range(16), pytest.param(range(16, 320), marks=pytest.mark.slow)],

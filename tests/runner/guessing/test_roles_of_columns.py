@@ -99,6 +99,7 @@ def test_labels_name_their_class(
     assert true_labels(outputs, truth=tmp_path / "truth.npy") == TRUE.tolist()
 
 
+@pytest.mark.slow
 def test_the_number_and_the_name_of_a_class_are_labels(tmp_path: Path) -> None:
     outputs = tables(tmp_path, NAMES, lambda node, sample: [], PROBABILITIES)
     rows = [[label, NAMES[label]] for label in TRUE]
@@ -168,6 +169,7 @@ def test_a_models_own_answer_is_never_the_truth(
             true_labels(outputs)
 
 
+@pytest.mark.slow
 def test_a_file_of_answers_among_the_outputs_is_no_truth(tmp_path: Path) -> None:
     tables(tmp_path, NAMES, lambda node, sample: [], LOGITS)
     save(tmp_path / "m4.csv", ["label"], [[NAMES[answer]] for answer in ANSWERS[0]])

@@ -69,6 +69,7 @@ def arrays_of(asked: poqi.AskedModels) -> dict[str, np.ndarray]:
     return dict(arrays)
 
 
+@pytest.mark.slow
 def test_only_new_inputs_are_asked_and_earlier_ones_are_not_lost() -> None:
     poqi.ask(["zoo:length"], TEXTS)
     assert calls() == TEXTS
@@ -286,6 +287,7 @@ def test_a_library_can_be_the_model() -> None:
 _RUNS = count()
 
 
+@pytest.mark.slow
 @settings(max_examples=15, derandomize=True)
 @given(st.sets(st.integers(0, 29), min_size=1, max_size=29), st.sampled_from([None, 1, 7]))
 def test_an_input_that_fails_costs_no_other_its_answer(
@@ -433,6 +435,7 @@ def test_a_wrong_model_is_refused_before_any_has_run(last: object, reason: str) 
     assert calls() == []
 
 
+@pytest.mark.slow
 def test_local_models_need_nothing_of_the_cluster() -> None:
     program = (
         "import sys, poqi; poqi.ask(['zoo:length'], ['a']); "

@@ -91,6 +91,7 @@ KINDS += ["lightgbm in a pipeline", "xgboost in a pipeline"]
 SOURCES = ["a.csv", "frame", *[*FILES][1:]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "source"),
     [
@@ -258,6 +259,7 @@ def test_cells_on_which_it_was_not_fitted_are_named() -> None:
     assert len(said) == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["m.joblib", pytest.param("mine:m", marks=pytest.mark.slow)])
 def test_the_cache_tells_apart_what_the_estimator_does(name: str) -> None:
     places = ["north", " north", "NA", np.nan]

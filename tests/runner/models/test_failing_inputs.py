@@ -43,6 +43,7 @@ def test_failing_inputs_cost_only_their_own_votes_in_each_run(seed: int, status:
             assert said == ["" if bad else "yes" for bad in is_bad]
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:no model uses prompt")
 def test_one_input_does_not_stop_a_server_of_tensors() -> None:
     def answer(asked: Asked) -> object:

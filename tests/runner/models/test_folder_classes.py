@@ -44,6 +44,7 @@ def test_numbered_classes_get_the_names_of_the_folders(function: str, names: lis
         assert [str(result.classes[number]) for number in result.answers] == truth
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("names", [NAMES, [*"123"]])
 def test_a_program_gives_and_gets_the_numbers_of_the_models(names: list[str]) -> None:
     write(names, 1)

@@ -183,6 +183,7 @@ def test_numbers_in_json_are_dates_only_if_the_estimator_needs_dates(
     assert answers_of(model, path).tolist() == [*range(14, 22)]
 
 
+@pytest.mark.slow
 def test_labels_keep_their_type_in_files_and_old_files_get_it() -> None:
     rows = np.arange(6.0).reshape(6, 1)
     model = KNeighborsClassifier(2).fit(rows, np.int32([7, 7, 3, 3, 9, 9]))
@@ -215,6 +216,7 @@ def test_the_hash_of_a_row_is_that_of_earlier_releases() -> None:
         assert hashes == [hashlib.sha256(row).digest()[:16] for row in rows]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "column",
     [[1, 2], *(pytest.param(one, marks=SLOW) for one in ([0.5, 0.25], [True, False], ["a", "a "]))],

@@ -28,6 +28,7 @@ def answers(model: str, inputs: object, prompt: str = "{input}", **options: obje
     return arrays["answers"].tolist()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in (1, 2))])
 def test_no_request_is_sent_twice(seed: int) -> None:
     random = np.random.default_rng(seed)
@@ -68,6 +69,7 @@ def test_fresh_uses_no_stored_reply(voter: str) -> None:
     assert len(requests) == 12
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in (1, 2))])
 def test_voters_share_replies_only_under_one_alias(seed: int) -> None:
     """One port serves one model after the other, and calls all alike."""

@@ -31,6 +31,7 @@ def answers(model: str, texts: list[str] = TEXTS) -> list[str]:
     return poqi.ask({"m": model}, texts, prompt="{input}").arrays["m"]["answers"].tolist()
 
 
+@pytest.mark.slow
 def test_one_model_under_several_names_is_named_beside_the_guarantees(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -88,6 +89,7 @@ def test_an_alias_tells_apart_models_that_their_servers_call_alike() -> None:
     assert not any("alias" in one.body or "alias" in one.path for one in requests)
 
 
+@pytest.mark.slow
 def test_files_with_one_name_are_listed(capsys: pytest.CaptureFixture[str]) -> None:
     for folder in "ab":
         Path(folder).mkdir()

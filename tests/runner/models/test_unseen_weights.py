@@ -73,6 +73,7 @@ def test_a_checkpoint_that_appears_is_noticed(
     assert (ask(), ask()) == (("new", 38), ("new", 0))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("release", "checked"), [("0.5.1", 8), ("0.6.0", 0), ("0.10.0", 0)])
 def test_inputs_that_release_0_5_has_prepared_are_checked_once(release: str, checked: int) -> None:
     Path("mine.py").write_text(MODEL.format(answer="text"))
@@ -84,6 +85,7 @@ def test_inputs_that_release_0_5_has_prepared_are_checked_once(release: str, che
     assert [ask()[1], ask()[1]] == [checked, 0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("changed", range(3))
 def test_a_model_that_changes_only_some_answers_is_run_again(changed: int) -> None:
     """New weights often move one class alone, so any of the checked answers must count."""

@@ -140,6 +140,7 @@ def test_a_column_for_each_model(seed: int, tmp_path: Path) -> None:
             assert_that_the_command_decides_alike(given, answers)
 
 
+@pytest.mark.slow
 @seeds(1, 30)
 def test_a_row_for_each_answer(seed: int, tmp_path: Path) -> None:
     random = Random(seed)

@@ -112,6 +112,7 @@ def test_damaged_files_are_refused_in_one_line(tmp_path: Path, name: str) -> Non
         assert f"{name} is not a NumPy file, or is damaged" in refusal(path)
 
 
+@pytest.mark.slow
 def test_labels_that_fit_and_labels_that_do_not(folder: Path, tmp_path: Path) -> None:
     outputs = folder
     np.savez(tmp_path / "test.npz", labels=np.array([2, 0]), images=np.zeros(3))
@@ -199,6 +200,7 @@ def test_real_networks_give_no_warning_however_few_samples(name: str) -> None:
         assert warnings_about_accuracy(names, said, true, 10) == ()
 
 
+@pytest.mark.slow
 def test_the_file_of_poqi_paper_outputs_is_read_as_it_was_written(tmp_path: Path) -> None:
     path = tmp_path / "o.npz"
     vectors = np.stack([rounded(softmax(logits)) for logits in networks(5, 4)])

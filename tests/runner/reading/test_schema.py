@@ -70,6 +70,7 @@ def test_a_pattern_does_not_take_the_index_of_a_frame() -> None:
     assert poqi.agree([frame] * 4, scores="{class}").answers.tolist() == PETS
 
 
+@pytest.mark.slow
 def test_a_long_table_of_whole_numbers_stays_sparse() -> None:
     numbers = np.random.default_rng(0)
     tasks = np.repeat(np.arange(6000), 3)

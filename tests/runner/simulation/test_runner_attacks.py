@@ -93,6 +93,7 @@ def test_experts_are_model_nodes_until_they_are_trusted_and_there_is_a_conflict(
     assert claimed[0] not in (3, 5), "no honest node has the label that they stand for"
 
 
+@pytest.mark.slow
 def test_a_faulty_node_with_the_highest_reward_decides_conflict_samples() -> None:
     """A faulty node earns the highest reward by giving the right label to the first 150 samples.
 
