@@ -72,6 +72,7 @@ def test_a_longer_text_can_be_stored_among_the_answers(tmp_path):
     assert answers[:2].tolist() == ["to be reviewed", "ants"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("values", [*VALUES][:-1])
 def test_estimators_that_saw_only_some_classes_vote_as_they_predict(values, tmp_path):
     for seed in seed_range(ci=3, soak=200):
