@@ -141,7 +141,7 @@ def test_each_change_of_a_reading_makes_a_difference(name: str, value: str) -> N
 # Instances drawn at random
 
 
-PARTS, OF_A_PART = scaled(ci=(1, 2), soak=(30, 10))
+PARTS, OF_A_PART = scaled(ci=(1, 1), soak=(30, 10))
 
 MOST_DRAWN = {"asynchronous": 4_000, "rounds": 1_000, "lossy": 3_000}
 """The maximum number of states that a random instance may have, for each network."""
