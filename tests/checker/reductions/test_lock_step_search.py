@@ -117,6 +117,7 @@ def test_in_rounds_a_proposal_is_heard_before_honest_votes_can_overtake_it() -> 
         assert answer(question, limits).results[0].steps == steps
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("pattern", "decided"), [("AAAA", True), ("AAAB", True), ("AABB", False)])
 def test_without_faults_a_pattern_has_one_outcome(pattern: str, decided: bool) -> None:
     """Four nodes decide a sample if at least three of them (a quorum) predict the same label.
@@ -130,6 +131,7 @@ def test_without_faults_a_pattern_has_one_outcome(pattern: str, decided: bool) -
     assert set(verdicts.values()) == {"holds"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "readings",
     [pytest.param(PAPER, marks=pytest.mark.slow), replace(PAPER, check_final="no")],
@@ -145,6 +147,7 @@ def test_worse_faults_break_more(readings: Readings) -> None:
     assert broken["byzantine"] > {"termination"} or readings == PAPER
 
 
+@pytest.mark.slow
 def test_in_rounds_signers_of_a_lock_are_anonymous() -> None:
     """The search merges states that differ only in which nodes have signed a lock.
 

@@ -15,6 +15,7 @@ from poqi_core.readings import PAPER
 NAMED = replace(PAPER, name_sample="yes")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("patterns", "violated"),
     [
@@ -44,6 +45,7 @@ def test_composed_views_keep_the_samples_apart(patterns: str, violated: set[str]
     assert plain["unanimity"].value == "holds"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("nodes", "readings", "is_settled"),
     [

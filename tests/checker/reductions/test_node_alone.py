@@ -98,6 +98,7 @@ def _if_the_primary_has_most(node: Node) -> bool:
     return node.state.rewards[node.primary] == max(node.state.rewards) >= Fraction(1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "keeps",
     [

@@ -77,6 +77,7 @@ def test_a_sweep_finds_the_same_as_checking_every_pattern(name: str) -> None:
     assert shortest(question) == alone
 
 
+@pytest.mark.slow
 def test_a_sweep_from_one_start_view_covers_every_other() -> None:
     question = Question(4, 1, PAPER, labels=2, adversary_labels=1, engine="composed")
     expected = shortest(question)
@@ -84,6 +85,7 @@ def test_a_sweep_from_one_start_view_covers_every_other() -> None:
         assert shortest(replace(question, start_view=view)) == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nodes", [2, 4, 7])
 def test_the_order_of_the_nodes_matters_only_under_the_rules_of_the_paper(nodes: int) -> None:
     for outcome in ("plurality", "median", "vote"):

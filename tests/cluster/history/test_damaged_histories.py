@@ -31,6 +31,7 @@ def is_healthy(node):
     return health_of(node, ())["healthy"]
 
 
+@pytest.mark.slow
 def test_a_history_that_has_stopped_is_unhealthy_and_fails_its_audit(tmp_path, capsys):
     create_single(tmp_path)
     file, copy = tmp_path / "lab" / "node0" / HISTORY_FILE, tmp_path / "copy"

@@ -110,6 +110,7 @@ def test_the_history_is_searched_by_input_and_time(run):
     assert "sent in a batch with others" in run("history lab --text unknown", 1)
 
 
+@pytest.mark.slow
 def test_the_table_of_votes_names_the_poisoned_model(run, capsys):
     assert "on 1,352 inputs" in run("history lab --out votes.csv")
     rows = list(csv.DictReader(Path("votes.csv").read_text().splitlines()))
@@ -186,6 +187,7 @@ def test_an_audit_names_the_node_at_which_any_row_was_changed_or_removed(run):
     assert "node 1 could not be checked" in run("audit lab", 3)
 
 
+@pytest.mark.slow
 def test_only_running_nodes_make_a_history_current(run):
     last = json.loads(run("history lab --last 1 --json"))["time"]
     for files, status in ("", 3), (named_files(), 0):
@@ -225,6 +227,7 @@ def test_an_audit_of_what_is_new_finds_any_change_there_and_reads_nothing_old(ru
     assert "add --pruned 4" in run(nightly, 3)
 
 
+@pytest.mark.slow
 def test_an_earlier_head_shows_that_all_operators_have_rewritten_the_history(run, tmp_path):
     run("audit lab --save late", 3)
 
@@ -285,6 +288,7 @@ def test_misuse_gets_one_clear_line(run, words, told):
     assert told in run(words, 2)
 
 
+@pytest.mark.slow
 def test_reading_the_history_needs_a_right_of_its_own(tmp_path, capsys):
     def get(lab, token, node, path):
         with closing(NodeRequests(description_in(lab.folder), token, PATIENCE)) as requests:
@@ -349,6 +353,7 @@ def test_a_cluster_without_a_history_begins_one(tmp_path, capsys):
     run_with_operators(tmp_path, capsys, scenario, nodes=range(3))
 
 
+@pytest.mark.slow
 def test_the_last_whole_history_cannot_leave_and_a_lost_one_is_begun_again(
     tmp_path, capsys, monkeypatch
 ):
@@ -483,6 +488,7 @@ def test_go_reads_a_running_node_and_accepts_f_plus_one_signatures_but_not_f(
     run_with_operators(tmp_path, capsys, scenario)
 
 
+@pytest.mark.slow
 def test_go_verifies_a_history_of_several_tiles_and_refuses_a_fork(run, verifier, tmp_path):
     shutil.rmtree("lab")
     create_single(tmp_path)

@@ -60,6 +60,7 @@ def test_a_node_that_jumps_or_joins_fetches_what_it_lacks(tmp_path, monkeypatch)
     assert not any(inputs(*[3] * 300).tobytes() in file.read_bytes() for file in files_of(folder))
 
 
+@pytest.mark.slow
 def test_one_node_gives_the_history_back_to_all_others_though_no_head_covers_it(tmp_path):
     async def scenario(lab):
         for label in range(4):

@@ -326,6 +326,7 @@ def test_under_load_with_kills_a_node_needs_no_more_and_more(tmp_path: Path) -> 
                 answered += 1
         victim = int(draw.integers(1, 4))
         _kill(folder / f"node{victim}")
+        nodes[victim].kill()  # It may not have begun yet.
         nodes[victim].wait()
         nodes[victim] = subprocess.Popen([*POQI, "start", folder / f"node{victim}"])
         held.append(_held(folder / "node0"))
