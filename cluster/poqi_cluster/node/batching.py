@@ -375,7 +375,7 @@ class Leadership:
 
     @property
     def is_left_behind(self) -> bool:
-        """Whether f+1 peers have left the ballot, or so many that the rest is no quorum.
+        """Whether f+1 peers have left the ballot, or so many that the rest is not a quorum.
 
         Faulty peers alone cannot cause either, even if some of them disconnect.
         """

@@ -56,7 +56,7 @@ class DrawnModel(QuickModel):
     """Model whose calls take ``duration(number of inputs)`` seconds, and are noted in ``calls``."""
 
     error = 0
-    """What it adds to each label."""
+    """The number that the model adds to each label."""
 
     def __init__(self, duration, calls):
         super().__init__()
@@ -246,7 +246,7 @@ class DrawnRun:
         return [data]
 
     def _on_timers(self, node, run, needed):
-        """A node that has voted runs its timeout, and a leader's collection ends well before it."""
+        """Check that a node that has voted runs its timeout, and any collection ends earlier."""
         timers = list(needed)
         run(timers)
         has_stopped = needed == ()
@@ -269,7 +269,7 @@ class DrawnRun:
         self._check_names(node)
 
     def _check_votes(self, decision):
-        """An honest node votes with its model's labels, and never abstains for lack of time."""
+        """Check that honest nodes vote with their models' labels, and never abstain."""
         for vote in decision.evidence:
             said = iter(vote.label.labels)
             for part in decision.parts if vote.node in self.honest else ():
@@ -279,14 +279,14 @@ class DrawnRun:
                 self._expect(is_right, "label", f"node {vote.node} {how} in {decision.sample}")
 
     def _check_time(self, decision):
-        """A batch's time is at most 5 s from a moment at which honest nodes were deciding it."""
+        """Check that a batch's time is within 5 s of when honest nodes were deciding it."""
         age = time.time() - (signed_time(decision.parts) or 0)
         oldest = _WRONG_BY + self._bound * self._timeout_since(time.monotonic() - _WRONG_BY)
         how = f"sample {decision.sample} is dated {-age:+.1f} s from its decision"
         self._expect(-_WRONG_BY - 0.01 <= age <= oldest, "time", how)
 
     def _check_ends_of_samples(self):
-        """Once an honest node has voted, all decide, whether they have requests or not."""
+        """Check that all honest nodes decide once one has voted, with or without requests."""
         for sample, began in self._first_votes.items():
             limit = self._timeout_since(began)
             for number in self.honest:
@@ -295,7 +295,7 @@ class DrawnRun:
                 self._expect(ended - began <= self._bound * limit, "duties", how)
 
     def _check_names(self, node):
-        """A node's problems name a faulty member, and advise to replace no honest one."""
+        """Check that problems name a faulty member, and advise to replace no honest one."""
         if self._speeds != "equal":  # An honest model that is slower than the others may be named.
             return
         for problem, told in health.problems_of(node).items():
