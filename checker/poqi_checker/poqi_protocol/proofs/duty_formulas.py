@@ -37,6 +37,8 @@ class Function(typing.Protocol):
     def __call__(self, *args: z3.ExprRef, **named: z3.ExprRef) -> z3.ExprRef:
         """Return a term, or several."""
 
+    def __hash__(self) -> int: ...
+
 
 _THRESHOLDS = duties.quorum, duties.more_than_f, duties.all_but_f, duties.everyone
 
