@@ -74,7 +74,7 @@ class Clock:
         return other
 
     def why_impossible(self, node: int, event: Event) -> str | None:
-        """Return why a timer cannot expire now; None if it can, or if ``event`` is no timer."""
+        """Return why a timer cannot expire now; None if it can, and for any other event."""
         if self.time == 0 or not isinstance(event, Timer):
             return None
         timers = self.timers.get(node)
