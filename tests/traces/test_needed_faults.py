@@ -57,7 +57,7 @@ QUESTIONS = [
     asked("experiments", "lossy", "termination", losses=1),
     asked("hardened", "asynchronous", "evidence-agreement", {"lock": "none"}),
     asked("hardened", "rounds", "evidence-agreement", predictions="??AB"),
-    asked("hardened", "lossy", "termination", byzantine=(), losses=3, ballots=1),
+    asked("hardened", "lossy", "termination", {"timeout": "none"}, byzantine=(), losses=3),
     asked("synchronous", "rounds", "decided-validity", byzantine=(0, 1, 2)),
     asked("synchronous", "lossy", "evidence-agreement", losses=4),
 ]
