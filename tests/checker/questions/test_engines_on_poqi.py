@@ -44,7 +44,11 @@ def test_every_engine_gives_the_same_verdicts_and_lengths() -> None:
         unreduced = answer(replace(question, engine="full"), Limits(states=states))
         if unreduced.exhausted is not None:
             continue
-        for engine in ("reduced", "auto", "fast"):
+        engines = ["reduced", "fast"]
+        # On evidence, the default engine would first make a proof for each set of readings.
+        if scaled(ci=question.readings.agree_on == "label", soak=True):
+            engines.append("auto")
+        for engine in engines:
             # Without this work for a shortest run, a longer random run may come first.
             found = answer(replace(question, engine=engine), Limits(shortest_work=10**10))
             assert_same_answers(question, unreduced, found)

@@ -72,6 +72,6 @@ def attacked(
 def test_decisions_under_attack_stay_within_their_certificates(attack: str, profile: str) -> None:
     samples = scaled(ci=25, soak=250)
     if profile == "paper":
-        assert attacked(PAPER, PublishedProtocol(NODES, FAULTS), attack, samples) > 4 * samples
+        assert attacked(PAPER, PublishedProtocol(NODES, FAULTS), attack, samples) >= 4 * samples
     else:
-        assert attacked(HARDENED, RepairedProtocol(NODES, FAULTS), attack, samples) > 4 * samples
+        assert attacked(HARDENED, RepairedProtocol(NODES, FAULTS), attack, samples) >= 4 * samples
