@@ -751,10 +751,10 @@ class Executor(Functions):
             raise UnsupportedError("yields in a loop over a sequence that can have any length")
         _check_flags(flags)
         self._forget_variables(node, frame)
-        for x, slots in appended.items():
+        for container, slots in appended.items():
             if slots:
                 there = and_(block.there, fresh(is_bool=True))
-                self.extend(x, Items([self.as_block(slots)._replace(there=there)]))
+                self.extend(container, Items([self.as_block(slots)._replace(there=there)]))
         goes_on: Bool = True
         for _, x in inner.returns:
             if not (x is None or type(x) in (bool, int, str) or isinstance(x, Enum)):

@@ -11,12 +11,13 @@ import inspect
 import linecache
 import sys
 import types
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import suppress
 from enum import Enum, EnumType
 from functools import lru_cache
+from importlib.machinery import ModuleSpec
 from pathlib import Path
-from typing import Any, Generic, TypeAlias
+from typing import Generic, TypeAlias
 
 Definition: TypeAlias = ast.FunctionDef | ast.Lambda
 
@@ -54,15 +55,15 @@ def _sources_of(function: types.FunctionType) -> Iterator[tuple[str, list[types.
     yield text, _compiled(text, by_statement=False)
     # Python keeps its bytecode over a patch release, whose compiler may give slightly other code.
     with suppress(AttributeError, ImportError, KeyError, OSError, SyntaxError):
-        if _has_current_bytecode(module):
-            loader, name = module["__spec__"].loader, module["__spec__"].name
-            yield loader.get_source(name) or "", list(nested_code(loader.get_code(name)))
+        spec = module["__spec__"]
+        if _has_current_bytecode(spec):
+            stored = spec.loader.get_code(spec.name)
+            yield spec.loader.get_source(spec.name) or "", list(nested_code(stored))
 
 
-def _has_current_bytecode(module: Mapping[str, Any]) -> bool:
+def _has_current_bytecode(spec: ModuleSpec) -> bool:
     """Return False if Python may take stored bytecode for a source that has changed since."""
-    spec = module["__spec__"]
-    if spec.cached is None or not Path(spec.cached).is_file():
+    if spec.origin is None or spec.cached is None or not Path(spec.cached).is_file():
         return True  # The loader compiles the source, or reads both from one archive.
     stored, written = Path(spec.cached), Path(spec.origin)
     header = stored.read_bytes()[:16]
