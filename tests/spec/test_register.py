@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 import pytest
 from configurations import table
+from soaking import scaled
 from tlc import SPEC
 
 import poqi_core
@@ -231,6 +232,10 @@ def test_the_tests_named_for_a_rule_apply_that_rule() -> None:
         assert functions.union(rule.clauses) - shown == set(), rule.sentence
 
 
+COVERING = {"P31", "L12", "RP09", "H32", "H33", "H31", "RH01", "RS04", "NE01"}
+"""A few small configurations that together apply every clause."""
+
+
 @pytest.mark.slow
 def test_the_state_graphs_that_are_compared_exercise_every_clause() -> None:
     """The comparison with TLC covers every rule of the protocol, except those in ``NOT_IN_GRAPHS``.
@@ -246,7 +251,7 @@ def test_the_state_graphs_that_are_compared_exercise_every_clause() -> None:
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(Node, "applies", noted)
-        for row in table():
+        for row in scaled(ci=[row for row in table() if row.name in COVERING], soak=table()):
             limits = Limits(shortest_work=10**10)  # A random run may come first, and be longer.
             question = row.question
             if question.config.uses_evidence and question.engine == "auto":

@@ -41,6 +41,10 @@ def test_every_engine_gives_the_same_verdicts_and_lengths() -> None:
         question = random_question(Random(seed), most_nodes=most_nodes)
         if seed % 4 == 0 and question.readings.agree_on == "label":
             question = replace(question, fault=SILENCE, properties=())
+        if question.readings.agree_on != "label":
+            # No engine searches for these properties: they take a proof for each set of readings.
+            searched = (one for one in question.properties if not question.assumes_timely(one))
+            question = replace(question, properties=tuple(searched))
         unreduced = answer(replace(question, engine="full"), Limits(states=states))
         if unreduced.exhausted is not None:
             continue
