@@ -175,6 +175,8 @@ def test_only_votes_without_names_of_samples_are_asked_about_their_order(
 ) -> None:
     truth = CLASSES[np.random.default_rng(0).integers(4, size=300)]
     wide = pd.DataFrame(dict.fromkeys(["ann", "bob", "joe", "truth"], truth))
+    for first, name in enumerate(["ann", "bob", "joe"]):  # Own mistakes, so that none is a copy.
+        wide.loc[first::30, name] = np.roll(truth, 2)[first::30]
     wide["eve"] = np.roll(truth, 1)
     named = wide.assign(task=[f"t{task}" for task in wide.index])
     long = named.melt(["task", "truth"], var_name="worker", value_name="label")
