@@ -63,7 +63,7 @@ class Premises:
             self._made.add(SignedPrediction(state.node, event.index, answer_of(event.prediction)))
         self._check_premises(signatures, state, event)
         taken = direct_transition(config, state, event)
-        if not self.seen["restarts"]:  # A replayed step signs nothing new, and is no action.
+        if not self.seen["restarts"]:  # A replayed step signs nothing new, and is not an action.
             assert first_failure(obligations(signatures, taken)) is None, taken
         after, outputs = step(config, state, event)
         for message in (one.message for one in outputs if isinstance(one, Send)):

@@ -179,7 +179,7 @@ class _Tests:
         if cause.faulty and run.fault.forges and not cause.lies:
             withheld = self._missing.withheld_by(cause.faulty)
             cause.missing += islice(self._missing.needed(withheld), 1)
-        # In rounds, the order within a round is no fault; it is named only for want of one.
+        # In rounds, the order within a round is not a fault; it is named only for want of one.
         is_explained = cause.lies or cause.missing or cause.losses or cause.partition
         if not run.has_rounds or not is_explained:
             late = [one for one in self._missing.of_honest_nodes() if one.absence is Absence.LATE]

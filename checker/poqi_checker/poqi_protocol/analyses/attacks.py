@@ -308,7 +308,7 @@ class _PlannedViews(Adversary):
         self._prepares: dict[tuple[int, Label], Prepare] = {}
         """``(view, label)`` -> the prepare that the primary has sent."""
         self._relayable: dict[tuple[int, Label], Prepare] = {}
-        """Those of earlier rounds."""
+        """The prepares that the primary has sent in earlier rounds."""
 
     def observe(self, executed: ExecutedStep) -> None:
         node, event = executed.after.node, executed.delivery.event
