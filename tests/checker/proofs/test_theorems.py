@@ -88,4 +88,6 @@ def test_a_protocol_that_does_not_keep_to_the_relation_is_refuted() -> None:
     answer = ConformanceLemma(Config(4, 1, replace(HARDENED, lock="none"))).answer(None)
     assert answer.verdict is ProofVerdict.REFUTED
     assert "proposal of evidence" in answer.reason
-    assert "misses the condition of prepare-free that a quorum has changed" in answer.reason
+    # Without locks, a proposal with a certificate breaks the rule as one without does.
+    missed = "misses the condition of prepare-{} that a quorum has changed"
+    assert any(missed.format(action) in answer.reason for action in ("free", "locked"))
