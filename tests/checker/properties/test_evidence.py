@@ -107,7 +107,7 @@ def test_evidence_first_agrees_with_a_full_search_in_two_ballots(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("nodes", [4, pytest.param(7, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("nodes", [4, *in_soak(7)])
 def test_by_the_proof_hardened_keeps_every_promise_in_any_number_of_ballots(nodes: int) -> None:
     question = Question(nodes, (nodes - 1) // 3, HARDENED, byzantine=(0,))
     safety = tuple(entry for entry in question.properties if not entry.when_stuck)

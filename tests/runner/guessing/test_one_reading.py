@@ -8,6 +8,7 @@ import pandas as pd
 import pytest
 from fitted_panels import panel
 from read_files import offered_for, vote_and_warnings, vote_on
+from soaking import seed_range
 
 Columns = dict[str, list]
 
@@ -25,13 +26,8 @@ def assert_that_all_vote(votes: Columns, others: Columns, folder: Path, **option
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "seeds",
-    [range(16), pytest.param(range(16, 320), marks=pytest.mark.slow)],
-    ids=["a few", "hundreds"],
-)
-def test_no_panel_of_fitted_models_is_refused(seeds: range, tmp_path: Path) -> None:
-    for seed in seeds:
+def test_no_panel_of_fitted_models_is_refused(tmp_path: Path) -> None:
+    for seed in seed_range(ci=16, soak=320):
         votes, truth, options = panel(seed)
         rows = range(len(truth))
         others = [{}, {"id": [*rows]}, {"image": [f"{row}.png" for row in rows], "y_true": truth}]
