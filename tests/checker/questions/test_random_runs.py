@@ -25,7 +25,7 @@ from poqi_checker.verdict import Verdict
 from poqi_core.messages.events import Crash, Received
 from poqi_core.messages.message_types import BallotChange, Relay
 from poqi_core.properties import PROPERTIES
-from poqi_core.readings import PAPER, PROFILES
+from poqi_core.readings import HARDENED, PAPER, PROFILES
 from poqi_core.runs.faults_and_networks import (
     BYZANTINE,
     CRASH,
@@ -141,7 +141,7 @@ def occurring(run: Run) -> set[str]:
 def test_everything_that_a_fault_and_a_network_can_do_occurs(network: str) -> None:
     asked = 0
     losses = 2 if network == "lossy" else 0
-    readings = replace(PAPER, timeout="vote")
+    readings = HARDENED if network == "partially-synchronous" else replace(PAPER, timeout="vote")
     for fault in FAULTS.values():
         try:
             question = Question(
