@@ -11,7 +11,7 @@ from new_members import begun
 from operators import run_with_operators
 
 from poqi.client import Cluster
-from poqi_cluster.admin.folders import folders_to_start
+from poqi_cluster.admin.folders import folders_to_start, move_away_when_stopped
 from poqi_cluster.admin.supervisor import update_members
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.node.reconfiguration import wait_to_join, waiting_node
@@ -136,9 +136,21 @@ def test_new_keys_that_others_approve_are_not_written_over(tmp_path, capsys):
 
 
 @pytest.mark.slow
-def test_a_node_that_has_moved_up_is_not_removed_by_mistake(tmp_path, capsys):
+def test_a_node_that_has_moved_up_is_not_removed_by_mistake(tmp_path, capsys, monkeypatch):
     async def scenario(operators):
         lab, folder = operators.lab, operators.lab.folder
+        loop = asyncio.get_running_loop()
+
+        def move_away_after_the_node_has_noted_the_change(path):
+            # Otherwise the command may move the folder first, which then names the old members.
+            stopped = lab.until(lambda: lab.services[2].has_stopped)
+            asyncio.run_coroutine_threadsafe(stopped, loop).result()
+            move_away_when_stopped(path)
+
+        monkeypatch.setattr(
+            "poqi_cluster.admin.nodes.move_away_when_stopped",
+            move_away_after_the_node_has_noted_the_change,
+        )
         await operators.run("remove", folder, 2)
         await begun(lab, 1, 0, 1, 3)
         said = await operators.run("remove", folder, 2, status=2)
