@@ -86,7 +86,12 @@ class _Votes:
         self._votes = votes.reshape(shape)
         self._given = np.asarray(given.reshape(shape).all(axis=2))
         self._some = slice(None, None, max(votes.shape[1] // _MANY_SAMPLES, 1))
-        self._truth = reading.truth.values if reading.truth and reading.has_classes else None
+        self._truth: NDArray[np.int64] | None = None
+        if reading.truth and reading.has_classes:
+            # If only the first samples are asked for, votes and true labels can differ in number.
+            known = reading.truth.values[: votes.shape[1]]
+            self._truth = np.full(votes.shape[1], -1, np.int64)
+            self._truth[: len(known)] = known
         self._scores: AnyArray = np.zeros((len(votes), 0, 0))
         if answers.scores is not None and reading.has_classes:
             rows = _MOST_SCORES // (len(votes) * reading.classes)
