@@ -27,7 +27,10 @@ SMALL = [("linear", LogisticRegression()), ("tree", DecisionTreeClassifier(rando
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
 @parametrize_with_checks([RobustVotingClassifier([*SMALL, ("bayes", GaussianNB())])])
-def test_it_passes_the_checks_of_scikit_learn(estimator: object, check: object) -> None:
+def test_it_passes_the_checks_of_scikit_learn(
+    estimator: object, check: object, monkeypatch
+) -> None:
+    monkeypatch.setenv("SCIPY_ARRAY_API", "1")  # Without it, the check of array inputs is skipped.
     check(estimator)  # type: ignore[operator]
 
 

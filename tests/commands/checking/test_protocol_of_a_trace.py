@@ -60,7 +60,8 @@ def test_a_written_trace_is_shown_replayed_shrunk_and_explored(trace, asked, cap
     with exploring("run.json") as explorer:
         assert "is violated</strong>" in explorer.get("/")[1]
     states = itf_py.trace_from_json(json.loads(trace.read_text())).states
-    assert states[0].values["values"]["node 0"]["_got"] is None
+    nothing = states[0].values["values"]["node 0"]["_got"]
+    assert (type(nothing).__name__, nothing.value) == ("NoneType", "U_OF_UNIT")
 
 
 @pytest.mark.parametrize("command", [["trace", "replay"], ["trace", "shrink"], ["explore"]])
