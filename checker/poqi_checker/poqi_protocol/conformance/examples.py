@@ -36,6 +36,9 @@ _COUNTERS = "sample", "view", "opened", "index"
 """The integers that should rather be 0 than a ballot or a node should."""
 _FEW = 2
 """The length of a tuple that has no usual one."""
+_MOST_TRIES = 8
+"""How many models are tried for one goal.  If the code is right, none is confirmed, and z3 would
+go on numbering equal tuples differently for minutes."""
 _PLAIN: dict[object, object] = {
     bool: False,
     bytes: b"",
@@ -64,9 +67,9 @@ class Examples:
         solver: Solver,
         goal: Bool,
         soft_constraints: Sequence[Bool],
-        works: Callable[[Assignment], bool],
+        is_enough: Callable[[Assignment], bool],
     ) -> Assignment | None:
-        """Return a model of ``goal`` that ``works``, or in which equal tuples have one number."""
+        """Return a model of ``goal`` that ``is_enough``, or else the last one that was tried."""
         vectors, same_items = self._inputs.evidence, list[Bool]()
         for built, number in list(self._executor.numbers.items()):
             is_evidence = self._inputs.fits(built, tuple[SignedPrediction, ...]) is True
@@ -79,14 +82,15 @@ class Examples:
         ranked.sort(key=lambda one: one[0])
         important = [constraint for rank, constraint in ranked if rank < 2]
         others = [constraint for rank, constraint in ranked if rank >= 2]
-        while True:
+        for _ in range(_MOST_TRIES):
             model = solver.model(goal, [*same_items, *soft_constraints], important, others)
-            if model is None or works(model):
-                return model
+            if model is None or is_enough(model):
+                break
             facts = self._numbers_of_equal_tuples(vectors, model)
             if all(model[fact] for fact in facts):
-                return model
+                break
             solver.assume(and_(*facts))
+        return model
 
     def _to_be_small(self, part: Part) -> Iterator[tuple[int, Bool]]:
         """Yield soft constraints with their ranks; those of the lowest rank are given up last."""

@@ -107,7 +107,7 @@ class Refutation:
         easy = formula.obligations(usual, formula.config, formula.state)[0].values()
         with suppress(OutOfWorkError):
             goal = and_(goal, self._in_first_ballot(goal))
-            return self._examples.small_model(self._solver, goal, [*easy], self._is_confirmed)
+            return self._examples.small_model(self._solver, goal, [*easy], self._is_enough)
         return None
 
     def _in_first_ballot(self, goal: Bool) -> Bool:
@@ -124,8 +124,10 @@ class Refutation:
             return True
         return le(ballot, bisect_left(range(_LATE_BALLOT), True, few, key=is_possible))
 
-    def _is_confirmed(self, model: Assignment) -> bool:
-        return self._tried(model).is_confirmed
+    def _is_enough(self, model: Assignment) -> bool:
+        """Return whether ``model`` is confirmed, or shows a line that cannot be followed."""
+        has_problem = any(model[one.condition] for one in self._formula.executor.problems)
+        return has_problem or self._tried(model).is_confirmed
 
     def _tried(self, model: Assignment) -> ForbiddenStep:
         """Call the real code with the values of ``model``."""
