@@ -123,6 +123,9 @@ class Fingerprint:
             self._lines.append(repr(value))
         elif type(value) is tuple:
             self._mention_all("tuple", value)
+        elif id(value) in self._seen:
+            # The number also records which names stand for the same object.
+            self._lines.append(f"object {self._seen[id(value)][0]}")
         elif isinstance(value, set | frozenset):
             self._mention_all(type(value).__name__, sorted(value, key=text_of))
         elif isinstance(value, CodeType):
@@ -133,11 +136,9 @@ class Fingerprint:
             kind = "union" if origin in (typing.Union, UnionType) else origin
             self._mention_all("hint", (kind, *arguments))
         else:
-            if id(value) not in self._seen:
-                self._seen[id(value)] = len(self._seen), value
-                self._waiting.append(value)
-            # The number also records which names stand for the same object.
-            self._lines.append(f"object {self._seen[id(value)][0]}")
+            self._seen[id(value)] = len(self._seen), value
+            self._waiting.append(value)
+            self._mention(value)
 
     def _mention_all(self, kind: str, parts: Iterable[object]) -> None:
         self._lines.append(kind)
@@ -241,9 +242,11 @@ def _is_docstring(node: object) -> bool:
 
 def _parts_of_code(code: CodeType) -> Iterator[object]:
     """Yield all of the bytecode but its file and lines, which an edit elsewhere changes."""
-    yield code.co_code.hex(), code.co_exceptiontable.hex(), code.co_flags, code.co_consts
-    yield code.co_argcount, code.co_posonlyargcount, code.co_kwonlyargcount
-    yield code.co_names, code.co_varnames, code.co_cellvars, code.co_freevars
+    arguments = code.co_argcount, code.co_posonlyargcount, code.co_kwonlyargcount
+    names = code.co_names, code.co_varnames, code.co_cellvars, code.co_freevars
+    yield code.co_code.hex(), code.co_exceptiontable.hex(), code.co_flags
+    yield repr((arguments, names))  # One line is quicker than one for each name.
+    yield code.co_consts
 
 
 def _own_members(members: Mapping[str, object]) -> Iterator[tuple[str, object]]:

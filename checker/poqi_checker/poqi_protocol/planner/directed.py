@@ -6,7 +6,7 @@ and in which order, depends only on the question.
 """
 
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from random import Random
 
@@ -73,9 +73,10 @@ class RandomRuns:
             ]
             self._play_next(asked)
             survived |= {one: self.runs for one in asked if one.name not in self.violations}
-        for entry in keys if self.error is None else ():
-            if survived[entry] > before[entry]:
-                _note_survival(keys[entry], survived[entry])
+        if self.error is None:
+            _note_survival(
+                {keys[one]: survived[one] for one in keys if survived[one] > before[one]}
+            )
 
     def _play_next(self, properties: Sequence[Property]) -> None:
         check_budget()
@@ -97,10 +98,14 @@ class RandomRuns:
                 self.violations[entry.name] = instance, run
 
 
-def _note_survival(key: Hashable, runs: int) -> None:
-    """Remember that a property has survived so many runs from the first."""
+def _note_survival(survived: Mapping[Hashable, int]) -> None:
+    """Remember how many runs from the first the property of each key has survived."""
     # The cache has only passes.  With one for each leading part in binary, few look-ups find it.
-    note_passes(*(("runs", key, least) for least in {runs >> bit << bit for bit in _BITS} - {0}))
+    passes = []
+    for key, runs in survived.items():
+        leading_parts = {runs >> bit << bit for bit in _BITS} - {0}
+        passes += [("runs", key, least) for least in leading_parts]
+    note_passes(*passes)
 
 
 def _runs_survived(key: Hashable) -> int:
