@@ -16,6 +16,7 @@ import re
 import secrets
 import subprocess
 import sys
+from itertools import takewhile
 from pathlib import Path
 
 TESTS = Path(__file__).parent.parent / "tests"
@@ -34,14 +35,19 @@ def selected(path: str) -> list[str]:
 def main() -> int:
     """Run the soak, and return pytest's exit status."""
     parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawTextHelpFormatter, allow_abbrev=False
+        usage="%(prog)s [--seed SEED] [FOLDER | FILE | FILE::TEST ...] [OPTIONS OF PYTEST]",
+        description=__doc__,
+        formatter_class=argparse.RawTextHelpFormatter,
+        allow_abbrev=False,
     )
-    parser.add_argument("paths", nargs="*", default=[str(TESTS)], help="folders, files or tests")
     parser.add_argument("--seed", type=int, help="the seed of an earlier soak, to repeat it")
-    arguments, for_pytest = parser.parse_known_args()
-    tests = [test for path in arguments.paths for test in selected(path)]
+    arguments, others = parser.parse_known_args()
+    # As a positional argument, the paths would take the value of an option, such as 2 of "-n 2".
+    paths = list(takewhile(lambda word: not word.startswith("-"), others))
+    for_pytest = others[len(paths) :]
+    tests = [test for path in paths or [str(TESTS)] for test in selected(path)]
     if not tests:
-        parser.error(f"no test in {' '.join(arguments.paths)} has a larger size or draws seeds")
+        parser.error(f"no test in {' '.join(paths)} has a larger size or draws seeds")
     # TLC and numpy take seeds of 31 bits, and the tests count up from this one.
     seed = secrets.randbits(30) if arguments.seed is None else arguments.seed
     print(f"soak with the seed {seed}", flush=True)
