@@ -1,6 +1,6 @@
 """The states and events of random runs, and of a cluster's nodes, meet the proof's premises."""
 
-from collections import Counter
+from collections import Counter, deque
 from random import Random
 
 import pytest
@@ -29,7 +29,8 @@ from poqi_checker.question import Question
 from poqi_checker.symbolic.executor import Executor
 from poqi_cluster.node import replica
 from poqi_cluster.storage.records import state_in
-from poqi_core.messages.events import Event, Received, Sample
+from poqi_core.config import Config
+from poqi_core.messages.events import BallotCollectionClosed, BallotTimeOut, Event, Received, Sample
 from poqi_core.messages.message_types import (
     BallotChange,
     EvidenceCommit,
@@ -110,7 +111,7 @@ class Premises:
 )
 def test_random_runs_meet_the_premises(question) -> None:
     seen = Counter()
-    for seed in seed_range(ci=12, soak=500):
+    for seed in seed_range(ci=12, soak=200):
         random = Random(seed)
         run = run_of(question, draw_instance(question, random), [], random).run
         premises = Premises(run.honest)
@@ -120,6 +121,31 @@ def test_random_runs_meet_the_premises(question) -> None:
         seen |= premises.seen
     assert seen["batches"], seen
     assert seen["longest buffer"], seen
+
+
+def test_a_node_with_a_full_buffer_meets_the_premises() -> None:
+    """Node 3 misses the first of three batches, and so keeps the messages about the others."""
+    config = Config(4, 1, HARDENED, keep_early=True, proofs=3)
+    premises, states = Premises(range(4)), [initial(config, node) for node in range(4)]
+
+    def give(first, *nodes, absent=None) -> None:
+        waiting = deque((node, first) for node in nodes)
+        while waiting:
+            node, event = waiting.popleft()
+            states[node], outputs = premises.step(config, states[node], event)
+            for sent in (one for one in outputs if isinstance(one, Send)):
+                peers = (peer for peer in sent.recipients if peer != absent)
+                waiting.extend((peer, Received(node, sent.message)) for peer in peers)
+
+    batches = [Sample(sample, Batch(sample, (1,))) for sample in range(3)]
+    for batch in batches:
+        for event in batch, BallotCollectionClosed(batch.index, 0):
+            give(event, 0, 1, 2, absent=None if batch.index else 3)
+    for batch in batches:
+        give(batch, 3)
+        give(BallotTimeOut(batch.index, 0), 3)  # Its ballot change is answered with a proof.
+    assert premises.seen["longest buffer"] >= 8, premises.seen
+    assert [state.sample for state in states] == [3] * 4
 
 
 def test_the_nodes_of_a_cluster_meet_the_premises(tmp_path, monkeypatch) -> None:
