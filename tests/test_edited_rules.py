@@ -41,9 +41,9 @@ def edit_file(folder: Path, file: str, *edits: tuple[str, str, str]) -> None:
 
 def answered(core: Path, question: str) -> dict[str, Any]:
     """Return the JSON report of ``poqi check`` with the ``poqi_core`` in the folder ``core``."""
-    found: dict[str, Any] = json.loads(
-        run_with(core, "poqi", "check", *question.split(), "--json").out
-    )
+    # A second worker would only search ahead, on the core that the other test needs.
+    ended = run_with(core, "poqi", "check", "--workers", "1", *question.split(), "--json")
+    found: dict[str, Any] = json.loads(ended.out)
     return found
 
 
@@ -89,6 +89,7 @@ def test_a_changed_checker_tries_the_core_again(monkeypatch: pytest.MonkeyPatch)
     assert cache._digest_of_checker() != before
 
 
+@pytest.mark.slow
 def test_a_reward_that_depends_on_the_path_through_a_view(tmp_path: Path) -> None:
     """A node can decide with or without its own prepare; only in the first case it now pays."""
     if_prepared = "def reward_primary", "not node.state.decided", "bool(node.log.prepared)"

@@ -101,6 +101,7 @@ def test_validity_of_the_broadcast_is_evaluated(tmp_path: Path) -> None:
     assert found["verdict"] == "violated"
 
 
+@pytest.mark.slow
 def test_an_edit_does_not_get_the_cached_result_of_other_code(tmp_path: Path) -> None:
     question = "-n 3 -f 1 --profile synchronous --network rounds --property agreement"
     copy_with(tmp_path / "before", UNSIGNED[0])
@@ -198,6 +199,7 @@ def test_a_further_field_can_have_any_value(tmp_path: Path) -> None:
     assert "from a state that no run may reach" in found["notes"][1]
 
 
+@pytest.mark.slow
 def test_nothing_holds_because_nothing_happens(tmp_path: Path) -> None:
     refuses = (
         "def _on_proposal",
@@ -209,7 +211,8 @@ def test_nothing_holds_because_nothing_happens(tmp_path: Path) -> None:
     assert (result["vacuous"], result["reason"]) == (True, "a run without faults decides nothing")
 
 
-@pytest.mark.parametrize("command", ["check", pytest.param("simulate", marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["check", "simulate"])
 def test_a_rule_that_is_not_deterministic_is_the_users_error(command: str, tmp_path: Path) -> None:
     by_chance = "if __import__('random').random() < 0.2 or prepares.bit_count() <"
     copy_with(tmp_path, HARDENED, ("def _count_prepare", "if prepares.bit_count() <", by_chance))
@@ -254,6 +257,7 @@ def test_a_safe_step_outside_the_proof_stays_undetermined(tmp_path: Path) -> Non
     """Peers refuse a lock with too few signers, and a decision still takes a quorum of commits."""
     hasty = "def _count_prepare", "node.config.quorum", "node.config.quorum - 2 * (log.ballot > 7)"
     copy_with(tmp_path, HARDENED, hasty)
-    found = answered(tmp_path, f"{BALLOTS} agreement")
+    size = scaled(ci="-n 2 -f 0", soak="-n 4 -f 1")
+    found = answered(tmp_path, f"--profile hardened {size} --property agreement")
     assert found["verdict"] == "undetermined"
     assert "the proof does not cover these rules" in found["notes"][0]

@@ -345,7 +345,7 @@ def verdicts(core: Path, question: str) -> dict[str, str]:
         tested = run_with(core, "pytest", "-q", "-o", "pythonpath=", core_test(question))
         assert tested.status in (0, 1), tested.out + tested.err
         return {question: PASSES if tested.status == 0 else "fails"}
-    asked = run_with(core, "poqi", "check", *question.split(), "--json")
+    asked = run_with(core, "poqi", "check", *question.split(), "--workers", "1", "--json")
     if asked.status not in (0, 1, 3):
         return {"the run itself": f"fails: {asked.err}"}
     return {

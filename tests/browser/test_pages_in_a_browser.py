@@ -90,6 +90,7 @@ def test_a_step_is_a_link_with_its_words_for_who_cannot_see_the_drawing(
     expect(page.locator(".step:focus")).to_have_count(0)  # One press leaves the drawing.
 
 
+@pytest.mark.slow
 def test_a_run_without_steps_is_shown_as_a_page(page: Page, tmp_path: Path) -> None:
     run = replace(by_name()["forged final"].run, deliveries=())
     page.goto(write(tmp_path, poqi_traces.record(run, None)))
@@ -144,6 +145,7 @@ def test_on_a_phone_each_step_is_told_with_buttons_to_go_on_and_back(
     expect(page.get_by_text("Step 2 of 11")).to_be_visible()
 
 
+@pytest.mark.slow
 def test_without_scripts_there_are_the_drawing_and_the_end(
     browser: Browser, tmp_path: Path
 ) -> None:

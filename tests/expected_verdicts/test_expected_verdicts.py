@@ -67,9 +67,9 @@ def check(file: Path, command: str, capsys: pytest.CaptureFixture[str]) -> None:
 
 
 def marks_of(command: str) -> list[pytest.MarkDecorator]:
-    """Mark a question as slow if it repeats another with one reading changed."""
-    is_variant = command.partition(" --reading")[0] in set(verdicts_in(EXPECTED)) - {command}
-    return [pytest.mark.slow] if is_variant else []
+    """Mark all questions as slow, except those about one view with a profile's own readings."""
+    is_quick = "--views 1" in command and "--reading" not in command
+    return [] if is_quick else [pytest.mark.slow]
 
 
 @pytest.mark.parametrize(

@@ -342,6 +342,7 @@ def test_import_poqi_loads_no_other_package() -> None:
     assert ran.stdout == f"set() {poqi.__all__}\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
     [

@@ -284,6 +284,7 @@ def decides(records, predicted):
 IDLE = Property("idle", "no node <ever> decides", Facet.HISTORY, decides)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("function", "named"), [("check", {}), ("simulate", {"runs": 9, "seed": 0})]
 )

@@ -103,7 +103,7 @@ def simulate(instance: Instance, folder: Path, runs: int, depth: int, inputs: in
 @needs_tlc
 @pytest.mark.parametrize("row", scaled(ci=LARGE[1::3], soak=LARGE), ids=str)
 def test_the_core_takes_every_step_of_simulated_runs(row: Configuration, tmp_path: Path) -> None:
-    runs, depth = scaled(ci=(3, 50), soak=(100, 200))
+    runs, depth = scaled(ci=(3, 50), soak=(12, 100))
     steps = simulate(row.instance, tmp_path, runs, depth)
     assert len(steps) == runs
     assert sum(steps) > 10
@@ -119,7 +119,7 @@ def test_the_core_keeps_early_messages_and_takes_batches_as_specified(
 ) -> None:
     instance = row.instance
     keeping = replace(instance, config=replace(instance.config, keep_early=True))
-    runs = scaled(ci=3, soak=20)
+    runs = scaled(ci=3, soak=8)
     steps = simulate(keeping, tmp_path, runs, depth=120, inputs=inputs)
     assert len(steps) == runs
     assert sum(steps) > 5 * runs

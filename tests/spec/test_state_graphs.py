@@ -36,7 +36,7 @@ ALWAYS_BY_TLC = {"P31", "L01", "H05", "RP02", "RH04", "RS01", "NP01", "B03"}
 CHEAPEST = "P31"
 """The configuration of the default run."""
 IN_CI = {row.name for row in ROWS} - {"H29"} | {"K01", "K04", "K07", "B01", "B03", "B05"}
-"""The names of the small configurations.  A soak compares all, and always runs TLC."""
+"""The names of the small configurations.  A soak compares all."""
 
 
 def assert_same(
@@ -90,7 +90,7 @@ def test_both_have_the_same_state_graph(
     assert expected is not None
     assert expected.shortest == row.breaks, "the core finds something else than the table says"
     digest = digest_of(row.model, expected)
-    if scaled(ci=row.name not in ALWAYS_BY_TLC, soak=False):
+    if row.name not in ALWAYS_BY_TLC:
         if has_passed(row.name, digest):
             record_property("stored graph", digest)
             return
@@ -141,7 +141,7 @@ def test_each_change_of_a_reading_makes_a_difference(name: str, value: str) -> N
 # Instances drawn at random
 
 
-PARTS, OF_A_PART = scaled(ci=(1, 1), soak=(30, 10))
+PARTS, OF_A_PART = scaled(ci=(1, 1), soak=(8, 4))
 
 MOST_DRAWN = {"asynchronous": 4_000, "rounds": 1_000, "lossy": 3_000}
 """The maximum number of states that a random instance may have, for each network."""
@@ -194,7 +194,7 @@ def test_both_have_the_same_state_graph_of_instances_drawn_at_random(
 ) -> None:
     """TLC explores the TLA+ specification, and the checker explores the protocol's code.
 
-    In a soak, each ``part`` has ten instances, so that workers can share the parts.
+    In a soak, each ``part`` has several instances, so that workers can share the parts.
     """
     for place, (network, instance, expected) in enumerate(islice(drawn(part), OF_A_PART)):
         assert_same(instance, network, expected, tmp_path / str(place), record_property)

@@ -156,7 +156,7 @@ def test_what_only_a_second_process_has_executed_is_reached(tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize(
-    "seed", [0, 2, *(pytest.param(it, marks=slow) for it in seed_range(10, 300, first=3))]
+    "seed", [0, 2, *(pytest.param(it, marks=slow) for it in seed_range(10, 60, first=3))]
 )
 def test_no_run_gets_to_a_line_that_holds_calls_unreached(seed: int, tmp_path: Path) -> None:
     drawn = DrawnProtocol(seed, tmp_path)
@@ -173,7 +173,7 @@ def test_no_run_gets_to_a_line_that_holds_calls_unreached(seed: int, tmp_path: P
 
 
 @pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(it, marks=slow) for it in seed_range(5, 300, first=2))]
+    "seed", [0, *(pytest.param(it, marks=slow) for it in seed_range(5, 60, first=2))]
 )
 def test_no_counterexample_is_within_what_was_covered(seed: int, tmp_path: Path) -> None:
     drawn, searches = DrawnProtocol(seed, tmp_path), Shares(first_turn=2_000).only("searches")

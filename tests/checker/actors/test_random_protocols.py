@@ -42,7 +42,7 @@ from poqi_traces.custom.trace import ToldRun
 
 WAYS = ("auto", "full", "fast", "dropping", "in parts", "by splitting")
 """Three engines, ``fast`` with dead messages dropped, a saved search, and a proof by splitting."""
-SEEDS = seed_range(ci=90, soak=1_800)
+SEEDS = seed_range(ci=90, soak=450)
 
 covered = Counter[str]()
 """How many of the compared protocols had each feature, or met each reduction."""

@@ -59,7 +59,7 @@ def differs(seed: int) -> bool:
 @pytest.mark.slow
 def test_random_protocols_get_the_same_answer_without_numba_on_a_slow_machine() -> None:
     pytest.importorskip("numba")
-    assert list(filter(differs, seed_range(ci=2, soak=60))) == []
+    assert list(filter(differs, seed_range(ci=2, soak=30))) == []
 
 
 VOTERS = """

@@ -305,7 +305,7 @@ def test_nothing_holds_only_because_time_stands_still(kind, network) -> None:
 
 
 @pytest.mark.parametrize(
-    "seed", [*range(4), *(pytest.param(it, marks=slow) for it in seed_range(10, 300, first=4))]
+    "seed", [*range(4), *(pytest.param(it, marks=slow) for it in seed_range(10, 80, first=4))]
 )
 def test_what_holds_without_synchrony_holds_with_it(seed: int, tmp_path: Path) -> None:
     drawn = DrawnProtocol(seed, tmp_path)

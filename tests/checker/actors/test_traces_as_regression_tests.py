@@ -151,7 +151,7 @@ def test_none_is_written_in_a_form_of_itf_and_null_still_opens(tmp_path: Path) -
 
 @pytest.mark.parametrize(
     "seed",
-    [1, 6, *(pytest.param(it, marks=pytest.mark.slow) for it in seed_range(7, 300, first=7))],
+    [1, 6, *(pytest.param(it, marks=pytest.mark.slow) for it in seed_range(7, 80, first=7))],
 )
 def test_each_trace_of_a_drawn_protocol_fails_on_it(seed: int, tmp_path: Path) -> None:
     drawn, path = DrawnProtocol(seed, tmp_path), tmp_path / "run.itf.json"

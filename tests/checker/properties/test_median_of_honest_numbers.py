@@ -10,6 +10,7 @@ from itertools import combinations_with_replacement
 
 import pytest
 from check_command import refusal
+from soaking import in_soak
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
@@ -32,9 +33,8 @@ def verdict(question: Question) -> tuple[str, int | None]:
     ("nodes", "readings", "network"),
     [
         (3, replace(SYNCHRONOUS, outcome="median"), "rounds"),
-        pytest.param(4, NUMBERS, "asynchronous", marks=pytest.mark.slow),
+        *in_soak((4, NUMBERS, "asynchronous")),
     ],
-    ids=["synchronous", "hardened"],
 )
 def test_a_decided_number_lies_between_honest_ones_whatever_one_node_says(
     nodes: int, readings: Readings, network: str

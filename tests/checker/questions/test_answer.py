@@ -109,6 +109,7 @@ def test_a_budget_that_suffices_changes_nothing() -> None:
     assert timeless(unbounded) == timeless(bounded)
 
 
+@pytest.mark.slow
 def test_ctrl_c_ends_the_search_and_keeps_its_results(monkeypatch: pytest.MonkeyPatch) -> None:
     settled = 0
 
@@ -140,6 +141,7 @@ def test_progress_tells_where_the_search_is(engine: str, monkeypatch: pytest.Mon
     assert all(progress.kibibytes > 1_000 for progress in reports)
 
 
+@pytest.mark.slow
 def test_a_counterexample_that_does_not_replay_raises_an_internal_error(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

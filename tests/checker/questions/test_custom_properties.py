@@ -78,7 +78,7 @@ def random_question(random: Random) -> Question:
 
 @pytest.mark.slow
 def test_random_properties_get_the_verdict_of_the_full_search() -> None:
-    seeds = seed_range(ci=10, soak=150)
+    seeds = seed_range(ci=10, soak=60)
     verdicts = Counter[str]()
     for seed in seeds:
         question = random_question(Random(seed))

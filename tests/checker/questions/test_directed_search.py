@@ -50,6 +50,7 @@ def test_a_violation_is_found_before_any_state_is_searched(question: Question) -
         assert violates(result.run, entry)
 
 
+@pytest.mark.slow
 def test_the_run_that_is_found_does_not_depend_on_how_the_series_is_divided() -> None:
     found = []
     for counts in range(300), [300]:

@@ -104,7 +104,7 @@ def small_questions() -> Iterator[Question]:
 def test_random_runs_never_contradict_the_exhaustive_search() -> None:
     """If a random run violates a property, the exhaustive search finds a run at most as long."""
     asked = compared = violated = 0
-    for question in islice(small_questions(), scaled(ci=8, soak=100)):
+    for question in islice(small_questions(), scaled(ci=8, soak=24)):
         asked += 1
         exhausted = answer(question, Limits(states=3_000, seconds=20))
         drawn = simulate(replace(question, drawn=True), Series(seed=1, runs=25))

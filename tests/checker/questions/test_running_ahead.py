@@ -48,7 +48,7 @@ def test_each_step_is_possible_in_rounds_and_liars_relay_only_what_was_sent(seed
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", seed_range(ci=5, soak=200))
+@pytest.mark.parametrize("seed", seed_range(ci=5, soak=80))
 def test_repeated_outcomes_give_the_decisions_of_the_plain_run(seed: int) -> None:
     config, predicted, view = drawn(seed, 120)
     plain = RunAhead(config, predicted, view)

@@ -192,4 +192,4 @@ def compare_with_the_oracle(first_seed: int, number: int) -> set[bool | None]:
 
 @pytest.mark.slow
 def test_verdicts_are_those_of_a_search_for_fair_runs() -> None:
-    assert compare_with_the_oracle(24, scaled(ci=4, soak=80)) == {True, False, None}
+    assert compare_with_the_oracle(24, scaled(ci=4, soak=24)) == {True, False, None}

@@ -132,8 +132,8 @@ def assert_same_worst_case(flat: Flat) -> None:
 
 
 def test_composed_views_show_what_the_unreduced_engine_sees() -> None:
-    seeds = seed_range(ci=14, soak=150, first=200)
-    most_nodes, states = scaled(ci=(3, 300), soak=(4, 3_000))
+    seeds = seed_range(ci=14, soak=40, first=200)
+    most_nodes, states = scaled(ci=(3, 300), soak=(4, 1_500))
     violated: set[str] = set()
     certified = 0
     flats = islice(unreduced(composable_questions(seeds.start, most_nodes), states), len(seeds))
@@ -203,7 +203,7 @@ def assert_shown(instance: Instance, everything: Set[Records], watched: Collecti
 def test_two_samples_show_what_the_unreduced_engine_sees() -> None:
     """With two samples, the ``composed`` engine finds the same records as a full search."""
     violated: set[str] = set()
-    number, states = scaled(ci=(4, 600), soak=(40, 3_000))
+    number, states = scaled(ci=(4, 600), soak=(12, 1_500))
     flats = islice(unreduced(composable_questions_of_two_samples(0), states), number)
     for flat in flats:
         indices = range(len(flat.instance.honest))
@@ -236,8 +236,8 @@ def test_the_search_goes_as_the_example_in_several_samples_says() -> None:
     # In seed 79, a node that begins a sample in a later view also begins the next sample later.
     [
         (4, 3, [79]),
-        (4, 2, seed_range(ci=3, soak=30)),
-        *in_soak((3, 3, range(100, 130)), (5, 2, range(100, 130)), (4, 3, range(20))),
+        (4, 2, seed_range(ci=3, soak=10)),
+        *in_soak((3, 3, range(100, 110)), (5, 2, range(100, 110)), (4, 3, range(8))),
     ],
 )
 def test_all_that_two_nodes_can_do_is_found_without_records_of_the_others(

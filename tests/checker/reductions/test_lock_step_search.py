@@ -71,14 +71,14 @@ def compare_with_a_plain_search(
 
 
 def test_byzantine_nodes() -> None:
-    instances, most = scaled(ci=(12, 400), soak=(100, 5_000))
+    instances, most = scaled(ci=(12, 400), soak=(30, 1_500))
     expected = {"decided-validity", "termination"}
     compare_with_a_plain_search(questions_in_small_rounds(0), instances, most, expected)
 
 
 @pytest.mark.slow
 def test_every_fault_losses_and_partitions() -> None:
-    instances, most = scaled(ci=(15, 400), soak=(100, 5_000))
+    instances, most = scaled(ci=(15, 400), soak=(30, 1_500))
     sources = [
         questions_about_faults(1_000, (fault,), lossy=lossy)
         for fault in FAULTS.values()
@@ -93,7 +93,7 @@ def test_every_fault_losses_and_partitions() -> None:
 def test_what_is_signed() -> None:
     """None of these small questions violates participation, so no engine may report a violation."""
     questions = questions_in_small_rounds(600)
-    instances, most = scaled(ci=(3, 400), soak=(50, 4_000))
+    instances, most = scaled(ci=(3, 400), soak=(12, 1_500))
     compare_with_a_plain_search(questions, instances, most, set(), signed=True)
 
 

@@ -105,6 +105,7 @@ def test_a_node_that_was_away_while_members_changed_believes_the_proof(tmp_path)
     check_journals(run_lab(tmp_path, scenario))
 
 
+@pytest.mark.slow
 def test_the_old_keys_of_a_replaced_node_count_for_nothing(tmp_path):
     """Somebody starts the replaced node from an old copy of its folder.
 
@@ -149,6 +150,7 @@ def test_a_member_that_leaves_tells_the_others_first(tmp_path):
     run_lab(tmp_path, scenario)
 
 
+@pytest.mark.slow
 def test_a_node_that_knows_nobody_any_more_needs_two_files_of_another(tmp_path):
     """All other nodes got new keys while node 3 was away, so it cannot connect to them.
 
@@ -183,6 +185,7 @@ def unless_decided(take, sender, frame):
         take(sender, frame)
 
 
+@pytest.mark.slow
 def test_of_two_changes_at_once_the_first_counts(tmp_path):
     async def scenario(lab):
         changes = [NewMember(lab, 4, (0, 1, 2)).change for _ in range(2)]

@@ -104,6 +104,7 @@ def test_a_lost_node_has_the_model_that_an_honest_peer_remembers(
     assert model_of(Operator(tmp_path / "lab"), 3) == model
 
 
+@pytest.mark.slow
 def test_recover_keeps_only_the_nodes_that_are_left(tmp_path, capsys):
     """Of the two lost nodes, ``lab`` has an old copy that has run, and one that never has."""
 

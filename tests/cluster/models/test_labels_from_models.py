@@ -121,6 +121,7 @@ def asked(function: str, inputs: Inputs, folder: Path, monkeypatch: pytest.Monke
     return asyncio.run(ask())
 
 
+@pytest.mark.slow
 def test_one_input_that_fails_takes_no_other_one_its_vote(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

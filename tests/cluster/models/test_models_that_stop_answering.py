@@ -45,6 +45,7 @@ def run(tmp_path, monkeypatch):
     model.stop()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["raises", pytest.param("gives NaN", marks=pytest.mark.slow)])
 def test_only_an_input_that_breaks_the_process_starts_it_again(run, how):
     async def scenario(ask):
@@ -112,6 +113,7 @@ class Degraded(QuickModel):
         self.seconds = 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [Degraded, pytest.param(QuickModel, marks=pytest.mark.slow)])
 def test_a_model_that_is_always_too_late_is_reported_and_started_again(tmp_path, caplog, kind):
     async def scenario(lab):

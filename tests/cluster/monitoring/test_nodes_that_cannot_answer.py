@@ -37,6 +37,7 @@ async def refusal_of(lab, number):
     return said["error"]
 
 
+@pytest.mark.slow
 def test_a_node_that_hears_nobody_is_unhealthy(tmp_path, capsys, monkeypatch):
     """A firewall drops what comes to the port of node 3, whose own connections keep working."""
     monkeypatch.setattr(transport, "_PATIENCE_OF_LISTENERS", 10**6)

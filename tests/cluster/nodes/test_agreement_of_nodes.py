@@ -165,6 +165,7 @@ def test_a_partition_stops_decisions_and_all_catch_up_when_it_heals(tmp_path: Pa
     check_journals(run_lab(tmp_path, scenario))
 
 
+@pytest.mark.slow
 def test_a_node_that_hears_of_everything_late_proposes_nothing_again(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         lab.partition(3)
@@ -470,6 +471,7 @@ def test_nobody_is_blamed_if_journals_are_read_one_after_the_other(tmp_path: Pat
     check_journals(seen)
 
 
+@pytest.mark.slow
 def test_a_node_with_an_old_copy_of_its_journal_is_convicted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

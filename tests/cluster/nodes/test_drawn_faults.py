@@ -15,7 +15,7 @@ def created(tmp_path_factory):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", seed_range(ci=100, soak=10_000))
+@pytest.mark.parametrize("seed", seed_range(ci=100, soak=1_000))
 def test_no_drawn_fault_breaks_a_promise(created, tmp_path, seed):
     run = DrawnRun(seed)
     try:

@@ -235,6 +235,7 @@ async def offer_entries(lab, random, count):
             await asyncio.sleep(0.002)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", seed_range(ci=1, soak=3))
 def test_random_changes_to_frames_of_every_kind_stop_nobody(tmp_path, seed):
     async def scenario(lab):

@@ -22,6 +22,7 @@ async def answered(*certificates):
         return [(await certificate).labels for certificate in certificates]
 
 
+@pytest.mark.slow
 def test_nodes_that_come_back_to_a_backlog_answer_it(tmp_path, monkeypatch):
     """A backlog of requests is sent to a returning node in chunks.
 
@@ -92,6 +93,7 @@ def test_a_long_request_goes_over_a_slow_link_once_and_holds_up_no_other(tmp_pat
     run_lab(tmp_path, scenario)
 
 
+@pytest.mark.slow
 def test_a_node_that_missed_more_than_it_is_told_at_a_time_asks_again(tmp_path, monkeypatch):
     """A node has missed 20 decisions, and the others send it the proofs of 4 at a time."""
     proofs = CoreAndJournal.proofs
@@ -120,6 +122,7 @@ def test_a_node_that_was_away_for_long_is_told_everything(tmp_path):
     run_lab(tmp_path, scenario)
 
 
+@pytest.mark.slow
 def test_a_peer_that_is_silent_counts_as_away_until_it_is_heard_again(tmp_path, monkeypatch):
     """Node 0 soon detects that node 3 is silent.  TCP alone would need minutes to notice."""
     monkeypatch.setattr(transport, "_CHECK_EVERY", 0.2)

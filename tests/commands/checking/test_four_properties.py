@@ -6,6 +6,7 @@ import subprocess
 import sys
 
 import pytest
+from soaking import in_soak
 
 from poqi.main import main
 from poqi_core.properties import OF_THE_PAPER
@@ -42,7 +43,7 @@ def test_the_four_come_first_and_one_sample_proves_no_order(options, capsys) -> 
     [
         "-n 4 -f 1 --predictions AAAB --views 1",
         "-n 3 -f 1 --profile synchronous --network rounds",
-        "-n 4 -f 1 --profile hardened --byzantine 2",
+        *in_soak("-n 4 -f 1 --profile hardened --byzantine 2"),
     ],
 )
 def test_the_suggested_commands_give_the_missing_verdicts(options, capsys) -> None:

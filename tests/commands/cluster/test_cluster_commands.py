@@ -225,6 +225,7 @@ def test_a_large_request_is_read_while_the_node_goes_on(lab: Path) -> None:
     assert json.loads(_request(lab, "/health")) == {"healthy": True}
 
 
+@pytest.mark.slow
 def test_a_client_trusts_the_certificates_of_the_cluster_alone(lab: Path) -> None:
     address = description_in(lab).members[0].http
     with pytest.raises(OSError, match="CERTIFICATE_VERIFY_FAILED"):

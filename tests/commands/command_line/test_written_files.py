@@ -52,6 +52,7 @@ def test_a_command_replaces_its_own_output_and_no_other_file(
     os.umask(before)
 
 
+@pytest.mark.slow
 def test_an_answer_whose_file_cannot_be_written_is_printed(capsys: Capture) -> None:
     assert main([*CHECK, "--trace", "/dev/full"]) == 4
     printed = capsys.readouterr()

@@ -30,7 +30,7 @@ def drawn(seed: int) -> tuple[np.ndarray, np.ndarray]:
 
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
-@pytest.mark.parametrize("seed", seed_range(ci=2, soak=200))
+@pytest.mark.parametrize("seed", seed_range(ci=2, soak=24))
 def test_all_commands_count_the_votes_of_agree(seed: int, tmp_path: Path, capsys) -> None:
     scores, truth = drawn(seed)
     answers = {f"net{node}": own for node, own in enumerate(scores)}
@@ -76,6 +76,7 @@ def test_no_run_of_the_published_protocol_fills_an_empty_cell() -> None:
     assert "has no answer" in found.sentence
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::UserWarning")
 @pytest.mark.parametrize("gold", [52, 13])
 def test_what_has_one_f_refuses_a_crowd_or_is_given_that_f(

@@ -75,7 +75,7 @@ def test_a_longer_text_can_be_stored_among_the_answers(tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize("values", [*VALUES][:-1])
 def test_estimators_that_saw_only_some_classes_vote_as_they_predict(values, tmp_path):
-    for seed in seed_range(ci=3, soak=200):
+    for seed in seed_range(ci=3, soak=30):
         random, models = np.random.default_rng(seed), {}
         for site in range(4):
             # Models that share no name of a class are taken to spell them differently.

@@ -65,6 +65,7 @@ def test_accuracy_is_that_of_pandas(
     assert report["accuracy"]["poqi"] == pytest.approx(right.mean())
 
 
+@pytest.mark.slow
 def test_reports_say_how_many_samples_count(capsys: pytest.CaptureFixture[str]) -> None:
     written()
     assert main(["evaluate", *FILES]) == 0

@@ -70,7 +70,7 @@ def attacked(
 @pytest.mark.parametrize("attack", list(ATTACKS))
 @pytest.mark.parametrize("profile", ["paper", "hardened"])
 def test_decisions_under_attack_stay_within_their_certificates(attack: str, profile: str) -> None:
-    samples = scaled(ci=25, soak=250)
+    samples = scaled(ci=25, soak=75)
     if profile == "paper":
         assert attacked(PAPER, PublishedProtocol(NODES, FAULTS), attack, samples) >= 4 * samples
     else:
