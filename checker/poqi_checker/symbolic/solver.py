@@ -55,6 +55,9 @@ class Solver:
         self._solver.set("rlimit", work, "arith.solver", 2, "relevancy", 0)
         self._defined: set[Expr] = set()
         self._declared: set[str] = set()
+        self._withheld: list[str] = []
+        """The definitions of the remainders of which z3 so far knows only the range."""
+        self._solver.from_string("(declare-fun remainder (Int Int) Int)")
         self.assume(facts)
 
     def assume(self, fact: Bool) -> None:
@@ -77,7 +80,7 @@ class Solver:
             added = _in_groups([one for one in soft_constraints if isinstance(one, Expr)], 100)
             groups += added
             rest += self._switches([and_(*group) for group in added])
-            while (answer := checked(self._solver, first, *rest)) == z3.unsat:
+            while (answer := self._check(first, *rest)) == z3.unsat:
                 core = {one.get_id() for one in self._solver.unsat_core()}
                 blamed = [place for place, one in enumerate(rest) if one.get_id() in core]
                 if not blamed:
@@ -90,6 +93,19 @@ class Solver:
             if answer != z3.sat:
                 raise OutOfWorkError
         return Assignment(self._solver.model())
+
+    def _check(self, *assumptions: z3.BoolRef) -> z3.CheckSatResult:
+        """Ask z3, at first with any function of the right range in place of the remainder.
+
+        What is impossible then is impossible with the real remainder too.  Most proofs need no
+        more, and with the real one z3 can split unbounded integers for ever.
+        """
+        answer = checked(self._solver, *assumptions)
+        if answer != z3.unsat and self._withheld:
+            self._solver.from_string("\n".join(self._withheld))
+            self._withheld.clear()
+            answer = checked(self._solver, *assumptions)
+        return answer
 
     def _switches(self, conditions: Sequence[Bool]) -> list[z3.BoolRef]:
         """Return for each condition a variable of z3 that implies it."""
@@ -113,6 +129,10 @@ class Solver:
             body = f"({one.op} {' '.join(names)})" if names else one.op
             if one.op == "unary":
                 body = f"(+ 0 {' '.join(f'(ite {name} 1 0)' for name in names)})"
+            if one.op == "mod":
+                self._withheld.append(f"(assert (= {_name(one)} {body}))")
+                body = f"(remainder {' '.join(names)})"
+                lines.append(f"(assert (and (<= 0 {body}) (< {body} {names[1]})))")
             lines.append(f"(define-fun {_name(one)} () {sort} {body})")
         return "\n".join(lines)
 

@@ -390,6 +390,18 @@ def test_a_rule_about_progress_alone_keeps_the_proof(monkeypatch) -> None:
     assert of_steps(BALLOTS, BallotChange).actions == set()
 
 
+def backwards(config: Config, sample: int, ballot: int) -> int:
+    return -ballot % config.nodes
+
+
+@pytest.mark.slow
+def test_another_order_of_leaders_keeps_the_proof(monkeypatch) -> None:
+    """With this remainder z3 would not end, if it knew more than its range."""
+    monkeypatch.setattr(Config, "leader", backwards)
+    kind = StepKind(replace(BALLOTS, keep_early=True), True, BallotChange, Way.RETRIED)
+    assert isinstance(check(kind, WORK // 30), Proved)
+
+
 @pytest.mark.slow
 def test_a_search_of_one_sample_needs_no_locks_but_separate_samples(monkeypatch) -> None:
     config = replace(BALLOTS, readings=replace(HARDENED, lock="none"))
