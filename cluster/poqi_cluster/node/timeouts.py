@@ -30,7 +30,7 @@ _LEAST_PATIENCE, _MOST_PATIENCE, _LATEST_BALLOT = 0.3, 60.0, 8
 In the end all nodes have the same timeout, so none gives up a leader that is still collecting."""
 
 _COLLECTION = 1 / 3
-"""Fraction of the ballot timeout for which a leader with enough votes waits for the others."""
+"""Fraction of a timeout for which a leader with enough votes waits for the others."""
 
 _WAIT_FOR_INPUTS = 0.02
 """Seconds to wait for the inputs of an announced batch before fetching them from the leader, and
@@ -178,7 +178,8 @@ class Timeouts:
         state, waiting = core.state, len(self.requests) > 0
         idle_ballots = self._idle_ballots(waiting)
         where = state.sample, state.ballots.ballot
-        seconds = self.timeout(state.ballots.ballot - idle_ballots)
+        failed = state.ballots.ballot - idle_ballots
+        seconds = self.timeout(failed)
         is_in_vain = leadership.is_leader_absent or batch.is_refused or leadership.is_left_behind
         if sender.unsent or leadership.is_pausing:
             pause = self.pause.seconds * (1 if sender.unsent else 2)
@@ -195,7 +196,7 @@ class Timeouts:
             can_leave = leadership.can_leave
             leads = leadership.leader() == self.number
             if leads and can_leave and state.ballots.candidate is None:
-                yield DelayedAction(self._propose, (where, idle_ballots), _COLLECTION * seconds)
+                yield DelayedAction(self._propose, (where, idle_ballots), self._collection(failed))
             at_once = is_in_vain and can_leave and not core.checks_journal
             waits_for = where, idle_ballots, can_leave
             yield DelayedAction(self._leave_ballot, waits_for, 0 if at_once else seconds)
@@ -207,6 +208,17 @@ class Timeouts:
             yield DelayedAction(self.missed.ask, state.sample, _ASK_FOR_DECISIONS_AFTER)
         if sender.must_update or self.answers.awaited():
             yield DelayedAction(sender.announce, True, min(max(1.0, seconds), _LIST_EVERY))
+
+    def _collection(self, failed: int) -> float:
+        """Return how long a leader with enough votes waits for others, after ``failed`` ballots.
+
+        A peer with a quicker model has shorter timeouts, and doubling all of them would not let it
+        stay until the proposal.  So only the least timeout, which all nodes share, counts once slow
+        models have had their time.
+        """
+        least, first = patience(0.0, failed, 0.0), self.timeout()
+        has_waited = failed > 0 and time.monotonic() > self.batch.began + first
+        return _COLLECTION * (least if has_waited else max(least, first))
 
     def _idle_ballots(self, waiting: bool) -> int:
         """Return the number of ballots that had failed when a request was first ``waiting``.

@@ -253,7 +253,10 @@ class DrawnRun:
         if not has_stopped and node.state.prediction is not None:
             seconds = {timer.action.__name__: timer.seconds for timer in timers}
             time_out, collection = seconds.get("_leave_ballot", -1), seconds.get("_propose", 0)
-            self._expect(time_out >= 2 * collection, "duties", f"node {node.number} runs {seconds}")
+            # A leader whose peers have left its ballot could not get a quorum, and follows them.
+            is_left = time_out == 0 and node._timeouts.leadership.is_left_behind
+            is_later = time_out >= 2 * collection
+            self._expect(is_later or is_left, "duties", f"node {node.number} runs {seconds}")
 
     def _on_decision(self, node, conclude, decision):
         conclude(decision)
@@ -281,7 +284,8 @@ class DrawnRun:
     def _check_time(self, decision):
         """Check that a batch's time is within 5 s of when honest nodes were deciding it."""
         age = time.time() - (signed_time(decision.parts) or 0)
-        oldest = _WRONG_BY + self._bound * self._timeout_since(time.monotonic() - _WRONG_BY)
+        began = self._first_votes.get(decision.sample, time.monotonic())
+        oldest = _WRONG_BY + self._bound * self._timeout_since(began - _WRONG_BY)
         how = f"sample {decision.sample} is dated {-age:+.1f} s from its decision"
         self._expect(-_WRONG_BY - 0.01 <= age <= oldest, "time", how)
 

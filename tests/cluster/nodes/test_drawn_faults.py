@@ -6,7 +6,10 @@ faults.
 
 import pytest
 from drawn_clusters import DrawnRun, create_folders
-from soaking import seed_range
+from soaking import scaled, seed_range
+
+FOUND_FAULTS = scaled(ci=[255], soak=[])
+"""Seeds of soaks that have found a fault."""
 
 
 @pytest.fixture(scope="module")
@@ -15,7 +18,7 @@ def created(tmp_path_factory):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", seed_range(ci=100, soak=1_000))
+@pytest.mark.parametrize("seed", [*seed_range(ci=100, soak=1_000), *FOUND_FAULTS])
 def test_no_drawn_fault_breaks_a_promise(created, tmp_path, seed):
     run = DrawnRun(seed)
     try:
