@@ -161,6 +161,8 @@ def test_what_only_a_second_process_has_executed_is_reached(tmp_path: Path) -> N
 def test_no_run_gets_to_a_line_that_holds_calls_unreached(seed: int, tmp_path: Path) -> None:
     drawn = DrawnProtocol(seed, tmp_path)
     drawn.properties = {"never": {"nothing": lambda all: all[0].value == 3}}
+    if "liars" in drawn.settings:  # Invented words need a search, which a proof alone leaves out.
+        drawn.settings["lies"] = "whole"
     named = set()
     for engine, method in ("auto", "searches"), ("auto", "proof"), ("reduced", "searches"):
         if engine == "auto" or drawn.settings == {"network": "repeats", "capacity": 2}:
