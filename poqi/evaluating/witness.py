@@ -230,9 +230,14 @@ class Witnesses:
         if honest_run is None or names is None:
             return False
         classes = dict(names.classes)
+
+        def is_own(answer: Label, own: Label) -> bool:
+            if ABSTAINS in (answer, own):
+                return answer == own
+            return classes.get(answer) == self._class_name(own)
+
         return all(
-            (own := self._sequence.pattern(sample, ())[node]) is not None
-            and classes.get(row[node]) == self._class_name(own)
+            is_own(row[node], int(self._sequence.votes[sample, node]))
             for sample, row in zip(attack.samples, honest_run.predicted, strict=True)
             for node in trace.run.faulty
         )

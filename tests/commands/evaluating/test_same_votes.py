@@ -14,6 +14,8 @@ from poqi_core.messages.prediction import label_of
 
 CLASSES = ["cat", "dog", "fox"]
 SAMPLES = 6
+A_LIAR_HAS_NO_ANSWER = 20_261_252
+"""A seed with a witness that needs no lie, but whose liar has given no answer."""
 
 
 def drawn(seed: int) -> tuple[np.ndarray, np.ndarray]:
@@ -30,7 +32,7 @@ def drawn(seed: int) -> tuple[np.ndarray, np.ndarray]:
 
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
-@pytest.mark.parametrize("seed", seed_range(ci=2, soak=24))
+@pytest.mark.parametrize("seed", [*seed_range(ci=2, soak=24), A_LIAR_HAS_NO_ANSWER])
 def test_all_commands_count_the_votes_of_agree(seed: int, tmp_path: Path, capsys) -> None:
     scores, truth = drawn(seed)
     answers = {f"net{node}": own for node, own in enumerate(scores)}
@@ -41,6 +43,7 @@ def test_all_commands_count_the_votes_of_agree(seed: int, tmp_path: Path, capsys
     np.savez(tmp_path / "outputs.npz", **answers)
     np.save(tmp_path / "labels.npy", truth)
     where = "--outputs", str(tmp_path / "outputs.npz"), "--labels", str(tmp_path / "labels.npy")
+    where += "--schema", "scores={model}"  # So few rows can look like the best scores, in order.
     assert main(["evaluate", *where, "--profile", "hardened", "--json"]) == 0
     assert json.loads(capsys.readouterr().out)["accuracy"]["poqi"] == pytest.approx(is_right.mean())
 
