@@ -11,6 +11,7 @@ average inherits the label of the vectors, regardless of its own argmax.
 
 import math
 from collections.abc import Sequence
+from dataclasses import replace
 from random import Random
 
 import pytest
@@ -30,12 +31,10 @@ from poqi_core.node.step_outputs import Output, Send
 def abstract_message(message: Message) -> Message:
     """Return the message with labels instead of vectors."""
     match message:
-        case NodePrediction(node, prediction, view):
-            return NodePrediction(node, label_of(prediction), view)
-        case Prepare(primary, label, final, view, reward):
-            return Prepare(primary, label, label_of(final), view, reward)
-        case Commit(node, label, final, view, reward):
-            return Commit(node, label, label_of(final), view, reward)
+        case NodePrediction():
+            return replace(message, prediction=label_of(message.prediction))
+        case Prepare() | Commit():
+            return replace(message, final=label_of(message.final))
         case _:
             return message
 
