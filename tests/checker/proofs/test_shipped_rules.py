@@ -1,7 +1,9 @@
 """The digest with which a certificate skips the proof is that of rules which are proved."""
 
+import ast
 import compileall
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -164,3 +166,13 @@ def test_stale_bytecode_does_not_pass_for_its_source(mode: str, site: Path) -> N
     file.write_text(text)
     os.utime(file, ns=(second, second + 2_000))
     assert not is_shipped_in(site)
+
+
+def test_no_data_class_with_slots_has_a_method_that_an_early_python_would_replace() -> None:
+    """Python 3.11.2, as in Debian 12, would then have other rules, and misread old pickles."""
+    for file in Path(poqi_core.__path__[0]).rglob("*.py"):
+        for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
+            if isinstance(node, ast.ClassDef):
+                has_slots = any("slots=True" in ast.unparse(one) for one in node.decorator_list)
+                has_method = re.search("__[gs]etstate__", ast.unparse(node))
+                assert not (has_slots and has_method), f"{node.name} needs poqi_core.pickles"

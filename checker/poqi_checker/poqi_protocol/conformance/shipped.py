@@ -24,7 +24,7 @@ from poqi_core.protocols.running_timers import round_end
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 from poqi_core.step import step
 
-DIGEST = "b4c74dc0f50795c9d870921c507b5f08cc17d9bccaeb66f8cc36f3b909b81ee3"
+DIGEST = "b7308015f95957a9b8d7a6f6031969416805df5fff1cfc8f4203396ba2449047"
 """The digest of the shipped rules."""
 
 PROVED_READINGS = HARDENED, replace(HARDENED, outcome="vote"), SYNCHRONOUS
