@@ -91,6 +91,8 @@ def _model_column(schema: Schema, table: Table, *, is_alone: bool) -> str | None
     """Return the column that names the models, among those that ``schema`` leaves unused."""
     selected = select([schema._replace(name="one")], [table])
     whole = selected.models[0]
+    if whole.fault or not whole.rows:
+        return None
     keys = _cells_of_keys(whole, key_columns(table, selected.columns))
     counts = {name: len(one.used) for name, one in keys.items()}
     repeating = [name for name, count in counts.items() if 1 < count < whole.rows]
