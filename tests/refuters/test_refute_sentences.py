@@ -143,10 +143,13 @@ def test_no_guarantee_depends_on_the_order_of_classes_or_models(
     for random in trials(2):
         votes, truth = honest_votes(random, nodes, random.integers(10, 20))
         scores = as_scores(random, votes)
-        for own in scores.values():  # A model's best two classes can have the same score.
-            own[-1] = random.permutation([0.5, 0.5, 0, 0])
         shuffled = {name: scores[name] for name in some_of(random, scores, len(scores))}
         classes = some_of(random, CLASSES, len(CLASSES))
+        # Two best scores are a vote for the earlier class, so these two keep their order.
+        tied = sorted(classes[:2], key=CLASSES.index)
+        classes[:2] = tied
+        for model in some_of(random, scores, nodes // 2):
+            scores[model][-1] = [0.5 * (name in tied) for name in CLASSES]
         assert figures(scores, truth, [*CLASSES]) == figures(shuffled, truth, classes)
 
 

@@ -20,6 +20,7 @@ from lies import (
 
 import poqi
 from poqi.main import main
+from poqi_runner.guessing.layout import LayoutError
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 
@@ -90,14 +91,30 @@ def test_scores_by_model(trials) -> None:
         before = poqi.agree(scores, **rules)
         liars = liars_of(random, before)
         rivals = strongest_rivals(votes, liars, [*map(name_of, before.answers)])
-        with catch_warnings(record=True, action="always") as warned:
-            after = poqi.agree(scores | {name: anything(random, rivals) for name in liars}, **rules)
+        lies = {name: anything(random, rivals) for name in liars}
+        try:
+            with catch_warnings(record=True, action="always") as warned:
+                after = poqi.agree(scores | lies, **rules)
+        except LayoutError:
+            assert 3 * len(liars) >= len(votes), "only more than f liars can bring about a question"
+            continue
         if after.classes and not before.classes:
             # Where most models name no classes, the others may, and a warning says so.
             assert any(name in str(warning.message) for warning in warned for name in liars)
             after = replace(after, classes=())
         assert_withstood(before, after, liars)
         assert_honest(votes, after, liars, name_of)
+
+
+SPELLED_ALIKE = {
+    "OSLO": "Oslo",
+    "rome": "Rome",
+    "12.0": "12",
+    "1,200": "1200",
+    "1/2": "0.5",
+    "b": "B",
+}
+"""A liar that gives the answer of a single honest model may choose how it is spelled."""
 
 
 def test_texts_by_model(trials) -> None:
@@ -132,7 +149,7 @@ def test_texts_by_model(trials) -> None:
             )
         after = poqi.agree(texts, kind="texts", **rules)
         assert_withstood(before, after, liars)
-        assert_honest(stated, after, liars)
+        assert_honest(stated, after, liars, lambda text: SPELLED_ALIKE.get(text, text))
 
 
 def rows_of(votes: dict) -> list[tuple]:
