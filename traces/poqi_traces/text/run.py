@@ -48,10 +48,8 @@ def headline(trace: Trace) -> str:
     if "loop" in trace.unknown_settings:
         loop = f"the steps {trace.unknown_settings['loop']} to {trace.steps} repeat forever"
         return f"{trace.breach.property} is violated: {loop}"
-    if steps_of_loop(trace.run):
-        return (
-            f"{trace.breach.property} is violated after {steps}, of which the last repeat forever"
-        )
+    if repeated := steps_of_loop(trace.run):
+        return f"{trace.breach.property} is violated after {steps}; {len(repeated)} repeat forever"
     return f"{trace.breach.property} is violated after {steps}"
 
 
