@@ -98,7 +98,7 @@ class Solver:
         """Ask z3, at first with any function of the right range in place of the remainder.
 
         What is impossible then is impossible with the real remainder too.  Most proofs need no
-        more, and with the real one z3 can split unbounded integers for ever.
+        more, and with the real one z3 can split unbounded integers forever.
         """
         answer = checked(self._solver, *assumptions)
         if answer != z3.unsat and self._withheld:
@@ -138,7 +138,7 @@ class Solver:
 
 
 class Assignment:
-    """A value for every term."""
+    """A value forevery term."""
 
     def __init__(self, model: z3.ModelRef) -> None:
         self._model = model
