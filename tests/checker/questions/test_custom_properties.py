@@ -82,7 +82,8 @@ def test_random_properties_get_the_verdict_of_the_full_search() -> None:
     verdicts = Counter[str]()
     for seed in seeds:
         question = random_question(Random(seed))
-        (found,) = answer(question).results
+        # Without this work for a shortest run, a longer random run may come first.
+        (found,) = answer(question, Limits(shortest_work=10**10)).results
         (full,) = answer(replace(question, engine="full")).results
         assert (found.verdict, found.steps) == (full.verdict, full.steps), seed
         verdicts[found.verdict.value] += 1
