@@ -138,7 +138,7 @@ class Solver:
 
 
 class Assignment:
-    """A value forevery term."""
+    """A value for every term."""
 
     def __init__(self, model: z3.ModelRef) -> None:
         self._model = model
