@@ -5,6 +5,7 @@ Each row changes one reading of a profile, and says which answers of the checker
 
 import re
 from collections.abc import Iterator, Mapping
+from functools import cache
 from typing import NamedTuple
 
 import pytest
@@ -69,6 +70,7 @@ def questions(column: str, readings: Readings, views: int) -> Iterator[Question]
         )
 
 
+@cache  # All findings of a profile are compared with the same answers.
 def answers(column: str, readings: Readings, views: int) -> Answers:
     """Return the checker's answer for each property, over all patterns in ``PATTERNS[column]``."""
     fewest: dict[str, int] = {}
