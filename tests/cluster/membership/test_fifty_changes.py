@@ -103,8 +103,9 @@ class Cloud:
                 self.start(self.change("replace", number))
                 self.until_all_are_up()
         elif kind == "add":
-            self.start(self.change("add"))
-            self.until_all_are_up()
+            with self._all_are_up:  # Until the new node runs, it is the one that is down.
+                self.start(self.change("add"))
+                self.until_all_are_up()
         else:
             path = self.path_of(int(number))
             self.change(kind, path.name)
