@@ -12,6 +12,8 @@ import pytest
 from edited_functions import run_source
 from soaking import seed_range
 
+from poqi_checker.budget import ExhaustedError
+from poqi_checker.symbolic import terms
 from poqi_checker.symbolic.executor import Executor
 from poqi_checker.symbolic.solver import Solver
 from poqi_checker.symbolic.terms import and_, eq, forget_terms, fresh, not_, or_, term
@@ -89,6 +91,10 @@ def compare(function, inputs) -> Counter:
         assert solver.model(and_(given, is_real)), f"{real} is not allowed for {values}"
         seen["loose" if solver.model(and_(given, not_(is_real))) else "exact"] += 1
     return seen
+
+
+STOP_GROWING = "if len(items) > 20 or len(alias) > 20: break"
+"""Line that ends a loop that would append to its own list forever."""
 
 
 class Programs:
@@ -170,7 +176,8 @@ class Programs:
             elif kind == "if":
                 lines += self.fill(["if $b:"], 2), inner(), "else:", inner()
             elif kind == "for":
-                lines += self.fill(["for c in $s:"], 2), inner(True), "else:", inner()
+                lines += self.fill(["for c in $s:"], 2), f"    {STOP_GROWING}", inner(True)
+                lines += "else:", inner()
             elif kind == "while":
                 lines += f"n{depth} = 0", self.fill([f"while n{depth} < 3 and $b:"], 1)
                 lines += f"    n{depth} += 1", inner(True)
@@ -186,7 +193,16 @@ class Programs:
         return f"{start}items = alias = [c, a]\n{self.block(2)}{end}"
 
 
-def test_random_programs_do_what_they_do_in_cpython() -> None:
+def limited_term(*args, **named):
+    """Give up a program whose nested loops multiply its lists: z3 would take minutes for it."""
+    made = term(*args, **named)
+    if made.serial > 20_000:
+        raise ExhaustedError("the formula is too large")
+    return made
+
+
+def test_random_programs_do_what_they_do_in_cpython(monkeypatch) -> None:
+    monkeypatch.setattr(terms, "term", limited_term)
     seen = Counter()
     for seed in seed_range(ci=40, soak=1_200):
         random = Random(seed)
@@ -194,9 +210,11 @@ def test_random_programs_do_what_they_do_in_cpython() -> None:
         inputs = [[random.randint(-2, 3) for _ in range(3)] for _ in range(4)]
         try:
             seen += compare(program(source), inputs)
+        except ExhaustedError:
+            seen["too large"] += len(inputs)
         except AssertionError as error:
             raise AssertionError(f"seed {seed}: {error}\n{source}") from error
-    assert seen["exact"] > 4 * (seen["refused"] + seen["loose"]), seen
+    assert seen["exact"] > 4 * (seen["refused"] + seen["loose"] + seen["too large"]), seen
     assert seen["raises"]
 
 
