@@ -242,7 +242,13 @@ def warnings_about(question: Question, *, named: bool) -> Iterator[str]:
             "check it, add --network partially-synchronous"
         )
     elif not checks_termination and not named:
-        yield "termination is left out; to check it, use --network partially-synchronous"
+        if question.losses or question.partition:
+            yield (
+                "termination is left out; the network partially-synchronous checks it, but takes "
+                "neither --losses nor --partition"
+            )
+        else:
+            yield "termination is left out; to check it, use --network partially-synchronous"
 
 
 def other_options(

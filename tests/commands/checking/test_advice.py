@@ -43,8 +43,12 @@ PROTOCOLS = (
 )
 
 
-def test_the_advice_without_faults(capsys) -> None:
-    assert refused_advice("-n 4 -f 1 --profile hardened --fault none", capsys) == []
+@pytest.mark.parametrize(
+    "options",
+    ["--fault none", "--network lossy --losses 1", "--network lossy --partition 0,1/2,3"],
+)
+def test_the_advice_about_termination(options, capsys) -> None:
+    assert refused_advice(f"-n 4 -f 1 --profile hardened {options}", capsys) == []
 
 
 @pytest.mark.parametrize(
