@@ -27,8 +27,8 @@ PUBLISHED = REGISTER[: [entry.name for entry in REGISTER].index("agree_on")]
 
 NUMBERS = {"collect": ("1",), "conflict_after": ("2",)}
 
-MOST_STATES = 500_000
-"""The state budget for a question, beyond which the verdict is ``undetermined``."""
+LIMITS = Limits(states=500_000, shortest_work=10**10)
+"""The states beyond which a verdict is ``undetermined``, and enough work for shortest runs."""
 
 VIEWS = {"paper": 2, "literal": 1}
 """The number of views to explore in an asynchronous network, for each profile."""
@@ -76,8 +76,9 @@ def answers(column: str, readings: Readings, views: int) -> Answers:
     fewest: dict[str, int] = {}
     said: dict[str, str] = {}
     for question in questions(column, readings, views):
-        for result in answer(question, Limits(states=MOST_STATES, workers=1)).results:
+        for result in answer(question, LIMITS).results:
             if result.steps is not None:  # Of several violations, the shortest counts.
+                assert result.shortest, (result.name, question.predictions)
                 fewest[result.name] = min(result.steps, fewest.get(result.name, result.steps))
             if result.verdict.value != "holds" or result.name not in said:
                 said[result.name] = result.verdict.value
