@@ -86,6 +86,7 @@ class Request:
         backs_off: True while this node waits before it proposes the request again.
         needs_no_model: True if the node votes without its model, as on membership changes.
         is_repeated: True once the request has stayed without labels, or if a peer has revived it.
+        is_revived: True if the request had stopped waiting, and waits again only for a peer's sake.
     """
 
     frame: bytes
@@ -102,6 +103,7 @@ class Request:
     backs_off: bool = False
     needs_no_model: bool = False
     is_repeated: bool = False
+    is_revived: bool = False
 
     @property
     def client_id(self) -> ClientId:

@@ -216,6 +216,8 @@ def decide_again(requests: RequestPool, name: bytes, inputs: int, *, answered: b
 
 
 def _may_try(request: Request, model_queue: ModelQueue, answered: bool) -> bool:
+    if request.is_revived:  # With new retries, this node would revive it at the peer in turn.
+        return False
     if request.labels is None:
         return True
     if request.in_parts:

@@ -64,7 +64,8 @@ class KeptForOthers:
         if not isinstance(kept, bytes):
             return kept
         source, client, frame = msgpack.decode(kept, type=tuple[int, str, bytes])
-        return Request(frame, read_inputs(inputs_frame(frame)), source, client, is_repeated=True)
+        inputs = read_inputs(inputs_frame(frame))
+        return Request(frame, inputs, source, client, is_repeated=True, is_revived=True)
 
     def _add(self, key: bytes | int) -> None:
         """Account for a new entry, and evict the oldest entries while over the memory limit."""
@@ -171,7 +172,7 @@ class RequestPool:
 
     def _share(self, known: Request, again: Request) -> None:
         """Let a request that has come ``again`` fare no worse than if it had come only that way."""
-        queue = self.model_queue
+        queue, known.is_revived = self.model_queue, False
         if again.source != known.source:
             known.wanted_by.add(again.source)
         if queue.is_slow(known) and not queue.is_slow(again):

@@ -36,6 +36,9 @@ _WRONG_BY = 5.0
 _PICTURE = 70_000
 """Bytes of an input above 64 KiB."""
 
+_MOST_DECISIONS = 2_000
+"""Number of decisions at which a run is given up, since the nodes would never come to rest."""
+
 _STEPS = {4: 20, 7: 10}
 """Number of nodes -> number of clients in a run."""
 
@@ -260,6 +263,7 @@ class DrawnRun:
 
     def _on_decision(self, node, conclude, decision):
         conclude(decision)
+        assert len(self._decisions) < _MOST_DECISIONS, "the nodes go on deciding"
         others = self._decisions[decision.sample]
         if not others:
             self._tell(f"sample {decision.sample} is decided in ballot {decision.proof.ballot}")

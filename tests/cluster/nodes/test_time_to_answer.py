@@ -482,3 +482,22 @@ def test_honest_peers_are_heard_again_in_each_ballot(tmp_path, monkeypatch):
         assert max(node.counts.ballots for node in lab.nodes.values()) > 3
 
     run_simulated(tmp_path, scenario)
+
+
+@pytest.mark.parametrize("late", [0.15, 0.35, 0.45])
+def test_retries_end_although_the_nodes_count_them_differently(tmp_path, late):
+    """A node whose model misses a decision has more retries left than its peers."""
+
+    async def scenario(lab):
+        for model in lab.models:
+            model.answer = "it cannot read this input"
+        lab.models[3].seconds = late
+        asked = lab.nodes[0].classify(new_input(1))
+        await asyncio.sleep(0.05)
+        lab.models[3].seconds = 0
+        for _ in range(300):
+            await asyncio.sleep(0.1)
+            assert lab.nodes[0].counts.decisions < 12
+        assert asked.result().labels == (None,)
+
+    run_simulated(tmp_path, scenario)
