@@ -36,8 +36,8 @@ _WRONG_BY = 5.0
 _PICTURE = 70_000
 """Bytes of an input above 64 KiB."""
 
-_MOST_DECISIONS = 2_000
-"""Number of decisions at which a run is given up, since the nodes would never come to rest."""
+_MOST_DECISIONS = 1_000
+"""Number of decisions from which the nodes count as deciding without end."""
 
 _STEPS = {4: 20, 7: 10}
 """Number of nodes -> number of clients in a run."""
@@ -241,6 +241,8 @@ class DrawnRun:
         self._expect(is_right, "label", f"{certificate.labels} from {what}")
 
     def _on_frame(self, sender, peer, data):
+        if "rest" in self.broken:  # Without frames the run comes to an end.
+            return []
         if sender in self._members:
             return self._members[sender].tamper(peer, data)
         state = self._lab.services[sender].node.state
@@ -263,7 +265,7 @@ class DrawnRun:
 
     def _on_decision(self, node, conclude, decision):
         conclude(decision)
-        assert len(self._decisions) < _MOST_DECISIONS, "the nodes go on deciding"
+        self._expect(len(self._decisions) < _MOST_DECISIONS, "rest", "the nodes go on deciding")
         others = self._decisions[decision.sample]
         if not others:
             self._tell(f"sample {decision.sample} is decided in ballot {decision.proof.ballot}")
