@@ -501,3 +501,26 @@ def test_retries_end_although_the_nodes_count_them_differently(tmp_path, late):
         assert asked.result().labels == (None,)
 
     run_simulated(tmp_path, scenario)
+
+
+def test_a_client_gets_its_retries_for_a_request_that_a_peer_has_revived(tmp_path):
+    async def scenario(lab):
+        shown = new_input(1)
+        for model in lab.models:
+            model.answer = "it is out of memory"
+        assert (await lab.nodes[0].classify(shown)).labels == (None,)
+        await asyncio.sleep(10)
+        decisions = lab.nodes[0].counts.decisions
+        for model in lab.models:
+            model.seconds = 0.05
+        listed = wire.AwaitedFrame((request_of(shown)[0],), (), lab.nodes[0].state.sample)
+        for peer in HONEST:
+            lab.network.send(3, peer, packed(listed))
+        await asyncio.sleep(0.01)
+        asked = lab.nodes[0].classify(shown)
+        await lab.until(lambda: lab.nodes[0].counts.decisions > decisions)
+        for model in lab.models:
+            model.answer = None
+        assert (await asyncio.wait_for(asked, 10)).labels == (1,)
+
+    run_simulated(tmp_path, scenario)
