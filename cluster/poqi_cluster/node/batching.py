@@ -35,7 +35,7 @@ _Check: TypeAlias = Callable[[tuple[BatchPart, ...]], bool]
 
 _MOST_OFFERS = 2
 """Number of batches that a node takes from the leader in one ballot.  An honest leader announces a
-second one if it cannot vote on its first."""
+second one if it cannot vote on its first, or if the first has grown old before the ballot began."""
 
 
 @dataclass
@@ -63,7 +63,7 @@ class _Offer:
         is_on_time: True if its time was right when the node had both it and its inputs.
         has_inputs: True once the node has had all of its inputs.
         is_open: True while the node waits for its inputs or their labels.
-        is_refused: True if the node will not vote on it.
+        is_refused: True if the node will not vote on it, and expects no other.
     """
 
     ballot: int = -1
@@ -97,6 +97,10 @@ class CurrentBatch:
         """
         self._core, self._requests, self._is_misnamed = core, requests, is_misnamed
         self.announced: dict[int, BatchFrame] = {}
+        self._came_on_time: dict[int, bool] = {}
+        """Peer -> whether the time of its latest batch was right when the announcement arrived."""
+        self._renewed_at: object = None
+        """The stage of a ballot in which :meth:`renew` was last called."""
         self.end()
 
     def resume(self) -> None:
@@ -142,6 +146,10 @@ class CurrentBatch:
         """Whether the node does not vote on the batch of this ballot's leader."""
         return self._offer.is_refused and self._offer.ballot == self._core.state.ballots.ballot
 
+    def note_announcement(self, peer: int, frame: BatchFrame, *, is_on_time: bool) -> None:
+        """Keep the batch that a ``peer`` has announced, until this node is in that ballot."""
+        self.announced[peer], self._came_on_time[peer] = frame, is_on_time
+
     def follow(self, leader: int, is_on_time: _Check, names_model: _Check) -> None:
         """Adopt the batch of this ballot's ``leader``, once this node's model has answered it.
 
@@ -167,7 +175,9 @@ class CurrentBatch:
         is_right = offer.is_on_time and (may_omit_model or names_model(offer.parts))
         is_wrong = not is_right and offer.parts != self.parts
         if is_wrong or self._requests.has_wrong_size(offer.parts):
-            offer.is_open, offer.is_refused = False, True
+            # A leader that entered its ballot long before this node is about to renew the time.
+            has_aged = offer.ballot > 0 and self._came_on_time[leader] and not offer.is_on_time
+            offer.is_open, offer.is_refused = False, not has_aged
         elif self._labels(offer.parts) is None:
             self.lacking = self.lacks(offer.parts)
         else:
@@ -177,11 +187,15 @@ class CurrentBatch:
     def renew(self, completed: Callable[[tuple[BatchPart, ...]], tuple[BatchPart, ...]]) -> None:
         """Give the batch the present time and models, as a leader.
 
-        That is due in a later ballot, and if the node's model has changed since it chose the batch.
+        That is due when the node enters a later ballot, and again when a quorum has entered it.
+        It is also due if the node's model has changed since it chose the batch.
         """
+        self._enter_ballot()
         state, self.lacking = self._core.state, []
         log = state.ballots
-        is_later = self._enter_ballot() and log.ballot > 0
+        stage = state.sample, log.ballot, has_begun(self._core.config, log)
+        is_later = log.ballot > 0 and stage != self._renewed_at
+        self._renewed_at = stage
         is_changed = not self.has_voted and self._is_misnamed(state.sample, self.parts)
         if log.candidate is None and (is_later or is_changed):
             self.begin(completed(self.parts))

@@ -537,7 +537,7 @@ class ClusterNode:
         match frame:
             case BatchFrame(_, parts):
                 batch_digest(parts)
-                self._batch.announced[sender] = frame
+                self._batch.note_announcement(sender, frame, is_on_time=self._is_on_time(parts))
                 self._wake()
             case InputsFrame():
                 self._store_inputs(sender, data)

@@ -524,3 +524,20 @@ def test_a_client_gets_its_retries_for_a_request_that_a_peer_has_revived(tmp_pat
         assert (await asyncio.wait_for(asked, 10)).labels == (1,)
 
     run_simulated(tmp_path, scenario)
+
+
+def test_a_leader_that_enters_its_ballot_long_before_its_peers_is_followed(tmp_path):
+    """Node 3 gives only node 0 a request, and is silent; the time of node 0's batch grows old."""
+
+    async def scenario(lab):
+        await with_models(lab, *[2] * 4)
+        await until_turn_of(lab, 3)
+        FaultyPeer(lab, KINDS)
+        errors = signed_times(lab.nodes[1])
+        await asyncio.sleep(0.1)
+        lab.network.send(3, 0, request_of(new_input(1))[1])
+        await asyncio.sleep(5 * timeout(2))
+        assert max(lab.nodes[number].counts.ballots for number in HONEST) == 1
+        assert max(errors) < TOLERANCE
+
+    run_simulated(tmp_path, scenario)
