@@ -1,9 +1,11 @@
 """Find the members whose turns as leader take too long, and who else could be the cause.
 
-A faulty peer can make the turn of an honest leader long in three ways:
+A faulty peer can make the turn of an honest leader long in four ways:
 
 - It keeps its requests from the leader, so that only the others wait.  So a delay counts against
   the leader alone only while the leader must have known a request.
+- It keeps a batch from this node, whose requests then wait only here.  So their sources are no more
+  suspect than other peers, for as long as the leader may have cached the answers.
 - It makes another node leave the ballot.  So a turn ends when the first node leaves.
 - It keeps the leader's model busy, or makes votes late.  Only the leader sees this, and says who
   holds it up.  Nobody can check that, so both may be at fault.
@@ -18,6 +20,7 @@ from typing import NamedTuple
 from poqi_cluster.decision import DecidedBatch
 from poqi_cluster.node.batching import CurrentBatch, Leadership
 from poqi_cluster.node.replica import CoreAndJournal
+from poqi_cluster.node.replies import MOST_REMEMBERED
 from poqi_cluster.node.requests import RequestPool
 
 _TURNS_TO_JUDGE = 2
@@ -83,6 +86,8 @@ class LeaderTurns:
         self._turns = defaultdict[int, deque[SlowTurn]](lambda: deque(maxlen=_TURNS_TO_JUDGE))
         self._turn = _Turn()
         self._long = 0.0
+        self._since_unknown = MOST_REMEMBERED
+        """Number of decisions since the latest one whose requests this node did not know."""
 
     def note_progress(self, awaited: Collection[bytes]) -> None:
         """Note how far the turn has come; this node's clients wait for the ``awaited`` requests."""
@@ -126,6 +131,7 @@ class LeaderTurns:
         if self._turn.waiting_since:
             earlier.append(judged)
         self._turn = _Turn()
+        self._since_unknown = self._since_unknown + 1 if decision.parts else 0
 
     def _judged(self, leader: int) -> SlowTurn:
         """Return the delay in the turn that has just ended, and who could have caused it."""
@@ -133,8 +139,9 @@ class LeaderTurns:
         excused = turn.excused + turn.seconds_since(turn.excused_since)
         unexplained = turn.seconds_since(turn.known_since) - model - excused
         peers = self._peers_beside(leader)
-        # What the leader has passed on may have come from any peer.
-        others = peers if leader in turn.sources else peers & (turn.sources | turn.blamed)
+        is_passed_on = leader in turn.sources  # Such a request may have come from any peer.
+        may_be_decided = self._since_unknown < MOST_REMEMBERED and peers & turn.sources
+        others = peers if is_passed_on or may_be_decided else peers & (turn.sources | turn.blamed)
         if unexplained > self._long or not others:
             return SlowTurn(unexplained)
         return SlowTurn(turn.seconds_since(turn.waiting_since) - model, others)

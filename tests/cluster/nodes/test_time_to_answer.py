@@ -20,7 +20,7 @@ from msgspec import json
 from simulated_cluster import run_simulated
 
 from poqi_cluster.history.clock import TOLERANCE
-from poqi_cluster.history.entry import signed_time
+from poqi_cluster.history.entry import signed_time, with_time
 from poqi_cluster.inputs import request_of
 from poqi_cluster.network import wire
 from poqi_cluster.network.wire import packed, unpacked
@@ -225,6 +225,28 @@ def test_a_leader_from_which_a_peer_keeps_requests_is_not_named_alone(tmp_path, 
             told = problems_of(lab.nodes[number])["leader"]
             assert "when node 0 leads; either it is at fault, or node 3 holds" in told
             assert "replace" not in told
+
+    run_simulated(tmp_path, scenario)
+
+
+def test_a_node_that_has_missed_a_batch_does_not_single_out_the_source_of_its_request(tmp_path):
+    """Node 3 shows node 1 another batch, so the request of node 2 goes on waiting there."""
+
+    def tamper(sender, peer, data):
+        frame = unpacked(data)
+        if (sender, peer) == (3, 1) and isinstance(frame, wire.BatchFrame):
+            return [packed(wire.BatchFrame(frame.sample, with_time(frame.parts, time.time() + 1)))]
+        return [data]
+
+    async def scenario(lab):
+        await with_models(lab, *[0.01] * 4)
+        lab.network.tamper = tamper
+        for _ in range(2):
+            await until_turn_of(lab, 3)
+            await seconds_to_answer(lab, 1, at=2)
+            await asyncio.sleep(5)
+        told = problems_of(lab.nodes[1])["leader"]
+        assert "when node 0 leads; either it is at fault, or node 2 or node 3 holds" in told
 
     run_simulated(tmp_path, scenario)
 
