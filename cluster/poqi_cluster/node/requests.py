@@ -293,6 +293,11 @@ class RequestPool:
         """Return the numbers of the nodes from which the waiting requests came."""
         return {request.source for request in self._waiting.values()}
 
+    @property
+    def has_repeated(self) -> bool:
+        """Whether a waiting request has been revived, or has stayed without labels."""
+        return any(request.is_repeated for request in self._waiting.values())
+
     def labels(self, parts: Sequence[BatchPart]) -> Labels | None:
         """Return the model's labels for a batch; None while it has not answered all requests.
 

@@ -4,8 +4,8 @@ A faulty peer can make the turn of an honest leader long in four ways:
 
 - It keeps its requests from the leader, so that only the others wait.  So a delay counts against
   the leader alone only while the leader must have known a request.
-- It keeps a batch from this node, whose requests then wait only here.  So their sources are no more
-  suspect than other peers, for as long as the leader may have cached the answers.
+- It makes a decided request wait only at this node: it revives the request, or has kept its batch
+  from this node.  Then the request's source is no more suspect than any other peer.
 - It makes another node leave the ballot.  So a turn ends when the first node leaves.
 - It keeps the leader's model busy, or makes votes late.  Only the leader sees this, and says who
   holds it up.  Nobody can check that, so both may be at fault.
@@ -54,6 +54,7 @@ class _Turn:
             one, or the leader has announced one.
         ended: when the leader proposed, or another node left the ballot.
         sources: the nodes from which the waiting requests came.
+        has_repeated: True if one of these requests had been revived, or had stayed without labels.
         blamed: the peers that the leader has said to hold it up.
         excused: for how many seconds it has said so, not counting those from ``excused_since`` on.
     """
@@ -62,6 +63,7 @@ class _Turn:
     known_since: float | None = None
     ended: float | None = None
     sources: set[int] = field(default_factory=set)
+    has_repeated: bool = False
     blamed: set[int] = field(default_factory=set)
     excused: float = 0.0
     excused_since: float | None = None
@@ -98,6 +100,7 @@ class LeaderTurns:
         is_known = self._batch.is_announced or any(name in self._requests for name in awaited)
         turn.known_since = (turn.known_since or now) if is_known and turn.waiting_since else None
         turn.sources |= self._requests.all_sources()
+        turn.has_repeated |= self._requests.has_repeated
         has_left = self._leadership.peers_ahead() - {self._leadership.leader()}
         if log.ballot or log.candidate is not None or has_left:
             turn.ended = now
@@ -140,8 +143,9 @@ class LeaderTurns:
         unexplained = turn.seconds_since(turn.known_since) - model - excused
         peers = self._peers_beside(leader)
         is_passed_on = leader in turn.sources  # Such a request may have come from any peer.
-        may_be_decided = self._since_unknown < MOST_REMEMBERED and peers & turn.sources
-        others = peers if is_passed_on or may_be_decided else peers & (turn.sources | turn.blamed)
+        leader_may_have_answer = turn.has_repeated or self._since_unknown < MOST_REMEMBERED
+        is_unclear = is_passed_on or (leader_may_have_answer and peers & turn.sources)
+        others = peers if is_unclear else peers & (turn.sources | turn.blamed)
         if unexplained > self._long or not others:
             return SlowTurn(unexplained)
         return SlowTurn(turn.seconds_since(turn.waiting_since) - model, others)
@@ -164,8 +168,12 @@ class LeaderTurns:
         }
 
     def _others(self, turns: Collection[SlowTurn]) -> frozenset[int]:
-        """Return the other members that could have caused all of these ``turns``, f together."""
+        """Return the other members that could have caused all of these ``turns``, f together.
+
+        The leader is alone to blame only for a turn that no peer can explain.
+        """
         each = [turn.others for turn in turns]
-        if self._core.config.faults > 1 and all(each):
-            return frozenset.union(*each)
-        return frozenset.intersection(*each)
+        if not all(each):
+            return frozenset()
+        common = frozenset.intersection(*each)
+        return common if common and self._core.config.faults == 1 else frozenset.union(*each)

@@ -8,7 +8,7 @@ import pytest
 from drawn_clusters import DrawnRun, create_folders
 from soaking import scaled, seed_range
 
-FOUND_FAULTS = scaled(ci=[255, 4819, 6609, 20261234], soak=[])
+FOUND_FAULTS = scaled(ci=[255, 4819, 6609, 9560, 20261234], soak=[])
 """Seeds of soaks that have found a fault."""
 
 

@@ -251,6 +251,27 @@ def test_a_node_that_has_missed_a_batch_does_not_single_out_the_source_of_its_re
     run_simulated(tmp_path, scenario)
 
 
+@pytest.mark.parametrize("sources", [(2, 2), (2, 3)])
+def test_a_request_that_a_peer_revives_is_no_evidence_against_its_source(tmp_path, sources):
+    """As leader, node 3 names an old request to node 1, where it then waits in node 0's turn."""
+
+    async def scenario(lab):
+        await with_models(lab, *[0.01] * 4)
+        for source in sources:
+            await until_turn_of(lab, 2)
+            old = new_input(1)
+            await seconds_to_answer(lab, 1, at=source, shown=old)
+            await lab.caught_up()
+            parts = with_time((wire.BatchPart(request_of(old)[0], 1),), time.time())
+            lab.network.send(3, 1, packed(wire.BatchFrame(lab.nodes[1].state.sample, parts)))
+            await seconds_to_answer(lab, 1, at=3)
+            await asyncio.sleep(5)
+        told = problems_of(lab.nodes[1])["leader"]
+        assert "when node 0 leads; either it is at fault, or node 2 or node 3 holds" in told
+
+    run_simulated(tmp_path, scenario)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("busy", [0, 2])
 def test_a_leader_is_not_named_alone_if_a_peer_secretly_keeps_a_model_busy(tmp_path, busy):
