@@ -116,7 +116,11 @@ def test_mutated_files(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> No
     ("place", "value", "complaint"),
     [
         ("#meta/poqi/schema", 1, "it has format 1, which no release wrote; record"),
-        ("#meta/poqi/schema", 9, f"it has format 9, and PoQI {__version__} knows formats up to 6"),
+        (
+            "#meta/poqi/schema",
+            9,
+            f"it has format 9, and PoQI {__version__} knows formats up to 6; a newer",
+        ),
         ("#meta/poqi/violated", "agreement", "violated: expected a list of at most one item, fou"),
         ("#meta/poqi/nodes", 10**9, "#meta.poqi.nodes: expected at most 1000, found 1000000000"),
         ("#meta/poqi/nodes", 5, "#meta.poqi.predictions: there must be a pattern for each sample"),
