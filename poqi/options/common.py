@@ -102,6 +102,11 @@ def add_tolerance_option(parser: argparse.ArgumentParser) -> None:
     )
 
 
+def add_verbose_option(parser: argparse._ActionsContainer, adds: str) -> None:
+    """Declare ``--verbose``; ``adds`` says what the command then prints beside its answer."""
+    parser.add_argument("-v", "--verbose", action="store_true", help=f"also print {adds}")
+
+
 def whole_number_from(least: int) -> Callable[[str], int]:
     """Return an argparse type that accepts integers of at least ``least``."""
 

@@ -50,7 +50,7 @@ def test_every_method_has_a_row_and_the_last_lines_are_the_scope_and_a_witness(
     assert rows["PoQI, paper"][3] == "100.00", "a silent primary blocks everybody"
     assert rows["PoQI, hardened"][2:4] == ["0.00", "0.00"], "agrees, and ends"
     assert rows["majority voting"][0] == "33.33", "a tie of two against two counts as lost"
-    assert shown.out.splitlines()[-8:-3] == [
+    assert shown.out.splitlines()[-9:-4] == [
         "Scope",
         "  protocol    N=4 nodes, with quorums for f=1",
         "  faults      any 1 of them faulty (4 choices)",
@@ -102,6 +102,20 @@ def test_what_cannot_be_certified_is_undetermined(
     out = capsys.readouterr().out
     assert "PoQI, hardened           undetermined: " in out
     assert "majority voting" in out
+
+
+@pytest.mark.slow
+def test_verbose_adds_single_choices_of_liars_and_changes_no_other_line(data: Path, capsys) -> None:
+    # With -f 2, hardened is undetermined at once, and only the baselines have figures.
+    asked = command(data, "-f", "2", "--profile", "hardened")
+    main(asked)
+    *plain, hint = capsys.readouterr().out.splitlines()
+    main([*asked, "--verbose"])
+    *verbose, seconds = capsys.readouterr().out.splitlines()
+    assert hint.startswith("--verbose adds which liars")
+    assert seconds.endswith(" s")
+    assert any(line.startswith("  most harm: node ") for line in verbose)
+    assert [line for line in verbose if " harm: node " not in line] == plain
 
 
 def certified_as_json(folder: Path, scores, truth, capsys, *options: str) -> dict[str, dict]:
