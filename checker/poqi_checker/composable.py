@@ -125,7 +125,7 @@ def is_composable(question: Setting, entry: Property) -> bool:
 
     The conditions are:
 
-    - The property is declared ``pairwise`` (V5 in ``docs/design/reductions.md``).
+    - The property is declared ``pairwise`` (V5 in ``docs/design/engine-composed.md``).
     - It is not about evidence or signed messages.
     - If it is about the end of runs, it is termination, and the question has only one sample, and
       enough views for nodes to reject every primary.

@@ -10,7 +10,7 @@ one.  For every run there is a run of macro-steps that has the same visible even
 longer.  So it is enough to search the runs of macro-steps.
 
 The search also skips dominated macro-steps, and forgets messages that no process needs any more.
-``docs/design/reductions.md`` explains why no violation is lost.
+``docs/design/engine-reduced.md`` explains why no violation is lost.
 """
 
 from collections.abc import Iterator, Mapping, Sequence

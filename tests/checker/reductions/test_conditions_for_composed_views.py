@@ -1,7 +1,7 @@
 """The protocol's code meets the conditions V1, V3 and V4 of the ``composed`` engine.
 
 The engine explores each view separately, and counts the messages of similar nodes.  To do so, it
-assumes (``docs/design/reductions.md``, sections 11 and 12):
+assumes (``docs/design/engine-composed.md``):
 
 - V1: a message has an effect only in its own view.
 - V3: a node does not tell the other validators apart.

@@ -7,7 +7,7 @@ every order of messages in the asynchronous network.  A lock-step network allows
 primary has been rejected (a *conflict*).  The label that is decided after a conflict depends on
 rewards and on the next sample.  So the analysis assumes that it can be any proposed label, and
 all damage is an upper bound.  In a sequence of samples, the result is true if messages name their
-sample, or while the nodes stay in step (``docs/design/reductions.md``, "Certificates").
+sample, or while the nodes stay in step (``docs/design/engine-composed.md``, "Certificates").
 
 *Repaired protocol* (profile ``hardened``): all honest nodes compute the label from the same
 evidence.  Their agreement on the evidence is proved for N >= 3f+1 (``docs/design/hardened.md``).

@@ -18,6 +18,6 @@ other:
 - :mod:`.counterexamples` expands the views of a run into single events, and :mod:`.replay` tries
   them in lock-step rounds.
 
-Sections 11 to 18 of ``docs/design/reductions.md`` explain when the engine applies and why it is
+``docs/design/engine-composed.md`` explains when the engine applies and why it is
 exact.
 """

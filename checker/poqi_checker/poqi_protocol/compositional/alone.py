@@ -7,7 +7,7 @@ for each view, by the node's automaton (:mod:`.node`), whose guards it ignores.
 A node remembers rewards and labels, in very many combinations.  They choose the label of a conflict
 sample, but not when it is finished.  So the search follows only one of the states that differ in
 them.  Random runs test that: if one reaches what the search has not, the search says nothing
-(``docs/design/reductions.md``, section 17).
+(``docs/design/engine-composed.md``).
 """
 
 from collections.abc import Callable, Hashable, Iterator, Sequence

@@ -3,7 +3,7 @@
 Which labels a view can decide depends only on how many nodes predict each label, and on what its
 primary predicts.  So a few views give all labels that any run can decide.  One node alone then
 gives all records with these labels.  If no two of these records violate a property, it holds
-(``docs/design/reductions.md``, section 13).
+(``docs/design/engine-composed.md``).
 """
 
 from collections.abc import Iterator, Sequence

@@ -27,7 +27,7 @@ def views_are_independent(config: Config) -> bool:
     """Return whether views are independent, and nodes treat labels and peers symmetrically.
 
     If so, it is enough to explore view 0 for a node that predicts label 0
-    (``docs/design/reductions.md``, sections 11 and 12).
+    (``docs/design/engine-composed.md``).
     """
     return passes_on_random_walks(config, _acts_as_in_view_0)
 

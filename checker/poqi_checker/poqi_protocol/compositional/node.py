@@ -6,7 +6,7 @@ validator.
 
 Most messages have no effect until their count reaches a threshold.  The automaton therefore has one
 transition for reaching the threshold, guarded by the number of messages needed, instead of one
-transition per message (``docs/design/reductions.md``, section 12).
+transition per message (``docs/design/engine-composed.md``).
 """
 
 from collections.abc import Iterable, Iterator, Sequence

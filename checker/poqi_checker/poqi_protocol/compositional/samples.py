@@ -22,7 +22,7 @@ A property concerns at most two nodes, so the properties are checked on each pai
 turn.  These two nodes are *watched*: the search stores their whole records.  For any other node
 it stores only what peers can observe, plus the node's conflict samples (those for which it
 rejected every primary), because ``total-order`` exempts the conflict samples of every honest
-node.  Sections 16 and 17 of ``docs/design/reductions.md`` say why that is enough.
+node.  ``docs/design/engine-composed.md`` says why that is enough.
 """
 
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence

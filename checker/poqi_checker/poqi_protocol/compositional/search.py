@@ -8,7 +8,7 @@ If one such set of nodes contains another, only the larger set is explored.  The
 everything that the smaller one can, since its extra nodes can stay idle.
 
 A property compares at most two nodes.  These can decide in different views, so the search also
-remembers up to one decision from an earlier view (``docs/design/reductions.md``, section 13).
+remembers up to one decision from an earlier view (``docs/design/engine-composed.md``).
 """
 
 from collections.abc import Iterator

@@ -3,7 +3,7 @@
 The conformance check has shown that an outcome depends only on how often each label occurs, except
 for who wins a tie (:mod:`..conformance.outcome`).  So a sample does not depend on the earlier ones
 if every tied label may win.  That allows more than can happen, so a property that fails here is
-left to :mod:`.engine` (``docs/design/reductions.md``, section 9).
+left to :mod:`.engine` (``docs/design/engine-evidence.md``).
 """
 
 from collections.abc import Iterator, Sequence

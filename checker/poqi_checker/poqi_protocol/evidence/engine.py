@@ -9,7 +9,7 @@ label from it.  The check therefore splits into two questions:
 2. Do the properties hold if all honest nodes have the same evidence?  The nodes then decide
    identically, so it is enough to try every possible evidence on one node.
 
-If both checks pass, the properties hold (``docs/design/reductions.md``, section 9).  Otherwise
+If both checks pass, the properties hold (``docs/design/engine-evidence.md``).  Otherwise
 another engine explores all nodes together.  Where a theorem of ``docs/design/proofs.md`` applies
 (:func:`agreement_is_proved`), it answers the first question without a search.
 """

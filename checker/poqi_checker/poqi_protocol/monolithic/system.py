@@ -8,7 +8,7 @@ crash is indistinguishable from a delay.  Crashes are explored in lock-step roun
 States that differ only in who signed a certificate are merged (:mod:`.signers`).
 
 A node only counts votes (prepares and commits) until they form a quorum, so a liar's vote is
-deferred until it can complete one (``docs/design/reductions.md``, section 4).
+deferred until it can complete one (``docs/design/engine-reduced.md``).
 """
 
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence

@@ -118,7 +118,7 @@ def _integrity_holds(question: Question) -> bool:
 
 
 def _order_holds_by_names(question: Question) -> bool:
-    """Return whether total order holds because messages name their sample (section 16)."""
+    """Return whether total order holds because messages name their sample."""
     if not (
         question.config.names_samples
         and _TOTAL_ORDER in question.properties
