@@ -32,6 +32,7 @@ from poqi_checker.poqi_protocol.results.cache import (
     recall_proof,
     until_edited,
 )
+from poqi_checker.poqi_protocol.results.proof_lock import proof_lock
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_checker.symbolic.fingerprint import ReadSet
 from poqi_common.parallel import in_order
@@ -191,11 +192,10 @@ def _of_steps(config: Config, agrees: bool, workers: int) -> tuple[Config, Forbi
     """Return the largest size for which z3's work is enough, and what it has found there."""
     if config.nodes > MOST_NODES:
         config = _at_most(config, _STAND_IN)
-    for proofs in range(config.proofs + 1, MOST_PROOFS + 1):
-        # What is proved of nodes that keep more proofs is proved of those that keep fewer.
-        larger = _results().get((replace(config, proofs=proofs), agrees))
-        if larger is not None and larger[1] is None:
-            return replace(larger[0], proofs=config.proofs), None
+    for stronger in _stronger_configs(config):
+        known = _results().get((stronger, agrees))
+        if known is not None and known[1] is None:
+            return _at_most(config, known[0].nodes), None
     if (config, agrees) not in _results():
         sizes = config, _at_most(config, _STAND_IN), smallest_config(config)
         for size in dict.fromkeys(sizes):
@@ -206,15 +206,35 @@ def _of_steps(config: Config, agrees: bool, workers: int) -> tuple[Config, Forbi
     return _results()[config, agrees]
 
 
-def _at_size(config: Config, agrees: bool, workers: int) -> ForbiddenStep | None:
+def _stronger_configs(config: Config) -> Iterator[Config]:
+    """Yield the other configurations whose steps include all steps of ``config``.
+
+    Their formulas are about nodes that keep up to that many proofs, with or without a buffer.
+    """
+    buffers = [config.keep_early]
+    # With a buffer, the function that retries is proved only at the smallest size.
+    if not config.keep_early and config == smallest_config(config):
+        buffers.append(True)
+    for keep_early in buffers:
+        for proofs in range(config.proofs, MOST_PROOFS + 1):
+            if (stronger := replace(config, keep_early=keep_early, proofs=proofs)) != config:
+                yield stronger
+
+
+def _kinds_of_steps(config: Config, agrees: bool) -> list[_Kind]:
     kinds = list(direct_kinds(config, agrees))
     if config.keep_early:
-        if not hasattr(STEP_MODULE, RETRY):
-            return _without_function(config, RETRY)
         kinds += retried_kinds(smallest_config(config), agrees)
     # A refutation is found soonest among the small formulas.
     kinds.sort(key=lambda kind: (kind.is_slow, kind.is_slow and kind.config.nodes))
-    found = _all_of([_StartKind(config, agrees), *kinds], workers)
+    return [_StartKind(config, agrees), *kinds]
+
+
+def _at_size(config: Config, agrees: bool, workers: int) -> ForbiddenStep | None:
+    if config.keep_early and not hasattr(STEP_MODULE, RETRY):
+        return _without_function(config, RETRY)
+    stronger = [_kinds_of_steps(other, agrees) for other in _stronger_configs(config)]
+    found = _all_of(_kinds_of_steps(config, agrees), workers, stronger)
     if isinstance(found, ForbiddenStep):
         return found
     if agrees and (missing := set(actions_of(config)) - found.actions):
@@ -242,13 +262,32 @@ def _of_outcome(config: Config) -> ForbiddenStep | None:
     return found if isinstance(found, ForbiddenStep) else None
 
 
-def _all_of(kinds: Sequence[_Kind], workers: int) -> Proved | ForbiddenStep:
-    """Prove the ``kinds`` that the cache does not have, up to the first that fails."""
+def _all_of(
+    kinds: Sequence[_Kind], workers: int, stronger: Sequence[Sequence[_Kind]] = ()
+) -> Proved | ForbiddenStep:
+    """Prove the ``kinds``, unless the cache has them all, or all of one of the ``stronger`` lists.
+
+    If another process has begun one of these proofs, wait for it.
+    """
     # The cache finds functions by their names, in the modules that are loaded.
     for module in ("first_state", "outcome"):
         import_module(f"{__package__}.{module}")
-    if (together := _recalled(tuple(kinds))) is not None:
-        return together  # One digest is quicker than one for each kind.
+
+    def recalled_together() -> Proved | None:
+        # One digest is quicker than one for each kind.
+        kept = (_recalled(tuple(listed)) for listed in (kinds, *stronger))
+        return next(filter(None, kept), None)
+
+    if (together := recalled_together()) is not None:
+        return together
+    # A proof and those that are stronger share one lock.
+    config = kinds[0].config
+    with proof_lock((type(kinds[0]).__name__, config.nodes, config.faults, config.readings)):
+        return recalled_together() or _each_of(kinds, workers)
+
+
+def _each_of(kinds: Sequence[_Kind], workers: int) -> Proved | ForbiddenStep:
+    """Prove the ``kinds`` that the cache does not have, up to the first that fails."""
     parent = os.getpid()
 
     def recall_or_prove(kind: _Kind) -> Proved | ForbiddenStep:

@@ -123,6 +123,11 @@ def note_proof(key: Hashable, reads: ReadSet | None, notes: Iterable[str] = ()) 
         (folder / _name_of_pass(reads)).write_text(json.dumps(sorted(notes)))
 
 
+def lock_file_of(key: Hashable) -> Path:
+    """Return the file that a process locks while it proves ``key`` of the running rules."""
+    return cache_folder() / "core-locks" / _hash(f"{_known_code()} {text_of(key)}")
+
+
 def _folder_of(key: Hashable) -> Path:
     description = Fingerprint(lambda name: False)  # A repr may leave out a field of a record.
     description.add((sys.version, _CHECKER, key))
