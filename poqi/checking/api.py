@@ -13,7 +13,7 @@ import poqi_traces
 from poqi.checking.printing import CheckReport
 from poqi.checking.search import add_search_options, search
 from poqi.checking.simulation import add_simulation_options, try_random_runs
-from poqi.options.calls import CommandCall, GivenReadings
+from poqi.options.calls import CommandCall, GivenReadings, plain_value
 from poqi_checker.budget import Resource
 from poqi_checker.verdict import Verdict, in_one_line
 from poqi_common.fileio import write_file
@@ -323,7 +323,7 @@ def _arguments(call: CommandCall, given: Mapping[str, object]) -> argparse.Names
     asked = _properties(given["properties"])
     names = [one if isinstance(one, str) else one.name for one in asked]
     # Unlike the command, the function has always taken a limit of no time at all.
-    seconds = given["max_seconds"]
+    seconds = plain_value(given["max_seconds"])
     has_no_time = isinstance(seconds, int | float) and seconds <= 0
     limit = {"max_seconds": None} if has_no_time else {}
     arguments = call.parse({**given, "properties": names, **limit})

@@ -21,7 +21,11 @@ from dataclasses import replace
 
 from poqi.evaluating.asking import ask_models
 from poqi.evaluating.inputs import how_it_was_read
-from poqi.evaluating.measurement import add_robustness_options, measured_robustness
+from poqi.evaluating.measurement import (
+    add_robustness_options,
+    measured_robustness,
+    remarks_on_few_models,
+)
 from poqi.evaluating.report import (
     add_html_option,
     check_html,
@@ -57,6 +61,7 @@ def run(arguments: argparse.Namespace) -> int:
         reading, answer, warnings = measured_robustness(arguments, readings)
     except (DataError, ConfigError, QuestionError) as error:
         raise CommandError(str(error)) from None
+    warnings += remarks_on_few_models(answer)
     print_warnings("robustness", warnings)
     if arguments.json:
         print(

@@ -21,7 +21,7 @@ from poqi.evaluating.report import class_names as bundled_classes
 from poqi.evaluating.report import honest_vote, with_class_names
 from poqi.evaluating.robustness import Robustness
 from poqi.evaluating.witness import SampleWitness, Witnesses
-from poqi.options.calls import CommandCall, GivenReadings
+from poqi.options.calls import CommandCall, GivenReadings, plain_value
 from poqi.options.common import readings_for_classes
 from poqi_checker.poqi_protocol.analyses.attacks import DAMAGES
 from poqi_common.words import joined, percent
@@ -326,8 +326,13 @@ def _arguments(
     if answers is not None and options.get("data_set") is not None:
         raise ValueError("data_set chooses answers that come with PoQI; leave out your own")
     words = {**given, **options}
-    if isinstance(faults := words.get("faults"), float) and faults.is_integer():
-        words["faults"] = int(faults)
+    # A name can have a comma, as in "SVC(C=1, gamma=2)", so lists do not pass through text.
+    lists = {
+        name: [str(plain_value(item)) for item in items]
+        for name in ("nodes", "exclude", "usecols", "faulty_nodes")
+        if isinstance(items := plain_value(words.get(name)), Iterable)
+        and not isinstance(items, str)
+    }
     names = options.get("sample_names")
     if not isinstance(names, str | Path):
         words["sample_names"] = None
@@ -335,7 +340,8 @@ def _arguments(
         truth = Path(truth)
     if isinstance(truth, str):
         words["label_col"] = truth
-    arguments = call.parse(words)
+    arguments = call.parse(words | lists)
+    vars(arguments).update(lists)
     if answers is not None:
         arguments.asked, arguments.outputs = answers, ()
     if not isinstance(names, str | Path | None):

@@ -18,7 +18,7 @@ from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.texts.statements import TEXT_TYPES
 from poqi_runner.load import read
 from poqi_runner.reading.bundled import OUTPUTS_SCHEMA, SHIPPED, shipped_outputs
-from poqi_runner.reading.models import EXCLUDED_BY_DEFAULT
+from poqi_runner.reading.models import EXCLUDED_BY_DEFAULT, names_in
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import FORMS, SCHEMA_FILE, Schema, keys_in, schemas_of
 
@@ -202,11 +202,9 @@ def paths_of(arguments: argparse.Namespace) -> tuple[Path, ...]:
     return tuple(paths)
 
 
-def _names(listing: str | None) -> list[str] | None:
-    """Split a comma-separated list; return None if the option was not given."""
-    if listing is None:
-        return None
-    return [name.strip() for name in listing.split(",") if name.strip()]
+def _names(listing: str | list[str] | None) -> list[str] | None:
+    """Return the names in an option; None if it was not given."""
+    return None if listing is None else names_in(listing)
 
 
 def reading_of(arguments: argparse.Namespace, *, needs_table: bool = False) -> LoadedAnswers:

@@ -1,6 +1,7 @@
 """The way from the options of ``poqi robustness`` to its table; also for its function."""
 
 import argparse
+from collections.abc import Iterator
 
 from poqi.evaluating.asking import add_model_options
 from poqi.evaluating.inputs import add_outputs_options, labelled_answers
@@ -27,11 +28,17 @@ def measured_robustness(
         DataError, ConfigError, QuestionError: the answers are invalid, or do not suit the rules.
     """
     reading, warnings = labelled_answers(arguments)
-    answer = robustness(reading.labelled_scores(), readings)
+    return reading, robustness(reading.labelled_scores(), readings), warnings
+
+
+def remarks_on_few_models(answer: Robustness) -> Iterator[str]:
+    """Yield why the table has rows without a guarantee.
+
+    Nothing in the input is wrong then, so only the command says it; the function has ``faults``.
+    """
     if answer.faults < MOST_LIARS:
-        warnings.append(
+        yield (
             f"{len(answer.names)} models tolerate {'one liar' if answer.faults else 'no liar'}; "
             f"if more lie than the quorum assumes (f = {answer.faults}), nothing is guaranteed; "
             "tolerating one liar needs 4 models, and two liars 7"
         )
-    return reading, answer, warnings

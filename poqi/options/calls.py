@@ -1,7 +1,8 @@
 """A call of a Python function as the options of its command, so that both take one path.
 
 The argument ``max_seconds`` is the option ``--max-seconds``, and the command's own parser checks
-it.  Warnings and errors go the other way, and name arguments in place of options.
+it.  A number keeps its value whatever its type, and a text stays as it is.  Warnings and errors go
+the other way, and name arguments in place of options.
 """
 
 import argparse
@@ -11,6 +12,8 @@ import sys
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from decimal import Decimal
+from numbers import Integral, Real
 from typing import NoReturn, TypeAlias
 
 from poqi_common.errors import CommandError
@@ -35,6 +38,21 @@ _OPTION_AND_WORD = re.compile(r"(?P<option>--[a-z][a-z-]*|(?<!\S)-f\b)(?: (?P<wo
 def option_of(argument: str) -> str:
     """Return the option of a command that stands for an argument of its function."""
     return _OPTIONS.get(argument, f"--{argument.replace('_', '-')}")
+
+
+def _item_of(value: object) -> object:
+    """Return the one value in an array or a tensor without axes; anything else as it is."""
+    return value.item() if hasattr(value, "item") and getattr(value, "ndim", 1) == 0 else value
+
+
+def plain_value(value: object) -> object:
+    """Return a number of any library as one of Python, and as an ``int`` if it is whole."""
+    value = _item_of(value)
+    if isinstance(value, Integral):
+        return int(value)
+    if isinstance(value, Real | Decimal):
+        return int(float(value)) if float(value).is_integer() else float(value)
+    return value
 
 
 class _Parser(argparse.ArgumentParser):
@@ -72,7 +90,13 @@ class CommandCall:
             profile_named(str(given["profile"]))
         words = [word for name, value in given.items() for word in self._words(name, value)]
         self.command = " ".join([self.command, *map(shlex.quote, words)])
-        return self._parser.parse_args(words)
+        arguments = self._parser.parse_args(words)
+        for name, value in given.items():
+            action = self._actions[option_of(name)]
+            takes_text = isinstance(action, argparse._StoreAction) and action.type is None
+            if takes_text and isinstance(value, str):  # The parser drops the text "--".
+                setattr(arguments, action.dest, str(value))
+        return arguments
 
     def _words(self, name: str, value: object) -> list[str]:
         """Return the words of the command for one argument."""
@@ -82,10 +106,11 @@ class CommandCall:
             return [option] if value else []
         if value is None:
             return []
+        value = _item_of(value) if action.type is None else plain_value(value)
         if isinstance(value, Mapping):
             items = [f"{key}={_spelled(one)}" for key, one in value.items()]
         elif isinstance(value, Iterable) and not isinstance(value, str):
-            items = [*map(str, value)]
+            items = [str(plain_value(item)) for item in value]
         else:
             items = [str(value)]
         if isinstance(action, argparse._AppendAction):
@@ -93,7 +118,8 @@ class CommandCall:
         text = ",".join(items)
         if not items and action.dest in _NODES:
             text = "none"
-        return [] if text == str(action.default) else [f"{option}={text}"]
+        is_default = action.default is not None and text == str(action.default)
+        return [] if is_default else [f"{option}={text}"]
 
     def warn(self, warning: str) -> None:
         """Issue a warning of the command as one of Python, at the line of the user's call."""
@@ -136,6 +162,7 @@ class CommandCall:
 
 def _spelled(value: object) -> str:
     """Return the value of a reading as the command takes it."""
+    value = _item_of(value)
     if isinstance(value, bool):
         return "yes" if value else "no"
     return str(value)

@@ -178,7 +178,8 @@ def test_an_analysis_has_the_figures_and_warnings_of_its_command(
     result, said = called(getattr(poqi, command), table, "wanted", **named)
     assert any("m4: its classes look permuted" in one for one in said)
     assert err.splitlines() == [f"poqi {command}: warning: {one}" for one in report["warnings"]]
-    assert said == [one.replace("--samples", "samples") for one in report["warnings"]]
+    to_mend = [warning for warning in report["warnings"] if "models tolerate" not in warning]
+    assert said == [warning.replace("--samples", "samples") for warning in to_mend]
     if command == "certify":
         shares = report["methods"][0]["every_placement"]
         assert result.certified.mean() == shares["certified"]

@@ -16,6 +16,12 @@ test samples.
 """
 
 
+def names_in(listing: str | Sequence[str]) -> list[str]:
+    """Return the names in a list, or in a text with commas between them."""
+    names = listing.split(",") if isinstance(listing, str) else listing
+    return [name.strip() for name in names if name.strip()]
+
+
 def matching(
     pattern: str, names: Sequence[str], aliases: Mapping[str, str] | None = None
 ) -> list[str]:
@@ -82,7 +88,7 @@ def choose_nodes(
 
 
 def faulty_numbers(
-    listing: str, names: Sequence[str], aliases: Mapping[str, str] | None = None
+    listing: str | Sequence[str], names: Sequence[str], aliases: Mapping[str, str] | None = None
 ) -> tuple[int, ...]:
     """Return the numbers of the models that ``--faulty-nodes`` lists, in ascending order.
 
@@ -95,7 +101,7 @@ def faulty_numbers(
             also the name of another model.
     """
     nodes: list[int] = []
-    for part in filter(None, map(str.strip, listing.split(","))):
+    for part in names_in(listing):
         if not (part.isascii() and part.isdigit()):
             nodes += [names.index(name) for name in matching(part, names, aliases)]
             continue
@@ -110,5 +116,6 @@ def faulty_numbers(
             )
         nodes.append(int(part))
     if len(set(nodes)) < len(nodes):
-        raise DataError(f"--faulty-nodes {listing} names a node twice; leave one out")
+        parts = ",".join(names_in(listing))
+        raise DataError(f"--faulty-nodes {parts} names a node twice; leave one out")
     return tuple(sorted(nodes))

@@ -1,0 +1,70 @@
+"""An argument reaches its function as a value, though a call is also written as a command."""
+
+from decimal import Decimal
+from fractions import Fraction
+
+import numpy as np
+import pandas as pd
+import pytest
+
+import poqi
+from poqi.checking.search import add_search_options
+from poqi.evaluating.certificates import add_certification_options
+from poqi.options.calls import CommandCall
+
+TRUTH = ["dog", "cat", "fox", "dog"]
+VOTES = {"ann": TRUTH, "bob": TRUTH, "eve": TRUTH, "joe": ["dog", "fox", "cat", "dog"]}
+
+
+def parsed(**given):
+    return CommandCall("check", add_search_options).parse(given)
+
+
+@pytest.mark.parametrize(
+    "number", [int, bool, float, np.int8, np.float32, np.bool_, np.array, Fraction, Decimal]
+)
+def test_a_number_counts_whatever_its_type(number):
+    found = parsed(faults=number(1), max_seconds=number(1), faulty_nodes=[number(0), number(1)])
+    assert (found.faulty, found.max_seconds, found.byzantine) == (1, 1.0, "0,1")
+
+
+@pytest.mark.parametrize("faults", [1.5, np.float32(0.5), Fraction(1, 2), float("nan")])
+def test_a_fraction_is_not_rounded(faults):
+    assert parsed(max_seconds=Fraction(1, 4)).max_seconds == 0.25
+    with pytest.raises(ValueError, match=r"^faults: invalid int value"):
+        poqi.certify(VOTES, TRUTH, faults)
+
+
+@pytest.mark.parametrize("value", [False, np.False_, np.array(False), "no"])
+def test_a_reading_takes_a_truth_value_of_any_type(value):
+    assert parsed(readings={"check_final": value}).reading == ["check_final=no"]
+
+
+@pytest.mark.parametrize("name", ["None", "--", "-f", "a,b", "x=1"])
+def test_a_text_stays_as_it_is(name):
+    call = CommandCall("certify", add_certification_options)
+    assert call.parse({"faults": 1, "label_col": name}).label_col == name
+    assert f"--label-col={name}" in call.command
+
+
+@pytest.mark.slow
+def test_names_and_numbers_reach_a_certificate():
+    svc, forest = "SVC(C=1, gamma=2)", "forest, deep"
+    table = pd.DataFrame({**VOTES, svc: TRUTH, forest: TRUTH, "None": TRUTH})
+    lists = {"exclude": np.array([forest]), "faulty_nodes": iter([svc])}
+    found = poqi.certify(table, "None", np.array(1), workers=1, **lists)
+    assert (found.nodes, found.faults, found.faulty_nodes) == (5, 1, (svc,))
+    chosen = [svc, "ann", "joe"]
+    assert poqi.robustness(table, "None", nodes=chosen).names == (*chosen,)
+
+
+@pytest.mark.slow
+def test_no_time_is_a_limit_in_any_type():
+    limit = np.int64(0)
+    assert poqi.check(4, True, "agreement", predictions="?AAB", max_seconds=limit).holds is None
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("error")
+def test_few_models_are_no_reason_for_a_warning():
+    assert poqi.robustness(VOTES, TRUTH).faults == 1
