@@ -65,6 +65,13 @@ _ENGINES = {
 }
 
 
+class Obstacle(NamedTuple):
+    """Why a method has not settled a property; both parts are words for the user."""
+
+    method: str
+    reason: str
+
+
 @dataclass(frozen=True)
 class PropertyResult:
     """The verdict on one property; true only if the property holds.
@@ -83,6 +90,7 @@ class PropertyResult:
         needs_samples: True if it is vacuous for lack of a second sample.
         omits_abstentions: True if the method left out the cases in which an honest node abstains.
         stored_engine: the engine in a result that release 0.8.0 or an earlier one has pickled.
+        obstacles: what kept each method that was asked before from settling the property.
     """
 
     name: str
@@ -98,6 +106,7 @@ class PropertyResult:
     needs_samples: bool = False
     omits_abstentions: bool = False
     stored_engine: str = ""
+    obstacles: tuple[Obstacle, ...] = ()
 
     def __setstate__(self, stored: dict[str, object]) -> None:
         vars(self).update({"stored_engine": stored.pop("engine", "")}, **stored)
@@ -109,6 +118,11 @@ class PropertyResult:
     def engine(self) -> str:
         """The released name for :attr:`method`; empty if there is none."""
         return self.stored_engine if self.method is None else _ENGINES[self.method]
+
+    @property
+    def covers_all_ballots(self) -> bool:
+        """True if the method is a proof, which no bound on the ballots of a sample limits."""
+        return self.method in (CheckMethod.PROOF, CheckMethod.BROADCAST, CheckMethod.DUTIES)
 
     @property
     def steps(self) -> int | None:
