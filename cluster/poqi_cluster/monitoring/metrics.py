@@ -75,7 +75,8 @@ class NodeStatus:
         node: the number of the node.
         sample: the number of the next input to decide.  Inputs are numbered from 0.
         ballot: the current ballot, which is the number of failed attempts to decide ``sample``.
-        waiting: how many requests the nodes have not decided yet.
+        waiting: how many requests the nodes have not decided yet.  One above 64 KiB counts only at
+            the node of its client, until enough nodes have received it.
         connected: the numbers of the other nodes to which the node is connected in both directions.
         counts: the counters of the node since its start.
         epoch: the node's epoch; None if its release does not support membership changes.

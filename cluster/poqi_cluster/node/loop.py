@@ -82,7 +82,7 @@ from poqi_cluster.node.reconfiguration import SENDING_LAST_MESSAGES, VotesOnChan
 from poqi_cluster.node.replica import CoreAndJournal
 from poqi_cluster.node.replies import AfterDecision, ClientAnswers, OldClients
 from poqi_cluster.node.requests import BusyError, KeptForOthers, RequestPool
-from poqi_cluster.node.slow_leaders import LeaderTurns, SlowTurn
+from poqi_cluster.node.slow_leaders import LeaderTurns
 from poqi_cluster.node.timeouts import DelayedActions, Timeouts
 from poqi_core.node.state import NodeState
 
@@ -318,7 +318,7 @@ class ClusterNode:
             self._declarations.note_decision(decision.parts, self.history.recorder.size // TILE)
             self.history.record(decision, answers)
         self._speed.note_decision(decision)
-        self._turns.note_decision(decision, self._timeouts.timeout(), self.connections.connected)
+        self._turns.note_decision(decision, self._timeouts.timeout())
         self._pause.note_decision(waiting, sources.count(self.number), self._batch.began)
         self._missed.must_ask |= not self._batch.names
         self._waits_since = None
@@ -474,6 +474,7 @@ class ClusterNode:
             self._core.send_again(peer)
         else:
             self._sender.disconnect(peer)
+            self._turns.forget(peer)
         self._wake()
 
     async def change_model(self, model: ModelProcess) -> None:
@@ -528,9 +529,11 @@ class ClusterNode:
                 self.history.receive(sender, frame)
 
     def _handle_answer(self, sender: int, frame: AnswerFrame) -> None:
-        for part in self._answers.add_signature(sender, frame):
-            if frame.sample < self.state.sample:
+        answered = self._answers.add_signature(sender, frame)
+        if answered and frame.sample < self.state.sample:
+            for part in answered:
                 self._requests.decide(part.request, part.inputs)
+            self._turns.note_progress(self._answers.awaited())
 
     def _handle_requests(self, sender: int, frame: Frame, data: bytes) -> None:
         """Handle a frame by which nodes share their clients' requests; ``data`` encodes it."""
@@ -597,6 +600,7 @@ class ClusterNode:
         """Record a peer's checkpoint, and jump to it once f+1 peers have sent the same one."""
         if self._missed.handle_state(sender, frame):
             LOG.info("continues with sample %d, which f+1 other nodes have reached", frame.sample)
+            self._turns.begin_turn()
             self._batch.end()
             self._sender.end_batch()
             self._wake()
@@ -619,8 +623,8 @@ class ClusterNode:
         return f"{told}; this node's model: {own}" if own else told
 
     @property
-    def slow_leaders(self) -> dict[int, SlowTurn]:
-        """Connected peer -> the delay in its turns as leader, if they take too long."""
+    def slow_leaders(self) -> dict[int, float]:
+        """Connected peer -> the seconds by which it delays its turns as leader, if it is named."""
         connected = self.connections.connected
         return {peer: delay for peer, delay in self._turns.slow().items() if peer in connected}
 
@@ -658,7 +662,7 @@ class ClusterNode:
             self.number,
             self.state.sample,
             self.state.ballots.ballot,
-            self._requests.undecided,
+            self._requests.count_waiting(self._answers.awaited()),
             tuple(sorted(self.connections.both_ways)),
             replace(self.counts, failures=self._requests.model_queue.failures),
             self.folder.cluster.epoch,

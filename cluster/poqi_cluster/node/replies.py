@@ -38,7 +38,7 @@ from poqi_core.messages.prediction import ABSTAINS, labels_of
 _PROVISIONAL = 2.0
 """Seconds for which a node caches an answer that may still change."""
 
-MOST_REMEMBERED = 1_000
+_MOST_REMEMBERED = 1_000
 """Maximum number of requests whose answers are cached for clients that ask again."""
 
 
@@ -90,7 +90,7 @@ class ClientAnswers:
         for name in final:
             holds_until = math.inf if is_whole or None not in labels[name] else soon
             self._remembered[name] = answer, holds_until
-        while len(self._remembered) > MOST_REMEMBERED:
+        while len(self._remembered) > _MOST_REMEMBERED:
             del self._remembered[next(iter(self._remembered))]
 
     def expire_soon(self) -> None:

@@ -138,10 +138,13 @@ class RequestPool:
         """The total number of inputs in the requests that are ready to go into a batch."""
         return sum(len(request.inputs) for request in self._waiting.values())
 
-    @property
-    def undecided(self) -> int:
-        """The number of undecided requests, including those held back until peers receive them."""
-        return len(self._waiting) + len(self._held)
+    def count_waiting(self, awaited: Iterable[bytes]) -> int:
+        """Return how many requests wait for a decision; this node's clients have the ``awaited``.
+
+        A held request counts only at the node of its client.  Elsewhere it shows no fault of the
+        cluster, since a faulty peer can hold it for ever.
+        """
+        return len(self._waiting) + len(self._held.keys() & awaited)
 
     def __contains__(self, name: object) -> bool:
         return name in self._waiting
@@ -288,15 +291,6 @@ class RequestPool:
         """Return the numbers of the nodes whose clients sent the requests of a batch."""
         known = (self._waiting.get(part.request) for part in parts)
         return [request.source for request in known if request is not None]
-
-    def all_sources(self) -> set[int]:
-        """Return the numbers of the nodes from which the waiting requests came."""
-        return {request.source for request in self._waiting.values()}
-
-    @property
-    def has_repeated(self) -> bool:
-        """Whether a waiting request has been revived, or has stayed without labels."""
-        return any(request.is_repeated for request in self._waiting.values())
 
     def labels(self, parts: Sequence[BatchPart]) -> Labels | None:
         """Return the model's labels for a batch; None while it has not answered all requests.

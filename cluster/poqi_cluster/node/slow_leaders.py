@@ -1,26 +1,27 @@
-"""Find the members whose turns as leader take too long, and who else could be the cause.
+"""Name the members that delay their turns as leader.
 
-A faulty peer can make the turn of an honest leader long in four ways:
+A *turn* is the first ballot of a batch.  It ends when the leader proposes, or when another node
+leaves the ballot.  The rule has three parts:
 
-- It keeps its requests from the leader, so that only the others wait.  So a delay counts against
-  the leader alone only while the leader must have known a request.
-- It makes a decided request wait only at this node: it revives the request, or has kept its batch
-  from this node.  Then the request's source is no more suspect than any other peer.
-- It makes another node leave the ballot.  So a turn ends when the first node leaves.
-- It keeps the leader's model busy, or makes votes late.  Only the leader sees this, and says who
-  holds it up.  Nobody can check that, so both may be at fault.
+1. The *delay* of a turn is the time for which the leader must have known a request, and did not say
+   that a third node holds it up.  The leader must know the requests that it has announced, and
+   those of this node's clients.  A faulty peer can keep any other request from it.
+2. A turn is *slow* if its delay is half a timeout longer than two calls of this node's model.  A
+   failed turn that is not slow does not count: the nodes may have skipped it.
+3. A member is named if its latest two turns were slow, and twice as long as the others' turns.  The
+   name ends with its next quick turn, with its connection, or 90 seconds after its last slow turn.
+
+Nobody can check a leader's excuse, so a delay that has one names nobody.
 """
 
 import time
 from collections import defaultdict, deque
 from collections.abc import Collection
-from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from poqi_cluster.decision import DecidedBatch
 from poqi_cluster.node.batching import CurrentBatch, Leadership
 from poqi_cluster.node.replica import CoreAndJournal
-from poqi_cluster.node.replies import MOST_REMEMBERED
 from poqi_cluster.node.requests import RequestPool
 
 _TURNS_TO_JUDGE = 2
@@ -32,49 +33,26 @@ _LONG = 1 / 2
 _CALLS = 2
 """Number of its model's calls that an honest node may need for a vote: it may be in one already."""
 
+_NAMED_FOR = 90.0
+"""Seconds for which a slow turn is taken to show a member's present state.  The nodes skip a late
+leader for up to a minute, and its name must last until they try it again."""
 
-class SlowTurn(NamedTuple):
-    """The delay in a member's turn as leader.
+
+class _Turn(NamedTuple):
+    """A turn that counts.
 
     Attributes:
-        others: the other members, each of which could have caused the delay by itself.
+        seconds: its delay, less the time that the leader's model may take.
+        decided: the time at which its batch was decided.
     """
 
     seconds: float
-    others: frozenset[int] = frozenset()
-
-
-@dataclass
-class _Turn:
-    """What a node has seen of the first ballot of a batch.
-
-    Attributes:
-        waiting_since: since when any request has waited.
-        known_since: since when the leader must have known a request: this node's clients have sent
-            one, or the leader has announced one.
-        ended: when the leader proposed, or another node left the ballot.
-        sources: the nodes from which the waiting requests came.
-        has_repeated: True if one of these requests had been revived, or had stayed without labels.
-        blamed: the peers that the leader has said to hold it up.
-        excused: for how many seconds it has said so, not counting those from ``excused_since`` on.
-    """
-
-    waiting_since: float | None = None
-    known_since: float | None = None
-    ended: float | None = None
-    sources: set[int] = field(default_factory=set)
-    has_repeated: bool = False
-    blamed: set[int] = field(default_factory=set)
-    excused: float = 0.0
-    excused_since: float | None = None
-
-    def seconds_since(self, moment: float | None) -> float:
-        """Return the seconds from a ``moment`` to the end of the turn; 0 for no moment."""
-        return 0.0 if moment is None else (self.ended or time.monotonic()) - moment
+    is_slow: bool
+    decided: float
 
 
 class LeaderTurns:
-    """How long requests have waited at this node in the latest turns of each member as leader."""
+    """The delays that this node has seen in the latest turns of each member."""
 
     def __init__(
         self,
@@ -85,95 +63,85 @@ class LeaderTurns:
     ) -> None:
         self._core, self._requests, self._batch = core, requests, batch
         self._leadership = leadership
-        self._turns = defaultdict[int, deque[SlowTurn]](lambda: deque(maxlen=_TURNS_TO_JUDGE))
-        self._turn = _Turn()
-        self._long = 0.0
-        self._since_unknown = MOST_REMEMBERED
-        """Number of decisions since the latest one whose requests this node did not know."""
+        self._turns = defaultdict[int, deque[_Turn]](lambda: deque(maxlen=_TURNS_TO_JUDGE))
+        self._excused: set[int] = set()
+        """The members that say that a third node holds them up."""
+        self.begin_turn()
+
+    def begin_turn(self) -> None:
+        """Forget what was measured of the present turn, as the node goes on to another batch."""
+        self._waiting_since: float | None = None
+        self._delay = 0.0
+        self._counts_since: float | None = None
+        """The time from which seconds are still to be added to ``_delay``; None if none are."""
+
+    def forget(self, peer: int) -> None:
+        """Forget the turns of a ``peer`` whose connection has broken: it was away, not slow."""
+        self._turns.pop(peer, None)
+
+    def note_excuse(self, sender: int, delayed_by: Collection[int]) -> None:
+        """Note which nodes hold up the ``sender`` from now on, by its own word."""
+        third_nodes = set(range(self._core.config.nodes)) - {self._core.state.node, sender}
+        if third_nodes.intersection(delayed_by):
+            self._excused.add(sender)
+        else:
+            self._excused.discard(sender)
 
     def note_progress(self, awaited: Collection[bytes]) -> None:
         """Note how far the turn has come; this node's clients wait for the ``awaited`` requests."""
-        turn, log, now = self._turn, self._core.state.ballots, time.monotonic()
-        turn.waiting_since = (turn.waiting_since or now) if len(self._requests) else None
-        if turn.ended:
+        now = time.monotonic()
+        self._waiting_since = (self._waiting_since or now) if len(self._requests) else None
+        self._delay = self._delay_so_far()
+        self._counts_since = None
+        if self._is_over():
             return
-        is_known = self._batch.is_announced or any(name in self._requests for name in awaited)
-        turn.known_since = (turn.known_since or now) if is_known and turn.waiting_since else None
-        turn.sources |= self._requests.all_sources()
-        turn.has_repeated |= self._requests.has_repeated
+        if not self._leader_knows_request(awaited):
+            self._delay = 0.0  # Many short waits, each ended by a cached answer, are no long one.
+        elif self._leadership.leader() not in self._excused:
+            self._counts_since = now
+
+    def _is_over(self) -> bool:
+        log = self._core.state.ballots
+        # A faulty peer can make another node leave, and the leader may need that node's vote.
         has_left = self._leadership.peers_ahead() - {self._leadership.leader()}
-        if log.ballot or log.candidate is not None or has_left:
-            turn.ended = now
+        return log.ballot > 0 or log.candidate is not None or bool(has_left)
 
-    def note_excuse(self, sender: int, delayed_by: Collection[int]) -> None:
-        """Note which nodes hold up the ``sender`` from now on by its own word, if it leads."""
-        turn = self._turn
-        if sender == self._leadership.leader() and not turn.ended:
-            peers = self._peers_beside(sender).intersection(delayed_by)
-            turn.blamed |= peers
-            turn.excused += turn.seconds_since(turn.excused_since)
-            turn.excused_since = time.monotonic() if peers else None
+    def _leader_knows_request(self, awaited: Collection[bytes]) -> bool:
+        if self._batch.is_announced:
+            return len(self._requests) > 0
+        return any(name in self._requests for name in awaited)
 
-    def _peers_beside(self, leader: int) -> frozenset[int]:
-        return frozenset(range(self._core.config.nodes)) - {self._core.state.node, leader}
+    def _delay_so_far(self) -> float:
+        since = self._counts_since
+        return self._delay + (0.0 if since is None else time.monotonic() - since)
 
     @property
     def waited(self) -> float:
         """Seconds for which requests have waited since the last decision."""
-        since = self._turn.waiting_since
+        since = self._waiting_since
         return 0.0 if since is None else time.monotonic() - since
 
-    def note_decision(
-        self, decision: DecidedBatch, timeout: float, connected: Collection[int]
-    ) -> None:
-        """End the turn of a batch's first leader; ``timeout`` is that of a first ballot."""
-        leader, self._long = self._core.config.leader(decision.sample, 0), _LONG * timeout
-        earlier, judged = self._turns[leader], self._judged(leader)
-        if decision.proof.ballot and judged.seconds <= self._long:  # The nodes have skipped it.
-            judged = earlier[-1] if earlier and leader in connected else SlowTurn(0.0)
-        if self._turn.waiting_since:
-            earlier.append(judged)
-        self._turn = _Turn()
-        self._since_unknown = self._since_unknown + 1 if decision.parts else 0
+    def note_decision(self, decision: DecidedBatch, timeout: float) -> None:
+        """Judge the turn of a batch's first leader; ``timeout`` is that of a first ballot."""
+        leader = self._core.config.leader(decision.sample, 0)
+        delay = self._delay_so_far()
+        seconds = delay - _CALLS * self._requests.model_queue.latest_seconds
+        is_slow = seconds > _LONG * timeout
+        if is_slow or (delay and decision.proof.ballot == 0):
+            self._turns[leader].append(_Turn(seconds, is_slow, time.monotonic()))
+        self._excused.discard(leader)
+        self.begin_turn()
 
-    def _judged(self, leader: int) -> SlowTurn:
-        """Return the delay in the turn that has just ended, and who could have caused it."""
-        turn, model = self._turn, _CALLS * self._requests.model_queue.latest_seconds
-        excused = turn.excused + turn.seconds_since(turn.excused_since)
-        unexplained = turn.seconds_since(turn.known_since) - model - excused
-        peers = self._peers_beside(leader)
-        is_passed_on = leader in turn.sources  # Such a request may have come from any peer.
-        leader_may_have_answer = turn.has_repeated or self._since_unknown < MOST_REMEMBERED
-        is_unclear = is_passed_on or (leader_may_have_answer and peers & turn.sources)
-        others = peers if is_unclear else peers & (turn.sources | turn.blamed)
-        if unexplained > self._long or not others:
-            return SlowTurn(unexplained)
-        return SlowTurn(turn.seconds_since(turn.waiting_since) - model, others)
-
-    def slow(self) -> dict[int, SlowTurn]:
-        """Return the members whose turns take long, and twice as long as those of the others.
-
-        They are compared with each other: if all are long, as on busy machines, nobody is to blame.
-        """
-        least = {
-            member: min((turn.seconds for turn in turns), default=0.0)
-            for member, turns in self._turns.items()
-        }
-        usual = sorted(least.values(), reverse=True)[self._core.config.faults :]
-        return {
-            member: SlowTurn(seconds, self._others(self._turns[member]))
-            for member, seconds in least.items()
-            if len(self._turns[member]) == _TURNS_TO_JUDGE
-            and seconds > max(self._long, 2 * max(usual, default=seconds))
-        }
-
-    def _others(self, turns: Collection[SlowTurn]) -> frozenset[int]:
-        """Return the other members that could have caused all of these ``turns``, f together.
-
-        The leader is alone to blame only for a turn that no peer can explain.
-        """
-        each = [turn.others for turn in turns]
-        if not all(each):
-            return frozenset()
-        common = frozenset.intersection(*each)
-        return common if common and self._core.config.faults == 1 else frozenset.union(*each)
+    def slow(self) -> dict[int, float]:
+        """Return the members that are named, each with the lesser delay of its two turns."""
+        # If more than f members take long, as on busy machines, none of them is to blame.
+        longest = [max(turn.seconds for turn in turns) for turns in self._turns.values()]
+        usual = sorted(longest, reverse=True)[self._core.config.faults :]
+        named = {}
+        for member, turns in self._turns.items():
+            seconds = min(turn.seconds for turn in turns)
+            are_slow = sum(turn.is_slow for turn in turns) == _TURNS_TO_JUDGE
+            is_recent = time.monotonic() < turns[-1].decided + _NAMED_FOR
+            if are_slow and is_recent and usual and seconds > 2 * usual[0]:
+                named[member] = seconds
+        return named

@@ -244,7 +244,7 @@ class Timeouts:
         self.sender.ask_to_join(held, state.sample)
 
     def _explain(self) -> None:
-        """Tell the peers who holds up this node's turn, so that they do not blame it alone."""
+        """Tell the peers who holds up this node's turn, so that they do not name it."""
         self._explained = self.core.state.sample
         if (peers := self.leadership.delayed_by()) != self.sender.delayed_by:
             self.sender.delayed_by = peers

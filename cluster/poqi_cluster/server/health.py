@@ -13,7 +13,6 @@ from poqi_cluster.config import TLS_FILE, NodeFolder
 from poqi_cluster.monitoring.metrics import NodeStatus
 from poqi_cluster.network.transport import Unreached
 from poqi_cluster.node.loop import ClusterNode
-from poqi_cluster.node.slow_leaders import SlowTurn
 from poqi_cluster.storage.journal import JOURNAL
 from poqi_traces.text.words import node_names
 
@@ -125,7 +124,7 @@ def problems_of(node: ClusterNode) -> dict[str, str]:
     if node.labels_problem is not None:
         found[_LABELS] = node.labels_problem
     if slow := node.slow_leaders:
-        found[_LEADER] = ".  ".join(_delay_in_words(one, slow[one]) for one in sorted(slow))
+        found[_LEADER] = ".  ".join(_delay_in_words(peer, slow[peer]) for peer in sorted(slow))
     if node.lag.is_catching_up:
         found[_LAG] = f"catching up: {node.lag.samples:,} samples behind the other nodes"
     if node.has_lost_journal:
@@ -142,17 +141,10 @@ def problems_of(node: ClusterNode) -> dict[str, str]:
     return found
 
 
-def _delay_in_words(leader: int, delay: SlowTurn) -> str:
-    """Describe a member's slow turns; advise to replace it only if no other can be at fault."""
-    if not delay.others:
-        return (
-            f"node {leader} delays its turns as leader by {delay.seconds:.1f} s; check its model "
-            "and its machine, or replace it"
-        )
-    others = " or ".join(f"node {other}" for other in sorted(delay.others))
+def _delay_in_words(leader: int, seconds: float) -> str:
     return (
-        f"requests wait {delay.seconds:.1f} s too long when node {leader} leads; either it is at "
-        f"fault, or {others} holds it up; compare the status and the load of these nodes"
+        f"node {leader} delays its turns as leader by {seconds:.1f} s; check its model and its "
+        "machine, or replace it"
     )
 
 

@@ -6,8 +6,11 @@ from random import Random
 import numpy as np
 import pytest
 from cluster_world import inputs, run_lab
+from simulated_cluster import run_simulated
 from soaking import seed_range
 
+from poqi_cluster.inputs import request_of
+from poqi_cluster.network.wire import AwaitedFrame, ForwardedFrame, packed
 from poqi_cluster.node import loop, requests, timeouts
 from poqi_cluster.server.health import health_of
 
@@ -109,9 +112,14 @@ def test_a_long_request_does_not_wait_for_a_node_that_is_gone(tmp_path):
     async def scenario(lab):
         lab.nodes[3]._sender.announce = lambda *_: None  # It ends before it releases the request.
         lab.nodes[3]._requests.arrived = lambda *_: False
-        lab.nodes[3].classify(np.ones((1, 100_000), np.uint8))
-        await lab.until(lambda: all(node.status().waiting for node in lab.nodes.values()))
+        picture = np.ones((1, 100_000), np.uint8)
+        name, _ = request_of(picture)
+        lab.nodes[3].classify(picture)
+        await lab.until(lambda: all(node._requests.is_held(name) for node in lab.nodes.values()))
         await lab.kill(3)
+        await lab.until(
+            lambda: not any(node._requests.is_held(name) for node in lab.nodes.values())
+        )
         await all_idle(lab)
 
     run_lab(tmp_path, scenario)
@@ -137,3 +145,33 @@ def test_nothing_waits_after_random_outages_and_repeated_inputs(tmp_path, seed):
             await all_idle(lab)
 
     run_lab(tmp_path, scenario)
+
+
+@pytest.mark.parametrize("is_listed", [False, True])
+def test_a_picture_that_a_peer_holds_back_raises_no_alarm(tmp_path, is_listed):
+    async def scenario(lab):
+        name, data = request_of(np.ones((1, 70_000), np.uint8))
+        lab.network.send(3, 0, packed(ForwardedFrame("", data)))
+        for _ in range(8):
+            if is_listed:
+                lab.network.send(3, 0, packed(AwaitedFrame((), (name,))))
+            await asyncio.sleep(5)
+        assert lab.nodes[0]._requests.is_held(name)
+        status = lab.services[0].status()
+        assert (status.waiting, status.problems) == (0, ())
+
+    run_simulated(tmp_path, scenario)
+
+
+def test_a_picture_that_too_few_nodes_get_is_stuck_at_the_node_of_its_client(tmp_path):
+    async def scenario(lab):
+        asked = lab.nodes[0].classify(np.ones((1, 70_000), np.uint8))
+        await asyncio.sleep(35)
+        assert [node.status().waiting for node in lab.nodes.values()] == [1, 0]
+        assert "stuck" in lab.services[0].detector.problems
+        lab.start(2)
+        await asked
+        await asyncio.sleep(3)
+        assert "stuck" not in lab.services[0].detector.problems
+
+    run_simulated(tmp_path, scenario, range(2))

@@ -6,84 +6,32 @@ draws the faults.
 
 import asyncio
 import time
-from functools import partial
-from itertools import count
-from random import Random
 from statistics import median
 
-import numpy as np
 import pytest
 from cluster_world import QuickModel
 from drawn_clusters import timeout
-from faulty_member import KINDS, FaultyMember, Habit, kind_of
-from msgspec import json
+from faulty_member import KINDS, Habit
 from simulated_cluster import run_simulated
+from timed_requests import (
+    HONEST,
+    REQUESTS,
+    FaultyPeer,
+    new_input,
+    seconds_to_answer,
+    until_turn_of,
+    with_models,
+)
 
 from poqi_cluster.history.clock import TOLERANCE
-from poqi_cluster.history.entry import signed_time, with_time
+from poqi_cluster.history.entry import signed_time
 from poqi_cluster.inputs import request_of
 from poqi_cluster.network import wire
-from poqi_cluster.network.wire import packed, unpacked
+from poqi_cluster.network.wire import packed
 from poqi_cluster.node import catchup
 from poqi_cluster.server.health import problems_of
 from poqi_core.messages.message_types import SignedPrediction
-from poqi_core.messages.prediction import ABSTAINS, Batch
-
-REQUESTS, HONEST = ("ForwardedFrame", "AwaitedFrame"), (0, 1, 2)
-
-
-class FaultyPeer(FaultyMember):
-    """Node 3, which withholds its frames of some ``kinds`` from some ``peers``.
-
-    Attributes:
-        unlabelled: the frames in which an honest node has abstained, or has signed "undecided".
-    """
-
-    def __init__(self, lab, kinds=(), peers=HONEST):
-        super().__init__(lab, 3, Random(0))
-        self.habits, self.unlabelled = dict.fromkeys(kinds, Habit("withholds", peers)), []
-        lab.network.tamper = self._on_frame
-
-    def _on_frame(self, sender, peer, data):
-        if sender == 3:
-            return self.tamper(peer, data)
-        frame = unpacked(data)
-        if kind_of(frame) == "SignedPrediction":
-            labels = json.decode(frame.message, type=SignedPrediction).label.labels
-            self.unlabelled += [frame] * (ABSTAINS in labels)
-        elif isinstance(frame, wire.AnswerFrame):
-            self.unlabelled += [frame for _, labels in frame.answers if None in labels]
-        return [data]
-
-
-_NUMBERS = count()
-
-
-def new_input(label, numbers=2):
-    shown = np.full((1, numbers), next(_NUMBERS))
-    shown[0, 0] = label
-    return shown
-
-
-async def seconds_to_answer(lab, label, at, shown=None):
-    began = time.monotonic()
-    asked = lab.nodes[at].classify(new_input(label) if shown is None else shown)
-    certificate = await asyncio.wait_for(asked, 200)
-    assert certificate.labels == (label,)
-    return time.monotonic() - began
-
-
-async def with_models(lab, *seconds):
-    for model, one in zip(lab.models, seconds, strict=False):
-        model.seconds = one
-    await seconds_to_answer(lab, 0, at=0)
-
-
-async def until_turn_of(lab, leader):
-    await lab.caught_up()
-    while lab.nodes[1].state.sample % 4 != leader:
-        await seconds_to_answer(lab, 0, at=1)
-        await lab.caught_up()
+from poqi_core.messages.prediction import Batch
 
 
 def signed_times(node):
@@ -213,91 +161,6 @@ def test_clocks_that_all_differ_cannot_stop_a_cluster(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.parametrize("model", [0.01, pytest.param(0.3, marks=pytest.mark.slow)])
-def test_a_leader_from_which_a_peer_keeps_requests_is_not_named_alone(tmp_path, model):
-    async def scenario(lab):
-        await with_models(lab, *[model] * 4)
-        FaultyPeer(lab, REQUESTS, peers=[0])
-        for _ in range(3):
-            await until_turn_of(lab, 0)
-            await seconds_to_answer(lab, 1, at=3)
-        for number in 1, 2:
-            told = problems_of(lab.nodes[number])["leader"]
-            assert "when node 0 leads; either it is at fault, or node 3 holds" in told
-            assert "replace" not in told
-
-    run_simulated(tmp_path, scenario)
-
-
-def test_a_node_that_has_missed_a_batch_does_not_single_out_the_source_of_its_request(tmp_path):
-    """Node 3 shows node 1 another batch, so the request of node 2 goes on waiting there."""
-
-    def tamper(sender, peer, data):
-        frame = unpacked(data)
-        if (sender, peer) == (3, 1) and isinstance(frame, wire.BatchFrame):
-            return [packed(wire.BatchFrame(frame.sample, with_time(frame.parts, time.time() + 1)))]
-        return [data]
-
-    async def scenario(lab):
-        await with_models(lab, *[0.01] * 4)
-        lab.network.tamper = tamper
-        for _ in range(2):
-            await until_turn_of(lab, 3)
-            await seconds_to_answer(lab, 1, at=2)
-            await asyncio.sleep(5)
-        told = problems_of(lab.nodes[1])["leader"]
-        assert "when node 0 leads; either it is at fault, or node 2 or node 3 holds" in told
-
-    run_simulated(tmp_path, scenario)
-
-
-@pytest.mark.parametrize("sources", [(2, 2), (2, 3)])
-def test_a_request_that_a_peer_revives_is_no_evidence_against_its_source(tmp_path, sources):
-    """As leader, node 3 names an old request to node 1, where it then waits in node 0's turn."""
-
-    async def scenario(lab):
-        await with_models(lab, *[0.01] * 4)
-        for source in sources:
-            await until_turn_of(lab, 2)
-            old = new_input(1)
-            await seconds_to_answer(lab, 1, at=source, shown=old)
-            await lab.caught_up()
-            parts = with_time((wire.BatchPart(request_of(old)[0], 1),), time.time())
-            lab.network.send(3, 1, packed(wire.BatchFrame(lab.nodes[1].state.sample, parts)))
-            await seconds_to_answer(lab, 1, at=3)
-            await asyncio.sleep(5)
-        told = problems_of(lab.nodes[1])["leader"]
-        assert "when node 0 leads; either it is at fault, or node 2 or node 3 holds" in told
-
-    run_simulated(tmp_path, scenario)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("busy", [0, 2])
-def test_a_leader_is_not_named_alone_if_a_peer_secretly_keeps_a_model_busy(tmp_path, busy):
-    """Node 3 gives one node a slow input, withdraws it, and does not vote in the turn of node 0."""
-
-    async def scenario(lab):
-        await with_models(lab, *[0.03] * 4)
-        faulty = FaultyPeer(lab)
-        for _ in range(2):
-            faulty.habits = {}
-            await asyncio.sleep(5)
-            await until_turn_of(lab, 0)
-            faulty.habits["SignedPrediction"] = Habit("withholds", HONEST)
-            lab.models[busy].seconds = 0.8
-            lab.network.send(3, busy, request_of(new_input(1))[1])
-            await asyncio.sleep(0.002)
-            lab.models[busy].seconds = 0.03
-            lab.network.send(3, busy, packed(wire.AwaitedFrame((), ())))
-            await seconds_to_answer(lab, 1, at=1)
-        told = problems_of(lab.nodes[1])["leader"]
-        assert "when node 0 leads; either it is at fault, or " in told
-        assert "node 3 holds it up" in told
-
-    run_simulated(tmp_path, scenario)
-
-
 @pytest.mark.slow
 def test_a_peer_cannot_lengthen_timeouts_by_announcing_inputs_and_sending_them_late(tmp_path):
     """The inputs reach the leader at once, and the others just before they would fetch them."""
@@ -421,30 +284,6 @@ def test_useless_votes_clear_no_suspicion(tmp_path):
         )
         times = [await seconds_to_answer(lab, label, at=0) for label in range(50)]
         assert median(times) < 0.65
-
-    run_simulated(tmp_path, scenario)
-
-
-@pytest.mark.parametrize("delay", [0.25, pytest.param(100, marks=pytest.mark.slow)])
-def test_a_member_that_delays_its_turns_is_named_until_it_stops(tmp_path, delay):
-    def tamper(network, sender, peer, data):
-        if sender == 3 and kind_of(unpacked(data)) == "Proposal":
-            asyncio.get_running_loop().call_later(delay, network.send, 3, peer, data)
-            return []
-        return [data]
-
-    async def scenario(lab):
-        before, lab.network.tamper = lab.network.tamper, partial(tamper, lab.network)
-        for label in range(10):
-            await seconds_to_answer(lab, label, at=0)
-            await asyncio.sleep(1)
-        await asyncio.sleep(4)
-        (told,) = lab.services[0].status().problems
-        assert told.startswith("node 3 delays its turns as leader by 0.")
-        lab.network.tamper = before
-        for label in range(4):
-            await seconds_to_answer(lab, label, at=0)
-        assert not problems_of(lab.nodes[0])
 
     run_simulated(tmp_path, scenario)
 

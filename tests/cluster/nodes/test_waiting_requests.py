@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 from cluster_world import PATIENCE, run_lab
 
+from poqi_cluster.inputs import request_of
 from poqi_cluster.network import transport
 from poqi_cluster.network.transport import Incoming, Outgoing
 from poqi_cluster.node.replica import CoreAndJournal
@@ -42,14 +43,19 @@ def test_nodes_that_come_back_to_a_backlog_answer_it(tmp_path, monkeypatch):
 
 @pytest.mark.slow
 def test_requests_whose_clients_have_left_are_dropped_by_all_nodes(tmp_path):
+    def holds(node):
+        return [label for label, name in enumerate(names) if node._requests.is_held(name)]
+
+    names = [request_of(photo(label))[0] for label in range(5)]
+
     async def scenario(lab):
         await lab.kill(2, 3)
         stays = lab.nodes[0].classify(photo(1))
         gone = [lab.nodes[0].classify(photo(label)) for label in range(5)]
-        await lab.until(lambda: all(node.status().waiting == 5 for node in lab.nodes.values()))
+        await lab.until(lambda: all(holds(node) == [0, 1, 2, 3, 4] for node in lab.nodes.values()))
         for certificate in gone:
             lab.nodes[0].give_up(certificate)
-        await lab.until(lambda: all(node.status().waiting == 1 for node in lab.nodes.values()))
+        await lab.until(lambda: all(holds(node) == [1] for node in lab.nodes.values()))
         lab.start(2, 3)
         assert await answered(stays) == [(1,)]
 
