@@ -24,6 +24,9 @@ AGREED_SETS = ("sample", "agreed_labels")
 AGREED_NUMBERS = ("sample", "agreed_number", "lowest", "highest")
 """Columns of a table of agreed numbers."""
 
+EXPERIMENT_ROWS = ("method", "attack", "liars", "accuracy")
+"""Names of the first columns in the table of an experiment."""
+
 MARK = "Created by PoQI"
 """Marker in every trace, certificate, page and picture that PoQI writes.  It identifies PoQI's own
 files, which are the only ones that PoQI overwrites."""
@@ -40,7 +43,7 @@ _MARKS = re.compile(
             "\n— poqi/",  # A signature on the head of a cluster's history.
             *(
                 pattern
-                for names in (AGREED_LABELS, AGREED_SETS, AGREED_NUMBERS)
+                for names in (AGREED_LABELS, AGREED_SETS, AGREED_NUMBERS, EXPERIMENT_ROWS)
                 for pattern in ("[,\t]".join(names), '": [^{}]*"'.join(names) + '":')
             ),
         ]

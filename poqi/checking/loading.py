@@ -159,7 +159,7 @@ def load_protocol(name: str) -> Own:
     file, wanted = (name, None) if parts is None else parts.groups()
     if parts is None or not Path(file).is_file():
         raise CommandError(f"there is no Python file {file}")
-    variables = _run(Path(file))
+    variables = run_file(Path(file))
     found = {
         variable: value
         for variable, value in variables.items()
@@ -189,7 +189,7 @@ def mark_of_trust(file: Path) -> Path:
     return cache_folder() / "protocols" / sha256(bytes(file.resolve())).hexdigest()
 
 
-def _run(path: Path) -> dict[str, object]:
+def run_file(path: Path) -> dict[str, object]:
     """Execute a Python file, and return its global variables by name.
 
     Raises:

@@ -180,7 +180,7 @@ def certify(
     call = CommandCall("certify", add_certification_options)
     with call.in_python():
         given = {"faults": faults, "faulty_nodes": faulty_nodes, "workers": workers, "kind": kind}
-        arguments = _arguments(call, given, options, answers, truth, classes, schema)
+        arguments = call_arguments(call, given, options, answers, truth, classes, schema)
         reading, request = _answers_to_certify(call, arguments)
         figures = of_profile(request, profile)
     liars = None
@@ -252,7 +252,7 @@ def witness(
     call = CommandCall("certify", add_certification_options)
     with call.in_python():
         given = {"faults": faults, "faulty_nodes": faulty_nodes, "workers": workers, "kind": kind}
-        arguments = _arguments(call, given, options, answers, truth, classes, schema)
+        arguments = call_arguments(call, given, options, answers, truth, classes, schema)
         reading, request = _answers_to_certify(call, arguments)
         witnesses = Witnesses(request, reading, profile, bundled_classes(arguments))
         return witnesses.of(witnesses.number_of(sample), damage)
@@ -299,14 +299,14 @@ def robustness(
     call = CommandCall("robustness", add_robustness_options)
     with call.in_python():
         given = {"readings": readings, "kind": kind}
-        arguments = _arguments(call, given, options, answers, truth, classes, schema)
+        arguments = call_arguments(call, given, options, answers, truth, classes, schema)
         reading, result, warnings = measured_robustness(arguments, readings_for_classes(arguments))
     for warning in warnings:
         call.warn(warning)
     return replace(result, vote=with_class_names(honest_vote(reading, result.faults), arguments))
 
 
-def _arguments(
+def call_arguments(
     call: CommandCall,
     given: Mapping[str, object],
     options: AnswerOptions,

@@ -160,6 +160,7 @@ def request_of(arguments: argparse.Namespace) -> ReadRequest:
         truth=arguments.labels,
         faults=getattr(arguments, "assumed_faults", None),
         text_type=arguments.text_type,
+        keeps_probabilities=getattr(arguments, "keeps_probabilities", False),
     )
 
 

@@ -84,7 +84,7 @@ def save(path: Path, results: Results) -> None:
         OSError: the file cannot be written.  An existing file stays unchanged.
     """
     warnings: list[str] = []
-    write_file(path, _serialized(path, results, warnings))
+    write_file(path, serialized(path, results, warnings))
     for warning in warnings:
         warn(warning, stacklevel=3)
 
@@ -98,7 +98,7 @@ def check_save_labels(path: Path | None, endings: Sequence[str]) -> None:
     """
     if path is not None:
         try:
-            _format_of(_with_known_ending(path, endings), endings)
+            format_of(_with_known_ending(path, endings), endings)
         except ValueError as error:
             raise CommandError(str(error)) from None
         check_writable(path)
@@ -117,7 +117,7 @@ def save_labels(path: Path, results: Results) -> None:
             f"{path}: its file extension names no format, so it is written as {named.suffix}"
         )
     try:
-        content = _serialized(named, results, warnings)
+        content = serialized(named, results, warnings)
     except ValueError as error:
         raise CommandError(str(error)) from None
     write_result(path, content)
@@ -180,7 +180,7 @@ def _with_known_ending(path: Path, endings: Sequence[str]) -> Path:
     return path.with_name(path.name + usual)
 
 
-def _format_of(path: Path, endings: Sequence[str]) -> str:
+def format_of(path: Path, endings: Sequence[str]) -> str:
     """Return which of ``endings`` names the format of a file; plain text is CSV.
 
     Raises:
@@ -202,9 +202,9 @@ def _format_of(path: Path, endings: Sequence[str]) -> str:
     return ending
 
 
-def _serialized(path: Path, results: Results, warnings: list[str]) -> bytes:
+def serialized(path: Path, results: Results, warnings: list[str]) -> bytes:
     """Return the content of the file ``path``, and add to ``warnings`` what had to be changed."""
-    ending = _format_of(path, results.endings)
+    ending = format_of(path, results.endings)
     if results.arrays and ending in ARRAYS:
         return _npz(results.arrays()) if ending == ".npz" else _npy(path, results.arrays())
     if results.drawn and ending in PICTURES:

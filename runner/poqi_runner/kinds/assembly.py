@@ -101,6 +101,7 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
         classes,
         is_described=bool(selected.schemas) and not selected.is_guess,
         finds_classes=request.finds_classes,
+        keeps_probabilities=request.keeps_probabilities,
     )
     if files.truth is not None and _has_header_as_row(files.truth, selected.used):
         files.truth = table_in(files.truth.path, schema.dialect._replace(header=0), set())

@@ -27,6 +27,7 @@ class Encoding(NamedTuple):
         classes: the user's class names.
         is_described: True if a schema says what the values are.
         finds_classes: True to look for the ``classes`` inside votes that are longer texts.
+        keeps_probabilities: True to leave a row as it is if it sums to 1 but for rounding.
     """
 
     models: Sequence[ModelAnswers]
@@ -36,6 +37,7 @@ class Encoding(NamedTuple):
     classes: tuple[Hashable, ...] = ()
     is_described: bool = False
     finds_classes: bool = False
+    keeps_probabilities: bool = False
 
 
 def check_gaps(job: Encoding) -> None:

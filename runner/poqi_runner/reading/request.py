@@ -50,6 +50,7 @@ class ReadRequest(NamedTuple):
         needs_table: True if the caller needs a place for every vote, whose number is limited.
         hashes: gives the hash of each input by its name, if the user gives the inputs.
         file_names: a file or folder -> the name of its model, if the user gives them in a dict.
+        keeps_probabilities: True to leave a row as it is if it sums to 1 but for rounding.
     """
 
     schemas: tuple[Schema, ...] = ()
@@ -71,6 +72,7 @@ class ReadRequest(NamedTuple):
     needs_table: bool = False
     hashes: Callable[[], Mapping[str, bytes]] | None = None
     file_names: Mapping[Path, str] = MappingProxyType({})
+    keeps_probabilities: bool = False
 
     @property
     def parts(self) -> tuple[Schema, ...]:

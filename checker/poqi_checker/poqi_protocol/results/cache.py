@@ -45,7 +45,7 @@ def until_edited(memo: Memo) -> Memo:
 def notice_edits() -> None:
     """Forget what this process knows of the rules, if they may have been replaced in memory."""
     is_known = _known_code.cache_info().currsize > 0
-    if is_known and (_known_code() is None or _known_code() != _running_code()):
+    if is_known and (_known_code() is None or _known_code() != running_code()):
         for memo in _memos:
             memo.cache_clear()
 
@@ -77,7 +77,7 @@ def has_passed(check: Hashable) -> bool:
 
 def note_passes(*checks: Hashable) -> None:
     """Leave an empty file for each of ``checks``; without a writable cache folder, do nothing."""
-    if checks and _known_code() is not None and _known_code() == _running_code():
+    if checks and _known_code() is not None and _known_code() == running_code():
         with suppress(OSError, RuntimeError):
             for file in map(_file_of, checks):
                 file.parent.mkdir(parents=True, exist_ok=True)
@@ -173,10 +173,10 @@ _CHECKER = _digest_of_checker()
 @until_edited
 @cache
 def _known_code() -> str | None:
-    return _running_code()
+    return running_code()
 
 
-def _running_code() -> str | None:
+def running_code() -> str | None:
     """Return a digest of the rules in memory and of the checker; None if that would not say all."""
     description = Fingerprint(_is_of_core)
     for module in _core_modules():

@@ -308,7 +308,7 @@ def _probabilities(
                 where[at[at >= 0]] = np.flatnonzero(at >= 0)
                 rows = rows_in_order(rows, where[: job.axis.size][samples])
             columns = classes.columns[scorer.name]
-            for here, shares in as_probabilities(rows, kind):
+            for here, shares in as_probabilities(rows, kind, keeps=job.keeps_probabilities):
                 own_vectors[here][:, slice(None) if columns is None else columns] = shares
         else:
             own_vectors[np.flatnonzero(own >= 0), own[own >= 0]] = 1

@@ -201,9 +201,11 @@ def _with_two_classes(rows: AnyArray, kind: ScoreKind) -> AnyArray:
 
 
 def as_probabilities(
-    scores: AnyArray, kind: ScoreKind
+    scores: AnyArray, kind: ScoreKind, *, keeps: bool = False
 ) -> Iterator[tuple["slice[int, int, None]", NDArray[np.float64]]]:
     """Convert scores to probabilities that sum to 1 in each valid row.
+
+    With ``keeps``, probabilities that sum to 1 but for rounding stay as they are.
 
     Yields:
         ``(slice of the samples, probabilities)``, in chunks to save memory.
@@ -215,6 +217,8 @@ def as_probabilities(
                 rows = rows.astype(np.float64, copy=False)
                 rows = rows if rows.min() >= 0 else rows.clip(0)
                 total = rows.sum(axis=1)
+                if keeps:
+                    total[abs(total - 1) <= _ALMOST_ONE] = 1
             else:
                 rows, total = _powers(rows)
             found = rows / total[:, np.newaxis]
