@@ -6,6 +6,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+from scipy.stats import binomtest
 
 import poqi
 
@@ -87,5 +88,7 @@ def test_what_the_guide_says_of_the_best_model(trials) -> None:
         assert accuracies[best] == accuracies.max()
         own = (votes[best] == truth).sum()
         agreed = (result.labels == truth)[votes[best] >= 0].sum()
-        assert ("The vote beats" in verdict) == (agreed > own)
-        assert ("beats the vote" in verdict) == (agreed < own)
+        differ = ((votes[best] == truth) != (result.labels == truth))[votes[best] >= 0].sum()
+        is_shown = differ > 0 and binomtest((differ + own - agreed) // 2, differ).pvalue < 0.05
+        assert ("The vote beats" in verdict) == (agreed > own and is_shown)
+        assert ("beats the vote" in verdict) == (agreed < own and is_shown)

@@ -27,6 +27,7 @@ from poqi_runner.voting.capture import advice
 from poqi_runner.voting.crowd import is_crowd
 from poqi_runner.voting.findings import VoteFindings, has_truth, voter_records
 from poqi_runner.voting.picture import models_to_draw, shares_of_equal_answers
+from poqi_runner.voting.significance import SIGNIFICANCE, p_as_text, paired_test
 from poqi_runner.voting.strays import without_strays
 from poqi_runner.voting.table import about_unread, doubts_of, is_mask, rule_of
 from poqi_runner.voting.tally import is_mostly_empty, labels_of
@@ -303,25 +304,40 @@ def _bars_of_models(
 def _verdict(
     findings: VoteFindings, records: VoterRecords, is_right: NDArray[np.bool_], place: str
 ) -> str:
-    """Say whether the best model beats the vote, on the samples that this model answers."""
+    """Say whether the best model beats the vote, on the samples that this model answers.
+
+    One beats the other only if a paired test shows it, which needs independent samples.
+    """
     if not records.answered.any():
         return ""
     # A model that answers only a few samples could be perfect by luck.
     is_busy = 2 * records.answered >= records.answered.max()
     best = int(np.where(is_busy, records.accuracy, -1).argmax())
-    is_answered = labels_of(findings.votes, np.array([best])).ravel() != ABSTAINS
-    own, agreed = int(records.right[best]), int((is_right & is_answered).sum())
+    assert findings.truth is not None
+    labels = labels_of(findings.votes, np.array([best])).ravel()
+    is_answered = labels != ABSTAINS
+    right_alone = is_answered & (labels == findings.truth.ravel())
+    right_together = is_answered & is_right
+    own = int(right_alone.sum())
+    agreed = int(right_together.sum())
     name = shortened(_names(findings)[best], LONGEST_NAME)
     scope = ""
     if records.answered[best] < records.samples:
         scope = f", on the {counted(int(records.answered[best]), place)} that it answers"
     if own == agreed:
         return f"The vote is right as often as the best model, {name}{scope}."
+    counts = f"The vote has {agreed:,} right answers and the best model, {name}, has {own:,}{scope}"
+    if place != "sample":  # The pixels, tags or boxes of one input tend to be wrong together.
+        return f"{counts}."
+    p_value = paired_test(right_alone, right_together)
+    backing = f"paired test: {p_as_text(p_value)}"
+    if p_value >= SIGNIFICANCE:
+        return f"{counts}; that may be chance ({backing})."
     if own > agreed:
         counts = f"{own:,} right answers against {agreed:,}"
-        return f"The best model, {name}, beats the vote{scope}: {counts}."
+        return f"The best model, {name}, beats the vote{scope}: {counts} ({backing})."
     counts = f"{agreed:,} right answers against {own:,}"
-    return f"The vote beats the best model, {name}{scope}: {counts}."
+    return f"The vote beats the best model, {name}{scope}: {counts} ({backing})."
 
 
 def _versions(findings: VoteFindings) -> Markup:

@@ -102,8 +102,8 @@ def test_the_page_has_the_command_the_versions_and_what_all_contradict(capsys: C
     Path("photos/red/4.png").rename("photos/blue/ahead.png")
     models = [*MODELS[:3], "--model=ahead:reads_ahead"]
     assert main(["evaluate", *INPUTS, *models, "--html", "a <b>.html"]) == 0
-    verdict = "The best model, ahead.reads_ahead, beats the vote: 29 right answers against 28."
-    assert verdict in capsys.readouterr().out
+    verdict = "28 right answers and the best model, ahead.reads_ahead, has 29; that may be chance"
+    assert verdict in " ".join(capsys.readouterr().out.split())
     page = Path("a <b>.html").read_text("utf-8")
     assert verdict in page
     (against,) = re.findall("<h2>All against the true label.*?</section>", page)

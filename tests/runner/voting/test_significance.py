@@ -1,0 +1,87 @@
+"""Intervals and the paired test, beside SciPy and an enumeration; and the report's "beats"."""
+
+import re
+from dataclasses import replace
+from itertools import product
+
+import numpy as np
+import pytest
+from scipy import stats
+
+import poqi
+from poqi_runner.voting.significance import (
+    interval_over_samples,
+    interval_over_seeds,
+    p_as_text,
+    paired_test,
+)
+
+
+@pytest.mark.parametrize(("right", "samples"), [(0, 7), (7, 7), (1, 1), (3, 10), (9370, 10_000)])
+def test_the_interval_over_samples_is_wilsons(right: int, samples: int) -> None:
+    low, high = interval_over_samples(right / samples, samples)
+    assert (low, high) == pytest.approx(
+        stats.binomtest(right, samples).proportion_ci(0.95, "wilson")
+    )
+    assert 0 <= low <= right / samples <= high <= 1
+
+
+@pytest.mark.parametrize("seeds", [2, 3, 10, 200])
+def test_the_interval_over_seeds_is_students(seeds: int) -> None:
+    shares = np.random.default_rng(seeds).uniform(0.5, 0.52, seeds)
+    expected = stats.t.interval(0.95, seeds - 1, shares.mean(), stats.sem(shares))
+    assert interval_over_seeds(shares.tolist()) == pytest.approx(expected, abs=1e-6)
+    assert interval_over_seeds([0.1, 0.9]) == (0, 1)
+
+
+@pytest.mark.parametrize(("wins", "losses"), [(82, 41), (0, 6), (5, 5), (1, 0), (30_000, 30_900)])
+def test_with_one_node_the_test_is_mcnemars(wins: int, losses: int) -> None:
+    first = np.array([True] * wins + [False] * losses + [True, False])
+    second = np.array([False] * wins + [True] * losses + [True, False])
+    expected = stats.binomtest(wins, wins + losses).pvalue
+    assert paired_test(first, second) == pytest.approx(expected)
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_the_test_counts_every_choice_of_signs(seed: int) -> None:
+    first, second = np.random.default_rng(seed).integers(5, size=(2, 9))
+    totals = np.array([*product((-1, 1), repeat=9)]) @ (first - second)
+    expected = (abs(totals) >= abs((first - second).sum())).mean()
+    assert paired_test(first, second) == pytest.approx(expected)
+
+
+def test_many_samples_with_several_nodes_are_near_the_normal_distribution() -> None:
+    differences = np.repeat([1, -1, 3, -3], [2100, 2000, 2050, 2000])
+    z = differences.sum() / np.sqrt((differences**2).sum())
+    assert paired_test(differences, 0) == pytest.approx(2 * stats.norm.sf(z), rel=0.02)
+    assert paired_test(np.ones(5000), 0) == 0
+    assert paired_test([1, 0], [1, 0]) == 1
+
+
+def test_a_small_p_value_is_not_printed_as_zero() -> None:
+    assert [*map(p_as_text, (0.0009, 0.001))] == ["p < 0.001", "p = 0.001"]
+
+
+def verdict_of(votes: np.ndarray, truth: np.ndarray, **options) -> str:
+    result = replace(poqi.agree(votes, **options), truth=truth)
+    return re.search(r'class="verdict">([^<]+)', result._repr_html_())[1]
+
+
+@pytest.mark.filterwarnings("ignore:.*same outputs")
+@pytest.mark.parametrize(("lead", "is_shown"), [(5, False), (6, True)])
+def test_the_report_says_beats_only_if_the_test_shows_it(lead: int, is_shown: bool) -> None:
+    truth = np.arange(40) % 3
+    votes = np.tile(truth, (4, 1))
+    votes[1:, :lead] = (truth[:lead] + 1) % 3
+    assert ("beats the vote" in verdict_of(votes, truth)) == is_shown
+    assert ("may be chance" in verdict_of(votes, truth)) != is_shown
+    votes = np.tile(truth, (4, 1))
+    for model in range(4):
+        votes[model, model * lead : (model + 1) * lead] += 1
+    assert ("The vote beats" in verdict_of(votes, truth)) == is_shown
+
+
+def test_pixels_get_only_their_counts() -> None:
+    truth = (np.arange(128) % 2).reshape(2, 8, 8)
+    verdict = verdict_of(np.stack([truth, *[1 - truth] * 3]), truth, kind="masks")
+    assert verdict == "The vote has 0 right answers and the best model, node 0, has 128."
