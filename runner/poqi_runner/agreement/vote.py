@@ -17,7 +17,7 @@ from poqi_runner.simulation.run import NodeRun, Simulation
 from poqi_runner.votes import NodeAnswers, VoteScores, scores_of_votes
 from poqi_runner.voting.blocs import choose_bloc, without_models
 from poqi_runner.voting.certainty import Evidence, evidence_of_nodes
-from poqi_runner.voting.conformance import counts_like_the_core
+from poqi_runner.voting.conformance import are_voting_rules_shipped, difference_from_core
 from poqi_runner.voting.crowd import is_crowd
 from poqi_runner.voting.decisions import BY_KNOWN, UNDECIDED, Decisions, decide
 from poqi_runner.voting.known import KnownLabels, KnownSamples
@@ -57,10 +57,11 @@ def vote_on(answers: NodeAnswers, rules: Rules) -> Agreement:
     nodes = answers.votes.shape[0]
     rules.tolerated_faults(nodes)
     rules.check(nodes)
-    if not rules.exchanges_messages and not counts_like_the_core():
+    if not rules.exchanges_messages and (where := ignored_edit(answers, rules)):
         raise ValueError(
-            "the plurality rule in poqi_core was edited, but its form for tables was not; make the "
-            "same edit in poqi_runner/voting/decisions.py, or simulate the nodes with poqi evaluate"
+            "the plurality rule in poqi_core was edited, but its form for tables was not, and they "
+            f"differ on {where}; make the same edit in poqi_runner/voting/decisions.py, simulate "
+            "the nodes with poqi evaluate, or give your rule to poqi.experiment as a function"
         )
     if rules.known is not None:
         return _with_known(answers, rules, rules.known)
@@ -77,13 +78,12 @@ def vote_on(answers: NodeAnswers, rules: Rules) -> Agreement:
             weights = weights_of(rules.weights, answers.votes, names)
         except ValueError as error:
             raise ValueError(f"--weights: {error}" if IN_COMMAND.get() else str(error)) from None
-    are_masks = len(answers.votes.shape) > 2 and not answers.labels_of_sets
     decided = partial(
         decide,
         answers.votes,
         scores=answers.scores,
         weights=weights,
-        independent=are_masks if rules.independent is None else rules.independent,
+        independent=_is_independent(answers, rules),
     )
     decisions, gated = decided(gate), 0
     if gate.faults != 0 and rules.weights is not None and not isinstance(rules.weights, str):
@@ -91,6 +91,21 @@ def vote_on(answers: NodeAnswers, rules: Rules) -> Agreement:
         gated = int(((decisions.labels != UNDECIDED) & (decisions.labels != preferred)).sum())
     evidence = Evidence(answers.votes, gate, weights is not None, gated)
     return _agreement(answers, rules, decisions, evidence)
+
+
+def ignored_edit(answers: NodeAnswers, rules: Rules) -> str | None:
+    """Say where counting these votes would ignore an edit of the core; None if nowhere."""
+    if are_voting_rules_shipped():
+        return None
+    gate = rules.gate(answers.votes, may_be_crowd=answers.may_be_crowd)
+    independent = _is_independent(answers, rules)
+    return difference_from_core(answers.votes, gate, answers.scores, independent=independent)
+
+
+def _is_independent(answers: NodeAnswers, rules: Rules) -> bool:
+    """Return whether each sample begins with the first rewards, as by default each pixel does."""
+    are_masks = len(answers.votes.shape) > 2 and not answers.labels_of_sets
+    return are_masks if rules.independent is None else rules.independent
 
 
 def _with_known(answers: NodeAnswers, rules: Rules, known: KnownLabels) -> Agreement:

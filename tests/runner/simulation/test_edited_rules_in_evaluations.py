@@ -1,7 +1,7 @@
 """An evaluation runs the rules as they are written, whatever the caches assume."""
 
 import json
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import replace
 from fractions import Fraction
 
@@ -20,7 +20,6 @@ from poqi_core.protocols.rules import penalised
 from poqi_runner.simulation.attacks import ATTACKS, NOBODY
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import Simulation
-from poqi_runner.voting.conformance import counts_like_the_core
 
 record_reward = Node.record_reward
 on_preprepare = published.on_preprepare
@@ -110,15 +109,12 @@ def test_skipped_samples_follow_an_edit_of_the_repaired_protocol(
 
 
 @pytest.fixture
-def ties_stay_undecided(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+def ties_stay_undecided(monkeypatch: pytest.MonkeyPatch) -> None:
     def edited(*arguments):
         winner = plurality(*arguments)
         return None if winner is None or winner.is_tie else winner
 
     monkeypatch.setattr(outcome_from_evidence, "plurality", edited)
-    counts_like_the_core.cache_clear()
-    yield
-    counts_like_the_core.cache_clear()
 
 
 @pytest.mark.usefixtures("ties_stay_undecided")

@@ -21,7 +21,7 @@ from poqi_runner.kinds.classes.encoding import Encoded, encoded
 from poqi_runner.kinds.classes.evaluation import (
     evaluate_by_counting,
     evaluate_by_simulation,
-    needs_no_messages,
+    is_counted,
 )
 from poqi_runner.kinds.comparison import TruthComparison
 from poqi_runner.kinds.encoding import Encoding
@@ -111,7 +111,7 @@ def compare(
 
     If messages are simulated, ``progress`` gets the number of finished samples.
     """
-    if needs_no_messages(rules, len(reading.sources)):
+    if is_counted(reading.answers, rules):
         result = evaluate_by_counting(reading, rules)
     else:
         result = evaluate_by_simulation(reading, rules, progress)
