@@ -4,7 +4,7 @@ The engine explores each view of the published protocol separately, and then *co
 into whole runs.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from typing import Protocol
 
 from poqi_core.config import Config
@@ -33,6 +33,9 @@ class Setting(Protocol):
     def engine(self) -> str: ...  # noqa: D102
 
     @property
+    def named_engine(self) -> str | None: ...  # noqa: D102
+
+    @property
     def samples(self) -> int: ...  # noqa: D102
 
     @property
@@ -42,51 +45,40 @@ class Setting(Protocol):
     def has_faulty_nodes(self) -> bool: ...  # noqa: D102
 
 
-def has_separate_views(question: Setting) -> bool:
-    """Return whether the readings keep the views apart, whatever the network and the faults."""
-    readings_fit = all(is_met for is_met, _ in _conditions_on_readings(question, _READINGS))
-    return readings_fit and question.config.quorum >= 2
+def obstacle_in_readings(question: Setting) -> str | None:
+    """Say why the readings do not keep the views apart, whatever the network and the faults."""
+    if (reason := _other_reading(question, _READINGS)) is not None:
+        return reason
+    if question.config.quorum < 2:
+        return (
+            "checking one view at a time needs a quorum of at least two nodes, as a single node "
+            "would decide in the step that enters a view"
+        )
+    return None
 
 
-def unmet_condition(question: Setting) -> str | None:
-    """Return a message naming the option that rules out the ``composed`` engine, or None.
+def obstacle_in_options(question: Setting) -> str | None:
+    """Name the option that rules out the ``composed`` engine; None if none does.
 
     This does not test whether the protocol's code was edited.
     """
     config = question.config
-    conditions = [
-        (
-            question.network in ("asynchronous", "rounds"),
-            "the engine composed works with --network asynchronous and rounds, not with "
-            f"{question.network}; leave out --engine",
-        ),
-        (
-            question.fault.forges or not question.has_faulty_nodes,
-            f"the engine composed does not work with --fault {question.fault.name}; leave out "
-            "--engine",
-        ),
-        (
-            question.network != "rounds" or not config.has_timers,
-            "in lock-step rounds, the engine composed works only without timers (timeout=none, and "
-            "collect=quorum or a number)",
-        ),
-        *_conditions_on_readings(question, _READINGS),
-        (
-            config.quorum >= 2,
-            "checking one view at a time needs a quorum of at least two nodes; a single node would "
-            "decide in the step that enters a view",
-        ),
-    ]
-    if question.samples > 1:
-        conditions += [
-            *_conditions_on_readings(question, _READINGS_OF_SEVERAL),
-            (
-                question.views_a_sample >= config.conflict_after,
-                "with several samples, the engine composed explores every view up to a conflict; "
-                "leave out --views",
-            ),
-        ]
-    return next((reason for is_met, reason in conditions if not is_met), None)
+    if question.network not in ("asynchronous", "rounds"):
+        return f"it works with --network asynchronous and rounds, not with {question.network}"
+    if question.has_faulty_nodes and not question.fault.forges:
+        return f"it does not work with --fault {question.fault.name}"
+    if question.network == "rounds" and config.has_timers:
+        return (
+            "in lock-step rounds, it works only without timers (timeout=none, and collect=quorum "
+            "or a number)"
+        )
+    reason = obstacle_in_readings(question)
+    if reason is not None or question.samples == 1:
+        return reason
+    reason = _other_reading(question, _READINGS_OF_SEVERAL)
+    if reason is None and question.views_a_sample < config.conflict_after:
+        return "with several samples it needs every view up to a conflict, which --views cuts off"
+    return reason
 
 
 _READINGS = {
@@ -108,32 +100,28 @@ The entries have the same form as in ``_READINGS``.
 """
 
 
-def _conditions_on_readings(
-    question: Setting, readings: Mapping[str, tuple[str, str]]
-) -> Iterator[tuple[bool, str]]:
-    """Yield ``(is_met, error message)`` for each required value in ``readings``."""
+def _other_reading(question: Setting, readings: Mapping[str, tuple[str, str]]) -> str | None:
+    """Describe the first of ``readings`` that lacks its required value; None if all have it."""
     for name, (needed, otherwise) in readings.items():
-        value = question.readings.value(name)
-        reason = (
-            f"with {name}={value}, {otherwise}; checking one view at a time needs {name}={needed}"
-        )
-        yield value == needed, reason
+        if (value := question.readings.value(name)) != needed:
+            return (
+                f"with {name}={value}, {otherwise}; checking one view at a time needs "
+                f"{name}={needed}"
+            )
+    return None
 
 
-def is_composable(question: Setting, entry: Property) -> bool:
-    """Return whether the ``composed`` engine can check the property ``entry``.
-
-    The conditions are:
-
-    - The property is declared ``pairwise`` (V5 in ``docs/design/engine-composed.md``).
-    - It is not about evidence or signed messages.
-    - If it is about the end of runs, it is termination, and the question has only one sample, and
-      enough views for nodes to reject every primary.
-    - If the property is about rewards, the reading ``reward_when`` is ``decided``.
-    """
-    if not entry.pairwise or entry.of_evidence or entry.of_signed is not None:
-        return False
+def obstacle_in_property(question: Setting, entry: Property) -> str | None:
+    """Say why the property ``entry`` cannot be checked one view at a time; None if it can."""
+    if not entry.pairwise:  # V5 in docs/design/engine-composed.md.
+        return "the property is not declared pairwise"
+    if entry.of_evidence or entry.of_signed is not None:
+        return "the property is about evidence or signed messages"
     if entry.when_stuck:
         has_all_views = question.views_a_sample >= question.config.conflict_after
-        return is_termination(entry) and question.samples == 1 and has_all_views
-    return question.readings.reward_when == "decided" or Facet.REWARDS not in entry.facets
+        if is_termination(entry) and question.samples == 1 and has_all_views:
+            return None
+        return "of the end of runs it checks only termination, in one sample with all its views"
+    if Facet.REWARDS in entry.facets and question.readings.reward_when != "decided":
+        return "a property about rewards needs reward_when=decided"
+    return None

@@ -10,7 +10,7 @@ from random import Random
 
 from random_questions import COUNTS
 
-from poqi_checker.composable import unmet_condition
+from poqi_checker.composable import obstacle_in_options
 from poqi_checker.question import Question
 from poqi_core.config import ConfigError
 from poqi_core.readings import PAPER, REGISTER, Reading, with_changes
@@ -79,7 +79,7 @@ def composable_questions_of_two_samples(first_seed: int) -> Iterator[Question]:
                 for _ in range(2)
             ),
         )
-        if unmet_condition(two) is None:
+        if obstacle_in_options(two) is None:
             yield two
 
 
@@ -87,5 +87,5 @@ def composable_questions(first_seed: int, most_nodes: int = 4) -> Iterator[Quest
     """Yield random questions with one sample that the ``composed`` engine can answer."""
     for seed in count(first_seed):
         question = _drawn(Random(seed), most_nodes)
-        if unmet_condition(question) is None:
+        if obstacle_in_options(question) is None:
             yield question

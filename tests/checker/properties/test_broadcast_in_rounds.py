@@ -8,14 +8,15 @@ from io import BytesIO
 
 import pytest
 from check_command import refusal
-from soaking import scaled
+from single_methods import PROOF, covers
+from soaking import in_soak, scaled
 
 import poqi_traces
 from poqi_checker.answer import answer
-from poqi_checker.budget import Resource
+from poqi_checker.budget import Budget, Resource
 from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.adversary.byzantine import EvidenceAdversary
-from poqi_checker.poqi_protocol.evidence.engine import agreement_is_proved
+from poqi_checker.poqi_protocol.evidence.broadcast_search import broadcast_holds
 from poqi_checker.question import Question
 from poqi_core.messages.message_types import Evidence
 from poqi_core.properties import Predicted, Records, property_named
@@ -54,11 +55,25 @@ def test_three_nodes_of_which_one_is_faulty_keep_every_promise() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("nodes", "faults"), [(3, 1), (4, 1), *in_soak((2, 0), (3, 0), (4, 0))])
+def test_the_shipped_broadcast_passes_the_search_of_edited_ones(nodes: int, faults: int) -> None:
+    """A check of unedited rules relies on the proof alone, so the search is made here."""
+    assert broadcast_holds(Question(nodes, faults, SYNCHRONOUS, network="rounds"), Budget())
+
+
+@pytest.mark.slow
+def test_the_search_of_the_broadcast_fails_if_a_liar_has_the_last_word() -> None:
+    """With f = 0 there is only one round, in which the liar can tell two nodes two labels."""
+    question = Question(3, 0, SYNCHRONOUS, network="rounds", byzantine=(0,))
+    assert not broadcast_holds(question, Budget())
+
+
+@pytest.mark.slow
 def test_a_proof_answers_for_seven_nodes_of_which_three_are_faulty() -> None:
     question = Question(7, 3, SYNCHRONOUS, network="rounds", byzantine=(0, 1, 3))
-    assert agreement_is_proved(question)
-    assert not agreement_is_proved(replace(question, faults=2, byzantine=(0, 1, 3)))
-    assert not agreement_is_proved(replace(question, network="lossy"))
+    assert covers(PROOF, question)
+    assert not covers(PROOF, replace(question, faults=2, byzantine=(0, 1, 3)))
+    assert not covers(PROOF, replace(question, network="lossy"))
     found = answer(question)
     assert {(result.verdict.value, result.engine) for result in found.results} == {
         ("holds", "proof")

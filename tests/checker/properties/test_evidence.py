@@ -5,13 +5,13 @@ from fractions import Fraction
 from random import Random
 
 import pytest
+from single_methods import EVIDENCE, PROOF, covers
 from soaking import in_soak, scaled
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.evidence import engine as evidence_engine
-from poqi_checker.poqi_protocol.evidence.engine import agreement_is_proved, evidence_first_applies
-from poqi_checker.poqi_protocol.planner import engines
+from poqi_checker.poqi_protocol.planner import methods
 from poqi_checker.question import Question
 from poqi_core.config import Config
 from poqi_core.messages.message_types import Evidence
@@ -50,7 +50,7 @@ def test_anonymous_signers_change_no_verdict_and_no_length(changes: dict[str, st
     """The default engine merges states that differ only in the signers of a certificate."""
     # Without these limits, the default engine would not explore all nodes together.
     question = replace(small(changes, "A?B"), adversary_labels=1, adversary_evidence=2)
-    assert not evidence_first_applies(question)
+    assert not covers(EVIDENCE, question)
     assert verdicts(question) == verdicts(replace(question, engine="full"))
 
 
@@ -62,7 +62,8 @@ def compare_with_the_whole_search(question: Question, monkeypatch: pytest.Monkey
     """
     composed = verdicts(question)
     with monkeypatch.context() as patch:
-        patch.setattr(engines, "evidence_first_applies", lambda question: False)
+        others = [method for method in methods.METHODS if method.name != EVIDENCE]
+        patch.setattr(methods, "METHODS", others)
         assert verdicts(question) == composed
     return composed
 
@@ -88,7 +89,7 @@ def test_evidence_first_agrees_with_a_full_search_if_the_protocol_lacks_parts(
     with_one_proof = [({"support": "1"}, "?B"), ({"support": "1"}, "A?")]
     for changes, pattern in scaled(ci=with_one_proof, soak=changed):
         question = small(changes, pattern)
-        if evidence_first_applies(question):
+        if covers(EVIDENCE, question.about(question.properties[:1])):
             found = compare_with_the_whole_search(question, monkeypatch)
             violated |= {name for name, (verdict, _) in found.items() if verdict == "violated"}
     assert {"decided-validity", "acceptance"} <= violated
@@ -137,15 +138,19 @@ def test_the_proof_for_asynchronous_messages_also_covers_rounds(network: str) ->
         {"readings": with_changes(HARDENED, {"lock": "none"})},
         {"faults": 2},
         {"byzantine": (0, 1)},
-        {"properties": (property_named("termination"),), "adds_termination": False},
-        {"properties": (property_named("agreement"), property_named("blame-soundness"))},
+        {"adversary_labels": 1},
+        {"adversary_evidence": 1},
+        {"drawn": True},
+        {"network": "rounds", "adds_termination": False},
+        {"properties": (property_named("blame-soundness"),)},
+        {"properties": (property_named("agreement")._replace(pairwise=False),)},
     ],
     ids=lambda bounded: next(iter(bounded)),
 )
 def test_questions_that_the_proof_does_not_cover_are_explored(bounded: dict[str, object]) -> None:
     question = Question(4, 1, HARDENED, byzantine=(0,))
-    assert agreement_is_proved(question)
-    assert not agreement_is_proved(replace(question, **bounded))  # type: ignore[arg-type]
+    assert covers(PROOF, question)
+    assert not covers(PROOF, replace(question, **bounded))  # type: ignore[arg-type]
 
 
 @pytest.mark.slow
@@ -160,11 +165,12 @@ def test_a_proof_hides_no_wrong_outcome(monkeypatch: pytest.MonkeyPatch) -> None
         )
 
     question = Question(4, 1, HARDENED, properties=(property_named("decided-validity"),))
-    assert agreement_is_proved(question)
+    assert covers(PROOF, question)
     for user in (evidence_engine, outcome_from_evidence):
         monkeypatch.setattr(user, "compute_outcome", wrong)
-    assert answer(question).verdict.value == "violated"
-    assert not agreement_is_proved(question)
+    found = answer(question)
+    assert found.verdict.value == "violated"
+    assert found.forbidden_step is not None
 
 
 @pytest.mark.slow

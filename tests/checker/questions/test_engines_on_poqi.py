@@ -15,8 +15,7 @@ from soaking import scaled, seed_range
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
-from poqi_checker.poqi_protocol.evidence.engine import evidence_first_applies
-from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, QuestionResult
 from poqi_checker.question import Question, properties_named
 from poqi_core.properties import PROPERTIES
 from poqi_core.readings import PROFILES
@@ -29,7 +28,8 @@ def assert_same_answers(question: Question, one: QuestionResult, other: Question
         assert (mine.name, mine.verdict) == (theirs.name, theirs.verdict), told
         assert mine.steps == theirs.steps, told
         # Checking agreement on evidence first cannot tell whether a property holds vacuously.
-        assert mine.vacuous == theirs.vacuous or evidence_first_applies(question), told
+        is_split = theirs.covers_all_ballots or theirs.method is CheckMethod.EVIDENCE
+        assert mine.vacuous == theirs.vacuous or is_split, told
 
 
 @pytest.mark.slow

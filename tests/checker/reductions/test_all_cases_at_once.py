@@ -4,15 +4,17 @@ from dataclasses import replace
 
 import pytest
 from edited_functions import edit
+from single_methods import holding_in_all_cases
 from soaking import in_soak
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
+from poqi_checker.poqi_protocol.compositional.conditions import obstacle_to_composition
 from poqi_checker.poqi_protocol.evidence.counts import holding_by_counts
-from poqi_checker.poqi_protocol.planner.all_cases import holding_in_all_cases
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.counterexamples import violates
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.question import Question, TooManyInstancesError, properties_named
 from poqi_checker.verdict import Verdict
 from poqi_core.protocols import outcome_from_evidence, plurality, published
@@ -29,10 +31,15 @@ def summary(results) -> dict[str, tuple[Verdict, bool]]:
 
 
 def case_by_case(question: Question) -> dict[str, tuple[Verdict, bool]]:
-    limits = Limits(shortest_work=0)
-    return summary(
-        InstanceSweep(question, tuple(question.instances()), limits, None).answer().results
-    )
+    methods = {}
+    for entry in question.properties:
+        if question.config.uses_evidence:
+            methods[entry.name] = CheckMethod.PROOF
+        elif obstacle_to_composition(question, entry) is None:
+            methods[entry.name] = CheckMethod.COMPOSED
+    cases = tuple(question.instances())
+    sweep = InstanceSweep(question, cases, Limits(shortest_work=0), None, methods)
+    return summary(sweep.answer().results)
 
 
 def by_single_views(question: Question) -> dict[str, tuple[Verdict, bool]]:
@@ -179,7 +186,7 @@ def test_ten_nodes_need_no_list_of_their_cases() -> None:
 @slow
 def test_a_question_is_refused_only_for_cases_that_it_would_have_to_search(monkeypatch) -> None:
     monkeypatch.setattr("poqi_checker.poqi_protocol.planner.directed.run_of", lambda *_: None)
-    monkeypatch.setattr("poqi_checker.poqi_protocol.planner.stages.MOST_INSTANCES", 10)
+    monkeypatch.setattr("poqi_checker.poqi_protocol.planner.searches.MOST_INSTANCES", 10)
     asked = properties_named(["integrity", "agreement"])
     question = Question(3, 1, byzantine=(), samples=2, properties=asked)
     found = answer(question)

@@ -13,8 +13,12 @@ from soaking import in_soak
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
+from poqi_checker.composable import obstacle_in_options
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.compositional.conditions import composes, obstacle_to_composition
+from poqi_checker.poqi_protocol.compositional.conditions import (
+    obstacle_in_rules,
+    obstacle_to_composition,
+)
 from poqi_checker.poqi_protocol.results.counterexamples import rank_of
 from poqi_checker.question import Question
 from poqi_core.properties import property_named
@@ -111,7 +115,11 @@ def test_composed_views_find_the_same_counterexamples_as_the_reduced_engine() ->
         question = replace(drawn, predictions=None, views=min(drawn.views or 1, 2), properties=())
         question = replace(
             question,
-            properties=tuple(entry for entry in question.properties if composes(question, entry)),
+            properties=tuple(
+                entry
+                for entry in question.properties
+                if not obstacle_to_composition(question, entry)
+            ),
         )
         reduced = answer(replace(question, engine="reduced")).results
         for mine, theirs in zip(answer(question).results, reduced, strict=True):
@@ -132,7 +140,11 @@ def test_in_rounds_composed_views_never_contradict_the_engine_for_rounds() -> No
         replace(question, samples=1, predictions=(question.predictions or ())[:1])
         for question in questions_in_small_rounds(0)
     )
-    closed = (question for question in questions if obstacle_to_composition(question) is None)
+    closed = (
+        question
+        for question in questions
+        if not (obstacle_in_options(question) or obstacle_in_rules(question.config))
+    )
     for question in islice(closed, 8):
         inside = replace(question, network="rounds", engine="composed", properties=())
         flat = answer(replace(inside, engine="reduced", properties=inside.properties))
@@ -149,7 +161,7 @@ def test_in_rounds_composed_views_never_contradict_the_engine_for_rounds() -> No
         ("--property termination --views 2", "cannot check termination"),
         ("--property termination --samples 2", "cannot check termination"),
         ("--reading reward_when=not_rejected --samples 2", "reward_when=not_rejected"),
-        ("--samples 2 --views 2", "leave out --views"),
+        ("--samples 2 --views 2", "which --views cuts off"),
         (
             "--reading reward_when=not_rejected --property reward-consistency",
             "cannot check reward-consistency",

@@ -18,7 +18,7 @@ from silent_observer import SilentObserver
 from soaking import in_soak, scaled, seed_range
 
 from poqi_checker.budget import Budget
-from poqi_checker.composable import is_composable
+from poqi_checker.composable import obstacle_in_property
 from poqi_checker.engine.interleavings import Interleavings
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables
@@ -84,7 +84,7 @@ def engine_for(instance: Instance) -> ComposedEngine:
 
 
 def assert_same_verdicts(flat: Flat) -> set[str]:
-    asked = [entry for entry in PROPERTIES if is_composable(flat.question, entry)]
+    asked = [entry for entry in PROPERTIES if not obstacle_in_property(flat.question, entry)]
     found = engine_for(flat.instance).explore(flat.instance, asked, Budget())
     runs = {name: run for name, run in found.findings.items() if isinstance(run, Run)}
     assert found.covered is None

@@ -3,11 +3,11 @@
 from dataclasses import replace
 
 import pytest
+from single_methods import holding_in_all_cases
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.planner.all_cases import holding_in_all_cases
 from poqi_checker.question import Question
 from poqi_core.properties import property_named
 from poqi_core.readings import PAPER

@@ -4,11 +4,12 @@ from dataclasses import replace
 from fractions import Fraction
 
 import pytest
+from single_methods import holding_in_all_cases
 from soaking import in_soak
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.planner.all_cases import INTEGRITY, holding_in_all_cases
+from poqi_checker.poqi_protocol.planner.all_cases import INTEGRITY
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.question import Question
 from poqi_core.node.node_in_step import Node

@@ -26,7 +26,7 @@ from itertools import combinations, product
 from poqi_checker.instance import Instance, Pattern, QuestionError, faulty_in
 from poqi_checker.poqi_protocol.analyses.outcomes import counts_answers, possible_outcomes
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
-from poqi_checker.poqi_protocol.compositional.conditions import obstacle_to_composition
+from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
 from poqi_checker.poqi_protocol.compositional.liveness import BlockedNodes
 from poqi_checker.poqi_protocol.compositional.nodes import OneSampleViews
 from poqi_checker.poqi_protocol.compositional.search import OneSampleSearch
@@ -132,8 +132,10 @@ class PublishedProtocol:
         """
         notice_edits()
         question = Question(nodes, faults, readings, engine="composed", byzantine=())
-        if obstacle := obstacle_to_composition(question):
-            raise QuestionError(obstacle)
+        if edit := obstacle_in_rules(question.config):
+            raise QuestionError(
+                f"{edit}, so the engine composed cannot be used; leave out --engine"
+            )
         if readings.reward_when != "decided":
             raise QuestionError(
                 f"samples cannot be certified with reward_when={readings.reward_when}, as rewards "

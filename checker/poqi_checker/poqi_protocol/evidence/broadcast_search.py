@@ -3,12 +3,16 @@
 The search covers one sample, and is split by author: every honest node broadcasts every label once,
 and the liars try all lies beside one of these patterns.  That is enough, since a node treats each
 author and each sample by itself.  :mod:`..conformance.broadcast` checks this on the code.
+
+The search repeats what the proof shows.  So a test makes it for the shipped rules, and a check only
+for edited ones.
 """
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from poqi_checker.budget import Budget, ExhaustedError
+from poqi_checker.poqi_protocol.conformance.shipped import are_rules_shipped
 from poqi_checker.poqi_protocol.results.cache import cached_on_disk
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_checker.question import Question, properties_named
@@ -23,8 +27,9 @@ _PROMISES = "validity", "evidence-agreement", "termination"
 
 
 def searches_broadcast(question: Question) -> bool:
-    """Return whether ``question`` is about a broadcast that is small enough to search."""
-    return question.config.has_broadcast and question.nodes <= _MOST_NODES
+    """Return whether ``question`` is about an edited broadcast that is small enough to search."""
+    is_small = question.config.has_broadcast and question.nodes <= _MOST_NODES
+    return is_small and not are_rules_shipped()
 
 
 def broadcast_holds(question: Question, budget: Budget) -> bool:

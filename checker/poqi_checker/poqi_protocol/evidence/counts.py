@@ -66,7 +66,9 @@ def holding_by_counts(
         def of_sample(
             state: NodeState, sample: int, one: Instance = instance
         ) -> Sequence[SampleOutcome]:
-            return outcomes(one.predicted[sample], one.answers, sample, state.view)
+            # A node that may crash signs one of the labels that a liar can, and a silent one none.
+            signs = one.fault.forges or one.fault.crashes
+            return outcomes(one.predicted[sample], one.answers if signs else (), sample, state.view)
 
         asked = [entry for entry in findings if entry.premise(instance.predicted_by_honest)]
         holding = holding_for_outcomes(instance, asked, of_sample)

@@ -10,8 +10,8 @@ label from it.  The check therefore splits into two questions:
    identically, so it is enough to try every possible evidence on one node.
 
 If both checks pass, the properties hold (``docs/design/engine-evidence.md``).  Otherwise
-another engine explores all nodes together.  Where a theorem of ``docs/design/proofs.md`` applies
-(:func:`agreement_is_proved`), it answers the first question without a search.
+another engine explores all nodes together.  Where a theorem of ``docs/design/proofs.md`` applies,
+it answers the first question without a search.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -23,9 +23,10 @@ from poqi_checker.budget import Budget, ExhaustedError, bounded_by, check_budget
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.byzantine import EvidenceAdversary
 from poqi_checker.poqi_protocol.assumptions.symmetry import ignores_order_of_nodes
-from poqi_checker.poqi_protocol.conformance.check import forbidden_step, treats_samples_alone
+from poqi_checker.poqi_protocol.conformance.check import treats_samples_alone
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
 from poqi_checker.poqi_protocol.results.verdicts import Finding, SearchResult, Status
+from poqi_checker.provable import obstacle_to_agreement
 from poqi_checker.question import Question
 from poqi_core.history import Facet, Record, extend_record
 from poqi_core.node.state import NodeState, initial
@@ -36,96 +37,50 @@ from poqi_core.properties import (
     property_named,
 )
 from poqi_core.protocols.outcome_from_evidence import SampleOutcome, compute_outcome
-from poqi_core.readings import HARDENED, SYNCHRONOUS
 
-
-def evidence_first_applies(question: Question) -> bool:
-    """Return whether the check of ``question`` should be split into two stages.
-
-    The first stage shows that honest nodes agree on evidence.  The second checks the labels that
-    they compute from the evidence.  The result is False if the split could be unsound or would not
-    save time.
-    """
-    return agreement_is_proved(question) or (
-        _can_be_split(question) and not is_split_unsound(question)
-    )
-
-
-def is_split_unsound(question: Question) -> bool:
-    """Return whether the check would be split, if the protocol's code did not forbid it."""
-    return (
-        _can_be_split(question)
-        and not agreement_is_proved(question)
-        and not treats_samples_alone(question.config)
-    )
-
-
-def _can_be_split(question: Question) -> bool:
-    return (
-        question.config.has_ballots
-        and question.network == "asynchronous"
-        and not question.unreduced
-        and question.fault.forges
-        and question.adversary_labels is None
-        and question.adversary_evidence is None
-        and all(entry.of_signed is None for entry in question.properties)
-    )
-
-
-def agreement_is_proved(question: Question) -> bool:
-    """Return whether a proof shows that honest nodes agree on evidence.
-
-    The proof must cover the question (:func:`proof_covers`).  The protocol's code, which may have
-    been edited, must also follow the proof's rules (:func:`.forbidden_step`).
-    """
-    return proof_covers(question) and forbidden_step(question.config) is None
-
-
-def proof_covers(question: Question) -> bool:
-    """Return whether the proof of agreement on evidence applies to ``question``.
-
-    The proof covers the profiles ``hardened`` with N > 3f and ``synchronous`` with N > 2f.  The
-    result is False if the question limits the number of ballots, restricts what faulty nodes can
-    send, or asks for a specific engine.
-
-    :func:`agreement_is_proved` also checks that the protocol's code follows the proof's rules.
-    """
-    # Ignore the reading ``outcome``: it affects the label, but not agreement on evidence.
-    readings = replace(question.readings, outcome=HARDENED.outcome)
-    if readings == HARDENED:
-        enough = question.nodes > 3 * question.faults
-    else:
-        in_rounds = readings == SYNCHRONOUS and question.network == "rounds"
-        enough = in_rounds and question.nodes > 2 * question.faults
-    return (
-        enough
-        and question.engine == "auto"
-        and (question.ballots, question.adversary_labels, question.adversary_evidence)
-        == (None,) * 3
-        and question.fault.forges
-        and not question.drawn
-        and question.faulty_count <= question.faults
-        and all(
-            rests_on_evidence(question, entry) or question.assumes_timely(entry)
-            for entry in question.properties
-        )
-    )
-
+SAMPLES_INTERACT = "under these rules, a sample depends on more than its own evidence"
+"""The obstacle to the two steps that only edited rules have."""
 
 _OUTCOMES = Facet.HISTORY | Facet.CONFLICTS | Facet.OUTCOMES | Facet.REWARDS
 """The parts of a node's record that can be computed from the evidence."""
 
 
-def rests_on_evidence(question: Question, entry: Property) -> bool:
-    """Return whether a property can be checked from the evidence that nodes agree on."""
-    if entry.of_evidence:
-        return follows_from_agreement_on_evidence(entry)
+def proof_covers(question: Question) -> bool:
+    """Return whether the proof may settle all properties; only the scope of an answer asks this."""
+    searchable = filter(question.is_searchable, question.properties)
+    return not obstacle_to_agreement(question) and not any(
+        obstacle_to_outcomes(question, entry) for entry in searchable
+    )
+
+
+def obstacle_to_split(question: Question, entry: Property) -> str | None:
+    """Say why ``entry`` is not checked in two steps with a search for the first; None if it is.
+
+    The protocol must have ballots.  The split could be unsound, or else would not save time.
+    """
+    if question.unreduced:
+        return question.named_engine
+    if question.network != "asynchronous":
+        return "it works only in the asynchronous network"
+    if question.limits_lies or not question.fault.forges:
+        return "it needs Byzantine nodes whose lies are not limited"
+    if (reason := obstacle_to_outcomes(question, entry)) is not None:
+        return reason
+    return None if treats_samples_alone(question.config) else SAMPLES_INTERACT
+
+
+def obstacle_to_outcomes(question: Question, entry: Property) -> str | None:
+    """Say why ``entry`` cannot be checked on the evidence that nodes agree on; None if it can."""
+    if entry.of_evidence and follows_from_agreement_on_evidence(entry):
+        return None
     # Termination needs evidence to be decided eventually.  Only broadcast guarantees that, as it
     # takes a fixed number of rounds.
     if entry.when_stuck and not (is_termination(entry) and question.config.has_broadcast):
-        return False
+        return "agreement on evidence does not say how a run ends"
+    if entry.of_evidence or entry.of_signed is not None or entry.facets & ~_OUTCOMES:
+        return "the property reads more than the outcome of the evidence"
     # The check gives all nodes the same record, and may renumber them.
-    return entry.pairwise and entry.of_signed is None and not entry.facets & ~_OUTCOMES
+    return None if entry.pairwise else "the property is not declared pairwise"
 
 
 class EvidenceEngine:
@@ -154,13 +109,17 @@ class EvidenceEngine:
         instance: Instance,
         asked: Sequence[Property],
         budget: Budget,
+        *,
+        is_proved: bool,
     ) -> SearchResult:
         """Try to show that the ``asked`` properties hold for ``instance``.
 
+        None of them may have an :func:`obstacle_to_outcomes`.  If agreement on evidence
+        ``is_proved``, it is not searched.
+
         Properties missing from the result are still open and need another engine.
         """
-        answerable = [entry for entry in asked if rests_on_evidence(question, entry)]
-        explored = 0 if agreement_is_proved(question) or not answerable else len(instance.predicted)
+        explored = 0 if is_proved else len(instance.predicted)
         states = transitions = 0
         for placement in dict.fromkeys(
             _as_sample_0(instance, sample) for sample in range(explored)
@@ -175,7 +134,7 @@ class EvidenceEngine:
                 self._known[placement] = finding
             if self._known[placement] not in (Status.HOLDS, Status.VACUOUS):
                 return SearchResult({}, states, transitions)
-        alike = _with_nodes_sorted(instance), tuple(answerable)
+        alike = _with_nodes_sorted(instance), tuple(asked)
         if alike not in self._holding:
             # This work is not counted, as it depends on what the process has cached.
             budget.counts_work = False

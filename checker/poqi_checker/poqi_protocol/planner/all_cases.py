@@ -3,13 +3,15 @@
 Integrity needs only one node (:mod:`..compositional.alone`).  With one sample, the other properties
 about decisions may need only single views (:mod:`..compositional.any_order`).  Both arguments allow
 more than can happen.  So they can show only that a property holds, and a real run must show that it
-is not vacuous.
+is not vacuous.  Without such a run a search decides that, unless a limit ends it.  The arguments
+let faulty nodes lie, which covers every weaker fault.
 """
 
+from collections.abc import Sequence
 from dataclasses import replace
 from random import Random
 
-from poqi_checker.composable import has_separate_views, is_composable
+from poqi_checker.composable import obstacle_in_property, obstacle_in_readings
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.inputs import draw_instance
 from poqi_checker.poqi_protocol.adversary.simulation import run_of, run_without_faults
@@ -19,6 +21,7 @@ from poqi_checker.poqi_protocol.compositional.any_order import (
     holding_in_any_order,
 )
 from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
+from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
 from poqi_checker.poqi_protocol.results.vacuity import by_bounds, holds
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, Status
@@ -26,83 +29,27 @@ from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_checker.verdict import Verdict
 from poqi_core.history import FACETS_OF_VIEWS
 from poqi_core.properties import Predicted, Property, Records, Violation, property_named
+from poqi_core.runs.faults_and_networks import BYZANTINE, SILENCE
 
 INTEGRITY, _TOTAL_ORDER = property_named("integrity"), property_named("total-order")
 
 _RANDOM_RUNS = 200
-"""How many random runs may be drawn to find one in which a node decides."""
+"""How many random runs may be drawn to find one in which a property could fail."""
+
+_MAYBE_VACUOUS = "perhaps vacuously: no run was found that gets so far that it could fail"
 
 
-def can_follow_one_node(question: Question) -> bool:
-    """Return whether ``question`` asks for integrity in a way that one node alone may settle."""
-    is_slow = question.engine == "auto" and question.samples > 1
-    return is_slow and INTEGRITY in question.properties and has_separate_views(question)
+def obstacle_to_one_node(question: Question, entry: Property) -> str | None:
+    """Say why one node alone cannot settle integrity; None if it may."""
+    return (
+        question.named_engine
+        or obstacle_in_readings(question)
+        or obstacle_in_rules(question.config)
+    )
 
 
-def holding_in_all_cases(question: Question) -> list[PropertyResult]:
-    """Return the properties that an argument settles; the others have to be searched.
-
-    Raises:
-        ExhaustedError: the budget of the running search is used up.
-    """
-    if question.samples > 1:
-        settled = []
-        if can_follow_one_node(question) and _integrity_holds(question):
-            settled.append((INTEGRITY, CheckMethod.ONE_NODE))
-        if _order_holds_by_names(question):
-            settled.append((_TOTAL_ORDER, CheckMethod.SINGLE_VIEWS))
-        return [PropertyResult(one.name, Verdict.HOLDS, method=method) for one, method in settled]
-    asked = _about_decisions(question)
-    if not asked or obstacle_in_rules(question.config) is not None:
-        return []
-    instances, results = [question.instance((row,)) for row in question.sorted_patterns()], []
-    for entry in holding_in_any_order(instances, asked):
-        applies = {one: entry.premise(one.predicted_by_honest) for one in instances}
-        findings = {one: Status.HOLDS if applies[one] else Status.VACUOUS for one in instances}
-        result = holds(entry, findings, CheckMethod.SINGLE_VIEWS)
-        if result.vacuous or any(
-            applies[one] and _occurs(question, one, entry) for one in instances
-        ):
-            results.append(result)
-    return results
-
-
-def _about_decisions(question: Question) -> list[Property]:
-    """Return the properties that single views may settle."""
-    if not (
-        question.samples == 1
-        and question.instances_count > 1
-        and question.sorted_patterns_count <= MOST_INSTANCES
-        and has_separate_views(question)
-        and _liars_can_follow(question)
-    ):
-        return []
-    return [
-        entry
-        for entry in question.properties
-        if is_composable(question, entry)
-        and not (entry.when_stuck or entry.facets & FACETS_OF_VIEWS)
-    ]
-
-
-def _liars_can_follow(question: Question) -> bool:
-    """Return whether the runs of ``question`` include those in which nothing goes wrong."""
-    is_free = question.fault.forges or not question.has_faulty_nodes
-    return is_free and question.network in ("asynchronous", "rounds")
-
-
-def _occurs(question: Question, instance: Instance, entry: Property) -> bool:
-    """Return whether ``entry`` could fail in a run in which the liars follow the protocol."""
-    predicted = (label for row in instance.predicted_by_honest for label in row.values())
-    if by_bounds(instance, entry) is not None or max(predicted) >= instance.labels:
-        return False
-    records = run_without_faults(instance, question.network).records
-    return guarded(entry).occurs({node: records[node] for node in instance.honest})
-
-
-def _integrity_holds(question: Question) -> bool:
-    if obstacle_in_rules(question.config) is not None:
-        return False
+def by_one_node(answer: PartialAnswer, question: Question) -> None:
+    """Settle integrity, if a node finishes each sample once whatever it receives."""
     rows = question.predictions
     if rows is None:
         rows = (next(question.sorted_patterns()),) * question.samples
@@ -111,43 +58,107 @@ def _integrity_holds(question: Question) -> bool:
     labels = (
         unanimous.labels if question.predictions else max(unanimous.labels, question.labels + 1)
     )
-    decides = _liars_can_follow(question) and _occurs(question, unanimous, INTEGRITY)
-    if not (decides or _decides_in_a_random_run(question)):
-        return False
-    return finishes_samples_once((replace(unanimous, adversary_labels=labels), nodes))
+    with answer.working_on("testing the rules"):
+        if finishes_samples_once((replace(unanimous, adversary_labels=labels), nodes)):
+            result = PropertyResult(INTEGRITY.name, Verdict.HOLDS, method=CheckMethod.ONE_NODE)
+            occurs = _liars_can_follow(question) and _occurs(question, [unanimous], INTEGRITY)
+            _take(answer, result, occurs or _occurs_in_a_random_run(question, INTEGRITY))
 
 
-def _order_holds_by_names(question: Question) -> bool:
-    """Return whether total order holds because messages name their sample."""
-    if not (
-        question.config.names_samples
-        and _TOTAL_ORDER in question.properties
-        and question.engine == "auto"
-        and question.predictions is None
-        and question.sorted_patterns_count <= MOST_INSTANCES
-        and has_separate_views(question)
-        and _liars_can_follow(question)
-        and obstacle_in_rules(question.config) is None
-    ):
-        return False
+def obstacle_to_views(question: Question, entry: Property) -> str | None:
+    """Say why single views cannot settle ``entry``; None if they may."""
+    if (reason := question.named_engine or obstacle_in_readings(question)) is not None:
+        return reason
+    if question.network not in ("asynchronous", "rounds"):
+        return f"they do not cover the network {question.network}"
+    if question.samples > 1 and not (entry == _TOTAL_ORDER and question.config.names_samples):
+        return "of several samples they show only total-order, with name_sample=yes"
+    if entry.when_stuck or entry.facets & FACETS_OF_VIEWS:
+        return "the property is about more than decisions"
+    is_single = question.samples == 1 and question.instances_count == 1
+    if is_single or question.predictions is not None:
+        return "there is only one case"
+    if question.sorted_patterns_count > MOST_INSTANCES:
+        return f"there are more than {MOST_INSTANCES:,} cases"
+    return obstacle_in_property(question, entry) or obstacle_in_rules(question.config)
+
+
+def by_single_views(answer: PartialAnswer, question: Question) -> None:
+    """Settle the properties that single views keep, in any order."""
+    with answer.working_on("testing the rules"):
+        if question.samples == 1:
+            _settle_one_sample(answer, question)
+        else:
+            _settle_order(answer, question)
+
+
+def _take(answer: PartialAnswer, result: PropertyResult, occurs: bool) -> None:
+    """Take a ``holds``; if no run is known in which it could fail, let a search try first."""
+    if occurs:
+        answer.take_untested([result])
+    else:
+        answer.fallbacks.append(replace(result, reason=_MAYBE_VACUOUS))
+
+
+def _with_liars(instance: Instance) -> Instance:
+    """Return ``instance`` with Byzantine nodes, which can do all that its faulty nodes can."""
+    return replace(instance, fault=BYZANTINE)
+
+
+def _settle_one_sample(answer: PartialAnswer, question: Question) -> None:
+    instances = [question.instance((row,)) for row in question.sorted_patterns()]
+    for entry in holding_in_any_order(list(map(_with_liars, instances)), question.properties):
+        applying = [case for case in instances if entry.premise(case.predicted_by_honest)]
+        findings = dict.fromkeys(instances, Status.VACUOUS) | dict.fromkeys(applying, Status.HOLDS)
+        result = holds(entry, findings, CheckMethod.SINGLE_VIEWS)
+        _take(answer, result, result.vacuous or _occurs(question, applying, entry))
+
+
+def _settle_order(answer: PartialAnswer, question: Question) -> None:
+    """Settle total order, if it holds because messages name their sample."""
     rows = list(question.sorted_patterns())
     one_sample = replace(question, samples=1)
-    if not all(decides_one_label(one_sample.instance((row,))) for row in rows):
-        return False
+    if not all(decides_one_label(_with_liars(one_sample.instance((row,)))) for row in rows):
+        return
     unanimous = question.instance((rows[0],) * question.samples)
-    bounds = replace(unanimous, adversary_labels=max(unanimous.labels, question.labels + 1))
-    return _occurs(question, unanimous, _TOTAL_ORDER) and decides_in_order(
-        (bounds, tuple(range(question.nodes)))
-    )
+    labels = max(unanimous.labels, question.labels + 1)
+    bounds = replace(_with_liars(unanimous), adversary_labels=labels)
+    if decides_in_order((bounds, tuple(range(question.nodes)))):
+        result = PropertyResult(_TOTAL_ORDER.name, Verdict.HOLDS, method=CheckMethod.SINGLE_VIEWS)
+        _take(answer, result, _occurs(question, [unanimous], _TOTAL_ORDER))
 
 
-def _decides_in_a_random_run(question: Question) -> bool:
-    random, decides = Random(0), INTEGRITY._replace(violation=_decision, pairwise=False)
-    return any(
-        run_of(question, draw_instance(question, random), [decides], random).violated
-        for _ in range(_RANDOM_RUNS)
-    )
+def _occurs(question: Question, instances: Sequence[Instance], entry: Property) -> bool:
+    """Return whether a real run gets so far that ``entry`` could fail."""
+    if _liars_can_follow(question):
+        return any(_occurs_without_faults(question, case, entry) for case in instances)
+    return _occurs_in_a_random_run(question, entry)
 
 
-def _decision(records: Records, predicted: Predicted) -> Violation | None:
-    return Violation("a node has decided", ()) if INTEGRITY.occurs(records) else None
+def _liars_can_follow(question: Question) -> bool:
+    """Return whether the runs of ``question`` include those in which nothing goes wrong."""
+    is_free = question.fault != SILENCE or not question.has_faulty_nodes
+    return is_free and question.network in ("asynchronous", "rounds")
+
+
+def _occurs_without_faults(question: Question, instance: Instance, entry: Property) -> bool:
+    """Return whether ``entry`` could fail in a run in which the liars follow the protocol."""
+    predicted = (label for row in instance.predicted_by_honest for label in row.values())
+    if by_bounds(instance, entry) is not None or max(predicted) >= instance.labels:
+        return False
+    records = run_without_faults(instance, question.network).records
+    return guarded(entry).occurs({node: records[node] for node in instance.honest})
+
+
+def _occurs_in_a_random_run(question: Question, entry: Property) -> bool:
+    def occurrence(records: Records, predicted: Predicted) -> Violation | None:
+        return Violation("it could fail now", ()) if entry.occurs(records) else None
+
+    random = Random(0)
+    watched = entry._replace(violation=occurrence, pairwise=False)
+    for _ in range(_RANDOM_RUNS):
+        instance = draw_instance(question, random)
+        applies = entry.premise(instance.predicted_by_honest) and not by_bounds(instance, entry)
+        if applies and run_of(question, instance, [watched], random).violated:
+            return True
+    return False

@@ -10,6 +10,7 @@ from itertools import combinations
 
 from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_for
+from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.shortest import shortened
 from poqi_checker.poqi_protocol.results.verdicts import (
     CheckMethod,
@@ -21,20 +22,32 @@ from poqi_checker.poqi_protocol.results.verdicts import (
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.words import counted
+from poqi_core.properties import Property
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
 
 
-def answer_by_network(question: Question, limits: Limits) -> QuestionResult:
-    """Answer ``question``, all of whose properties are about lost messages."""
+def obstacle(question: Question, entry: Property) -> str | None:
+    """Say why ``entry`` does not hold by assumption; None if it does."""
+    if delivery_assumption(question) is None:
+        return "this network can lose a message between honest nodes"
+    return None
+
+
+def by_assumption(answer: PartialAnswer, question: Question) -> None:
+    """Say that the properties hold, as the network loses nothing."""
     assumption = delivery_assumption(question)
-    if assumption is None:
-        found = _by_random_runs(question, limits)
-        return shortened(question, found, replace(limits, shortest_work=0), None)
     results = tuple(
         PropertyResult(entry.name, Verdict.HOLDS, method=CheckMethod.ASSUMED, reason=assumption)
         for entry in question.properties
     )
-    return replace(unanswered(question, None), results=results, finished=question.instances_count)
+    found = replace(unanswered(question, None), results=results, finished=question.instances_count)
+    answer.take_unsearched(question, found)
+
+
+def by_random_runs(answer: PartialAnswer, question: Question) -> None:
+    """Look for a loss that violates the properties."""
+    limits = replace(answer.limits_left(), shortest_work=0)
+    answer.take_unsearched(question, shortened(question, _played(question, limits), limits, None))
 
 
 def delivery_assumption(question: Question) -> str | None:
@@ -56,7 +69,7 @@ def _separates_honest(question: Question) -> bool:
     return any({*one} - faulty and {*other} - faulty for one, other in pairs)
 
 
-def _by_random_runs(question: Question, limits: Limits) -> QuestionResult:
+def _played(question: Question, limits: Limits) -> QuestionResult:
     started, budget = time.monotonic(), Budget(seconds=limits.seconds)
     runs = RandomRuns(question, question.properties)
     try:

@@ -22,6 +22,12 @@ from poqi_checker.question import Question
 from poqi_core.properties import EVERY_PROPERTY, Property
 from poqi_core.runs.run import Run
 
+EXTRA_RUNS_FACTOR = 5
+"""How many times more runs are played if no search could answer in their place."""
+
+_RUNS_OF_A_CASE = 10
+"""The runs that test a ``holds`` for each case, if there are few."""
+
 _BITS = range(12)
 """The binary digits of a number of runs."""
 
@@ -30,6 +36,11 @@ def runs_for(question: Question) -> int:
     """Return how many runs test a proof's ``holds``; they take some seconds at any size."""
     nodes = max(question.nodes, 4)
     return max(2, 9_000 // (nodes * (nodes + 2) * max(1, question.samples // 2)))
+
+
+def runs_of_a_holds(question: Question) -> int:
+    """Return how many runs a property must survive before a search may say that it holds."""
+    return min(_RUNS_OF_A_CASE * question.instances_count, 1 + runs_for(question) // 3)
 
 
 class RandomRuns:

@@ -1,11 +1,7 @@
-"""Choose the engine for each property, and which properties share a search.
+"""Search one instance with the engine that :mod:`.methods` has chosen for each property.
 
-For each instance, three engines are tried in order.  Each settles the properties that it can, and
-leaves the rest to the next.
-
-1. :mod:`..evidence`, for protocols in which nodes agree on evidence (signed predictions).
-2. :mod:`..compositional`, which explores one view at a time.
-3. :mod:`..monolithic`, which explores all nodes together and can check every property.
+The engines :mod:`..evidence` and :mod:`..compositional` may leave a property open in an instance.
+It then goes to :mod:`..monolithic`, which explores all nodes together and can check every property.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -15,14 +11,8 @@ from typing import NamedTuple
 
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.compositional.conditions import composes
 from poqi_checker.poqi_protocol.compositional.engine import engine_for
-from poqi_checker.poqi_protocol.evidence.broadcast_search import searches_broadcast
-from poqi_checker.poqi_protocol.evidence.engine import (
-    EvidenceEngine,
-    agreement_is_proved,
-    evidence_first_applies,
-)
+from poqi_checker.poqi_protocol.evidence.engine import EvidenceEngine
 from poqi_checker.poqi_protocol.results.counterexamples import first_steps
 from poqi_checker.poqi_protocol.results.verdicts import (
     CheckMethod,
@@ -48,6 +38,7 @@ class InstanceQuestion(NamedTuple):
     """The task to check some properties of a question for one instance.
 
     Attributes:
+        methods: property name -> the method that is tried before a search of all nodes, if any.
         limits: property name -> exclusive upper bound on the length of counterexamples to look for.
         most_work: the work after which the search is left unfinished; infinite for no limit.
         shortest: True if only shortest counterexamples are wanted.
@@ -56,6 +47,7 @@ class InstanceQuestion(NamedTuple):
     question: Question
     instance: Instance
     properties: Sequence[Property]
+    methods: Mapping[str, CheckMethod]
     budget: Budget
     limits: Mapping[str, int]
     most_work: float
@@ -78,13 +70,18 @@ def answer_instance(asked: InstanceQuestion, evidence_engine: EvidenceEngine) ->
     def left() -> list[Property]:
         return [entry for entry in asked.properties if entry.name not in findings]
 
+    def left_to(*methods: CheckMethod) -> list[Property]:
+        return [entry for entry in left() if asked.methods.get(entry.name) in methods]
+
     def take(part: SearchResult) -> None:
         findings.update(part.findings)
         parts.append(part)
 
     budget.is_turn_over = partial(_has_had_its_work, asked)
-    if left() and evidence_first_applies(question):
-        take(evidence_engine.answer(question, instance, left(), budget))
+    if proved := left_to(CheckMethod.PROOF, CheckMethod.BROADCAST):
+        take(evidence_engine.answer(question, instance, proved, budget, is_proved=True))
+    if split := left_to(CheckMethod.EVIDENCE):
+        take(evidence_engine.answer(question, instance, split, budget, is_proved=False))
     for entry in left():
         most = asked.limits.get(entry.name)
         if (
@@ -93,7 +90,8 @@ def answer_instance(asked: InstanceQuestion, evidence_engine: EvidenceEngine) ->
             and most <= first_steps(instance, question.network)
         ):
             findings[entry.name] = Status.HOLDS
-    take(_by_views(asked, left()))
+    if composed := left_to(CheckMethod.COMPOSED):
+        take(_by_views(asked, composed))
     remaining = left()
     if remaining:
         for part in _all_nodes_together(asked, remaining):
@@ -132,15 +130,11 @@ def _all_nodes_together(
 
 
 def _by_views(asked: InstanceQuestion, properties: Sequence[Property]) -> SearchResult:
-    """Check those ``properties`` that the ``composed`` engine supports."""
-    question = asked.question
-    wanted = [entry for entry in properties if composes(question, entry)]
-    if not wanted:
-        return SearchResult({})
-    part = _explore_views(asked, wanted)
+    """Check ``properties`` with the ``composed`` engine."""
+    part = _explore_views(asked, properties)
     findings: dict[str, Finding] = {}
-    if question.engine == "composed":
-        findings.update({entry.name: Status.UNFINISHED for entry in wanted})
+    if asked.question.engine == "composed":
+        findings.update({entry.name: Status.UNFINISHED for entry in properties})
     findings |= {
         name: finding
         for name, finding in part.findings.items()
@@ -188,22 +182,3 @@ def searched_together(question: Question, properties: Sequence[Property]) -> lis
         kind = alone, entry.when_stuck, bool(entry.facets & FACETS_OF_VIEWS)
         by_kind.setdefault((alone, False, False) if question.unreduced else kind, []).append(entry)
     return list(by_kind.values())
-
-
-def method_of_search(question: Question, entry: Property, *, has_all_nodes: bool) -> CheckMethod:
-    """Return the method by which :func:`answer_instance` has checked ``entry``.
-
-    ``has_all_nodes`` is True if some instance needed a search over the states of all nodes.
-    """
-    if question.unreduced:
-        return CheckMethod.FULL if question.engine == "full" else CheckMethod.FAST
-    if composes(question, entry) and not has_all_nodes:
-        return CheckMethod.COMPOSED
-    if has_all_nodes or not evidence_first_applies(question):
-        return CheckMethod.REDUCED
-    return method_of_proof(question) if agreement_is_proved(question) else CheckMethod.EVIDENCE
-
-
-def method_of_proof(question: Question) -> CheckMethod:
-    """Return how agreement on evidence is shown for a question that a proof covers."""
-    return CheckMethod.BROADCAST if searches_broadcast(question) else CheckMethod.PROOF

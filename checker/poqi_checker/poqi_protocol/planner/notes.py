@@ -1,26 +1,50 @@
-"""Notes on reductions that are off because the protocol failed a test.
+"""Notes on an answer: which reductions were off, and what kept a property undetermined.
 
 Each reduction relies on an assumption, such as that nodes only compare labels.  An edit to the
 protocol's rules can break an assumption, so the checker tests each one.  If a test fails, the
 search runs without that reduction, and a note tells the user.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from poqi_checker.budget import Resource
-from poqi_checker.composable import is_composable, unmet_condition
+from poqi_checker.composable import obstacle_in_options, obstacle_in_property, obstacle_in_readings
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels, ignores_quotes
 from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
 from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
-from poqi_checker.poqi_protocol.evidence.engine import is_split_unsound
+from poqi_checker.poqi_protocol.evidence.engine import SAMPLES_INTERACT
 from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
-from poqi_checker.poqi_protocol.planner.all_cases import can_follow_one_node
+from poqi_checker.poqi_protocol.planner.all_cases import INTEGRITY
 from poqi_checker.poqi_protocol.planner.shortest import FEW_NODES
-from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Obstacle, QuestionResult
 from poqi_checker.question import Question
+from poqi_checker.verdict import Verdict
+from poqi_common.words import joined
 
 
 def failure_notes(question: Question, answer: QuestionResult) -> Iterator[str]:
+    """Yield the notes on edited rules, and then the obstacles of the undetermined properties."""
+    of_rules = list(_notes_on_rules(question, answer))
+    yield from of_rules
+    yield from _notes_on_obstacles(answer, of_rules)
+
+
+def _notes_on_obstacles(answer: QuestionResult, known: Sequence[str]) -> Iterator[str]:
+    """Yield a note for each reason that neither the ``known`` notes nor the verdict give."""
+    names: dict[Obstacle, list[str]] = {}
+    for result in answer.results:
+        said = " ".join([*known, result.reason or ""])
+        for obstacle in result.obstacles:
+            if result.verdict is Verdict.UNDETERMINED and obstacle.reason not in said:
+                names.setdefault(obstacle, []).append(result.name)
+    methods: dict[tuple[str, str], list[str]] = {}
+    for (method, reason), properties in names.items():
+        methods.setdefault((joined(properties), reason), []).append(method)
+    for (subject, reason), kept in methods.items():
+        yield f"{joined(kept)} cannot settle {subject}: {reason}"
+
+
+def _notes_on_rules(question: Question, answer: QuestionResult) -> Iterator[str]:
     """Yield a note for each reduction that was disabled because the protocol failed its test."""
     config = question.config
     if answer.missed_duty is not None and answer.missed_duty != answer.forbidden_step:
@@ -28,7 +52,8 @@ def failure_notes(question: Question, answer: QuestionResult) -> Iterator[str]:
     if answer.forbidden_step is not None:
         # A search of few ballots cannot tell whether locks work, so none is advised.
         advice = "" if config.has_ballots else "; --engine reduced searches all runs of a few nodes"
-        yield f"the proof does not cover these rules, so no property can hold{advice}"
+        way = " by it" if any(answer.results) else ""  # A search has settled another property.
+        yield f"the proof does not cover these rules, so no property can hold{way}{advice}"
         yield step_in_words(answer.forbidden_step)
         return
     if answer.exhausted is Resource.VIOLATION:
@@ -42,10 +67,11 @@ def failure_notes(question: Question, answer: QuestionResult) -> Iterator[str]:
                 f"a random run violates {result.name}, though the search found no such run: these "
                 "rules break a premise of its reductions, so trust only --engine full"
             )
-    if config.has_ballots and answer.states and is_split_unsound(question):
+    reasons = {obstacle.reason for result in answer.results for obstacle in result.obstacles}
+    if answer.states and SAMPLES_INTERACT in reasons:
         yield (
-            "under these rules, a sample depends on more than its own evidence, so all samples and "
-            "predictions were explored together, which takes much longer"
+            f"{SAMPLES_INTERACT}, so all samples and predictions were explored together, which "
+            "takes much longer"
         )
     if question.predictions is None and not (config.orders_labels or compares_labels(config)):
         yield (
@@ -76,5 +102,7 @@ def _would_go_by_views(question: Question) -> bool:
     """Return whether the shipped rules would be explored one view at a time for some property."""
     if question.engine != "auto":
         return False
-    composable = any(is_composable(question, entry) for entry in question.properties)
-    return (composable and unmet_condition(question) is None) or can_follow_one_node(question)
+    if INTEGRITY in question.properties and question.samples > 1:
+        return obstacle_in_readings(question) is None
+    is_composable = any(not obstacle_in_property(question, entry) for entry in question.properties)
+    return is_composable and obstacle_in_options(question) is None

@@ -19,17 +19,13 @@ from operator import attrgetter
 
 from poqi_checker.budget import Budget, Limits, Resource
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.compositional.conditions import composes
-from poqi_checker.poqi_protocol.evidence.engine import EvidenceEngine, evidence_first_applies
-from poqi_checker.poqi_protocol.planner.engines import (
-    InstanceQuestion,
-    answer_instance,
-    method_of_search,
-)
+from poqi_checker.poqi_protocol.evidence.engine import EvidenceEngine
+from poqi_checker.poqi_protocol.planner.engines import InstanceQuestion, answer_instance
 from poqi_checker.poqi_protocol.planner.workers import Chunk, results_in_order
 from poqi_checker.poqi_protocol.results.counterexamples import Rank, confirm, rank_of
 from poqi_checker.poqi_protocol.results.vacuity import holds
 from poqi_checker.poqi_protocol.results.verdicts import (
+    CheckMethod,
     InstanceResult,
     PropertyResult,
     QuestionResult,
@@ -46,6 +42,9 @@ from poqi_core.runs.run import Run
 _IN_A_CHUNK = 8
 """How many instances the ``composed`` engine gets at once, as each can be very quick."""
 
+_UNREDUCED = {"full": CheckMethod.FULL, "fast": CheckMethod.FAST}
+"""Engine -> the method of its search of all nodes, if that has no reductions."""
+
 
 class InstanceSweep:
     """One pass over all instances of a question."""
@@ -56,9 +55,13 @@ class InstanceSweep:
         instances: tuple[Instance, ...],
         limits: Limits,
         report: Callable[[Progress], None] | None,
+        methods: Mapping[str, CheckMethod],
         lengths: Mapping[str, int] | None = None,
     ) -> None:
         """Prepare a sweep over ``instances``, within the time, memory and states of ``limits``.
+
+        ``methods`` has the method that is tried first for a property; all others are searched with
+        all nodes together.
 
         Pass ``lengths`` to find shortest counterexamples, within ``limits.shortest_work``.  It maps
         each property to the length of its known counterexample.  Otherwise a property is searched
@@ -79,7 +82,8 @@ class InstanceSweep:
         """Violated property -> exclusive upper bound on the length of the runs to look for."""
         self._exhausted: Resource | None = None
         self._evidence_engine = EvidenceEngine()
-        self._composed = {entry.name for entry in question.properties if composes(question, entry)}
+        self._methods = methods
+        self._composed = {name for name in methods if methods[name] is CheckMethod.COMPOSED}
         is_limited = self._shortens and limits.shortest_work is not None
         self._most_work = (limits.shortest_work or 0) if is_limited else inf
         takes_first = question.engine in ("auto", "composed") or limits.shortest_work == 0
@@ -122,7 +126,7 @@ class InstanceSweep:
 
     def _chunks(self, instances: Sequence[Instance]) -> list[Chunk]:
         """Split ``instances`` into tasks for worker processes."""
-        if evidence_first_applies(self._question):
+        if self._methods.keys() - self._composed:  # These share the work for each placement.
             return [list(alike) for _, alike in groupby(instances, attrgetter("byzantine"))]
         are_quick = all(entry.name in self._composed for entry in self._wanted())
         size = 1
@@ -137,7 +141,14 @@ class InstanceSweep:
         engine = self._evidence_engine.copy() if self._results else self._evidence_engine
         for instance in chunk:
             asked = InstanceQuestion(
-                self._question, instance, wanted, budget(), bounds, self._most_work, self._shortens
+                self._question,
+                instance,
+                wanted,
+                self._methods,
+                budget(),
+                bounds,
+                self._most_work,
+                self._shortens,
             )
             result = answer_instance(asked, engine)
             yield result
@@ -224,8 +235,9 @@ class InstanceSweep:
             if result.findings.get(name, Status.UNFINISHED) is not Status.UNFINISHED
         }
         whole = len(findings) == len(self._instances)
-        has_all_nodes = any(name in result.explored for result in self._results.values())
-        method = method_of_search(self._question, entry, has_all_nodes=has_all_nodes)
+        method = self._methods.get(name)
+        if method is None or any(name in result.explored for result in self._results.values()):
+            method = _UNREDUCED.get(self._question.engine, CheckMethod.REDUCED)
         if name in self._best:
             _, run, instance = self._best[name]
             shortest = whole and (self._shortens or name not in self._composed)

@@ -13,7 +13,7 @@ from functools import cached_property
 from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.compositional.bounds import LowerBounds, can_be_bounded
-from poqi_checker.poqi_protocol.compositional.conditions import composes
+from poqi_checker.poqi_protocol.compositional.conditions import obstacle_to_composition
 from poqi_checker.poqi_protocol.compositional.counterexamples import shorten
 from poqi_checker.poqi_protocol.compositional.replay import in_rounds
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
@@ -24,7 +24,7 @@ from poqi_checker.poqi_protocol.results.counterexamples import (
     in_readable_order,
     shrunk,
 )
-from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, QuestionResult
 from poqi_checker.progress import Progress
 from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_core.properties import Property
@@ -72,6 +72,10 @@ def shortened(
 
 def _is_small(question: Question) -> bool:
     return question.engine == "auto" and question.nodes <= FEW_NODES
+
+
+def _is_composed(question: Question, entry: Property) -> bool:
+    return obstacle_to_composition(question, entry) is None
 
 
 def _is_worth_a_search(question: Question, found: QuestionResult, limits: Limits) -> bool:
@@ -143,7 +147,7 @@ class _Shortening:
                 for entry, result in zip(question.properties, self.found.results, strict=True)
                 if result.steps is not None
                 and not result.shortest
-                and (is_limited or composes(question, entry))
+                and (is_limited or _is_composed(question, entry))
             }
 
     def shorten(self, known: Mapping[Property, int]) -> None:
@@ -162,7 +166,9 @@ class _Shortening:
             for among, wanted in searches.items():
                 asked = tuple(entry for entry in lengths if entry.name in wanted)
                 own = replace(self._question, properties=asked, engine="auto")
-                sweep = InstanceSweep(own, among, self._left(), self._tell, wanted)
+                composed = [entry.name for entry in asked if _is_composed(own, entry)]
+                methods = dict.fromkeys(composed, CheckMethod.COMPOSED)
+                sweep = InstanceSweep(own, among, self._left(), self._tell, methods, wanted)
                 searched = sweep.answer()
                 self._work_of_sweeps += sweep.work
                 shorter = {one.name for one in searched.results if one.run is not None}
@@ -236,7 +242,7 @@ class _Shortening:
         return searches
 
     def _is_composed_safety(self, entry: Property) -> bool:
-        return not entry.when_stuck and composes(self._question, entry)
+        return not entry.when_stuck and _is_composed(self._question, entry)
 
     def _left(self) -> Limits:
         """Return what is left of the limits.

@@ -14,6 +14,8 @@ from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.conformance.check import forbidden_step, missed_duty, proved_config
 from poqi_checker.poqi_protocol.evidence.counts import holding_by_counts
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_for
+from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
+from poqi_checker.poqi_protocol.planner.proof import NOT_COVERED
 from poqi_checker.poqi_protocol.results.verdicts import (
     CheckMethod,
     ForbiddenStep,
@@ -23,7 +25,8 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     violated,
 )
 from poqi_checker.progress import Progress
-from poqi_checker.question import MOST_NODES_OF_TERMINATION, MOST_SAMPLES_OF_TERMINATION, Question
+from poqi_checker.provable import obstacle_to_termination
+from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.resources import occupied_kibibytes
 from poqi_common.words import counted
@@ -32,26 +35,30 @@ from poqi_core.properties import Property, is_termination
 ASSUMPTION = "if messages arrive in time from some point on"
 """What a ``holds`` assumes, in short."""
 
-_NOT_COVERED = "the proof does not cover these rules"
-
 _FEWER_RUNS = 15
 """A run goes on until all nodes finish, so a proof is tested by that many times fewer runs."""
 
 
-def obstacle_to_termination(question: Question) -> str | None:
-    """Say why the proof of termination does not cover ``question``; None if it does."""
-    if question.nodes <= 3 * question.faults or question.faulty_count > question.faults:
-        return "the proof needs N > 3f, and at most f faulty nodes"
-    if not 2 <= question.nodes <= MOST_NODES_OF_TERMINATION:
-        return f"the code's duties are proved for 2 to {MOST_NODES_OF_TERMINATION} nodes"
-    if question.samples > MOST_SAMPLES_OF_TERMINATION:
-        return f"the code's duties are proved for up to {MOST_SAMPLES_OF_TERMINATION} samples"
-    if not question.config.orders_labels:
-        return "the outcome of outcome=vote has no proof"
-    return None
+def obstacle(question: Question, entry: Property) -> str | None:
+    """Say why the proof cannot settle ``entry``, whatever the code does; None if it may."""
+    if not is_termination(entry):
+        return "only random runs can check it in this network"
+    return obstacle_to_termination(question)
 
 
-class Termination:
+def by_duties(answer: PartialAnswer, question: Question) -> None:
+    """Try the proof, with random runs before it, and more of them if it fails."""
+    found = _Termination(question, answer.limits_left(), answer.teller, has_proof=True).answer()
+    answer.take_unsearched(question, found)
+
+
+def by_random_runs(answer: PartialAnswer, question: Question) -> None:
+    """Look for a run that violates the properties, which no proof covers."""
+    found = _Termination(question, answer.limits_left(), answer.teller, has_proof=False).answer()
+    answer.take_unsearched(question, found)
+
+
+class _Termination:
     """The answer to a question whose properties are all about the end of runs."""
 
     def __init__(
@@ -59,16 +66,16 @@ class Termination:
         question: Question,
         limits: Limits,
         report: Callable[[Progress], None] | None,
-        known_step: ForbiddenStep | None,
+        *,
+        has_proof: bool,
     ) -> None:
-        """Begin an answer; ``known_step`` has already kept other properties from their proof."""
         self._question, self._limits, self._report = question, limits, report
-        self._known_step = known_step
+        self._has_proof = has_proof
         self._runs = RandomRuns(replace(question, drawn=True), question.properties)
         self._proved: list[Property] = []
         self._missed: ForbiddenStep | None = None
-        self._lack = "only random runs can check it in this network"
-        """Why a property that no run violates does not hold."""
+        self._lack = ""
+        """Why the proof has failed on this code."""
 
     def answer(self) -> QuestionResult:
         """Play the runs, and try the proof, until all is settled or a limit is reached."""
@@ -104,15 +111,10 @@ class Termination:
         question, usual = self._question, runs_for(self._question)
         if self._play(1 + usual // _FEWER_RUNS):
             return
-        if self._known_step is not None:
-            self._lack = _NOT_COVERED
-            return
-        asked = [entry for entry in question.properties if is_termination(entry)]
-        is_open = any(entry.name not in self._runs.violations for entry in asked)
-        if is_open and self._is_proved():
+        if self._has_proof and self._is_proved():
             # An outcome does not depend on the sample, so one sample stands for all.
             any_sample = replace(question, samples=1, predictions=None, abstentions=True)
-            self._proved = list(holding_by_counts(any_sample, asked))
+            self._proved = list(holding_by_counts(any_sample, question.properties))
             self._lack = "some outcome may leave a sample open"
             if self._runs.error is not None:
                 self._proved = []
@@ -124,12 +126,9 @@ class Termination:
     def _is_proved(self) -> bool:
         """Return whether the code does its duties, and only steps that the proofs allow."""
         config, workers = self._question.config, self._limits.workers
-        if (obstacle := obstacle_to_termination(self._question)) is not None:
-            self._lack = obstacle
-            return False
         self._missed = missed_duty(config, workers) or forbidden_step(config, workers)
         if self._missed is not None:
-            self._lack = _NOT_COVERED
+            self._lack = NOT_COVERED
             return False
         self._lack = "z3 does not decide these rules at this N within its limit of work"
         return proved_config(config).nodes == config.nodes
@@ -151,5 +150,6 @@ class Termination:
         if entry in self._proved:
             return PropertyResult(name, Verdict.HOLDS, method=CheckMethod.DUTIES, reason=ASSUMPTION)
         tried = f"no violation in {counted(self._runs.runs, 'random run')}"
-        reason = "; ".join(filter(None, [self._lack, tried]))
+        lack = obstacle(self._question, entry) or self._lack
+        reason = "; ".join(filter(None, [lack, tried]))
         return PropertyResult(name, Verdict.UNDETERMINED, method=method, reason=reason)

@@ -1,7 +1,7 @@
 """Combine search results into verdicts: holds, violated or undetermined."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 from typing import NamedTuple, TypeAlias
 
@@ -33,7 +33,7 @@ class ForbiddenStep(NamedTuple):
 
 
 class CheckMethod(Enum):
-    """How a verdict was reached; the stage that decides a property names it."""
+    """How a verdict was reached; the method that settles a property names it."""
 
     ASSUMED = "the network is assumed to deliver every message"
     RANDOM_RUN = "a random run violates it"
@@ -106,7 +106,7 @@ class PropertyResult:
     needs_samples: bool = False
     omits_abstentions: bool = False
     stored_engine: str = ""
-    obstacles: tuple[Obstacle, ...] = ()
+    obstacles: tuple[Obstacle, ...] = field(default=(), compare=False)
 
     def __setstate__(self, stored: dict[str, object]) -> None:
         vars(self).update({"stored_engine": stored.pop("engine", "")}, **stored)

@@ -1,0 +1,107 @@
+"""What follows the methods: random runs test each ``holds``, and counterexamples are shortened."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from poqi_checker.budget import Resource
+from poqi_checker.poqi_protocol.adversary.simulation import run_without_faults
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_of_a_holds
+from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
+from poqi_checker.poqi_protocol.planner.searches import with_true_symmetry
+from poqi_checker.poqi_protocol.planner.shortest import shortened
+from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
+from poqi_checker.question import Question
+from poqi_checker.verdict import Verdict
+
+
+def conclude(answer: PartialAnswer) -> QuestionResult:
+    """Return the final answer, once all methods have been asked."""
+    searchable = list(filter(answer.question.is_searchable, answer.question.properties))
+    if searchable:
+        question = answer.question.about(searchable)
+        _take_fallbacks(answer)
+        _count_cases_without_a_search(answer, question)
+        _test_what_holds(answer, question)
+        _shorten(answer, question)
+    return answer.whole()
+
+
+def _results(answer: PartialAnswer, question: Question) -> tuple[PropertyResult, ...]:
+    return tuple(map(answer.result_of, question.properties))
+
+
+def _take_fallbacks(answer: PartialAnswer) -> None:
+    verdicts = {result.name: result.verdict for result in answer.found.results}
+    answer.take_untested(
+        [result for result in answer.fallbacks if verdicts[result.name] is Verdict.UNDETERMINED]
+    )
+
+
+def _count_cases_without_a_search(answer: PartialAnswer, question: Question) -> None:
+    """Say whether all cases are covered, if arguments and random runs have settled everything."""
+    found = answer.found
+    if answer.is_swept or found.exhausted is not None or found.forbidden_step is not None:
+        return
+    verdicts = {result.verdict for result in _results(answer, question)}
+    if verdicts == {Verdict.VIOLATED}:
+        answer.found = replace(found, exhausted=Resource.PROPERTIES)
+    elif Verdict.UNDETERMINED in verdicts:
+        answer.found = replace(found, exhausted=Resource.TURN)
+    else:
+        answer.found = replace(found, finished=found.instances)
+
+
+def _test_what_holds(answer: PartialAnswer, question: Question) -> None:
+    """Let random runs try each ``holds`` that has not met them, and say if nothing happens."""
+    if question.unreduced:
+        answer.untested.clear()
+    if answer.untested and answer.found.exhausted is not Resource.CTRL_C:
+        asked = [entry for entry in question.properties if entry.name in answer.untested]
+        runs = RandomRuns(question, asked)
+        with answer.up_to_a_limit():
+            answer.play(question, runs, runs_of_a_holds(question), is_last=True)
+            if runs.error is not None:
+                raise runs.error
+            answer.untested.clear()
+    answer.take(PropertyResult(name, Verdict.UNDETERMINED) for name in answer.untested)
+    if question.config.uses_evidence:
+        with answer.up_to_a_limit():
+            answer.take(_vacuous_without_decisions(question, _results(answer, question)))
+
+
+def _vacuous_without_decisions(
+    question: Question, results: Sequence[PropertyResult]
+) -> list[PropertyResult]:
+    """Return the safety properties that hold as vacuous, if a run without faults decides nothing.
+
+    The outcomes are computed for all evidence, whether or not nodes ever agree on any.
+    """
+    holding = [
+        result
+        for entry, result in zip(question.properties, results, strict=True)
+        if result.verdict is Verdict.HOLDS and not (result.vacuous or entry.when_stuck)
+    ]
+    if not holding:
+        return []
+    unanimous = question.instance(((0,) * question.nodes,) * question.samples)
+    records = run_without_faults(unanimous, question.network).records.values()
+    if any(record.history or record.undecided for record in records):
+        return []
+    reason = "a run without faults decides nothing"
+    return [replace(result, vacuous=True, reason=reason) for result in holding]
+
+
+def _shorten(answer: PartialAnswer, question: Question) -> None:
+    """Shorten the counterexamples, and give them the network of the whole question."""
+    found = replace(answer.found, results=_results(answer, question), seconds=answer.seconds)
+    if all(result.run is None for result in found.results):
+        return
+    if found.exhausted in (None, Resource.PROPERTIES) and found.forbidden_step is None:
+        question = with_true_symmetry(
+            question
+        )  # Only then are its cases searched for a shorter run.
+    found = shortened(question, found, answer.limits, answer.teller)
+    answer.found = replace(found, results=answer.found.results)
+    for result in found.results:
+        run = result.run and replace(result.run, network=answer.question.network)
+        answer.take([replace(result, run=run)])

@@ -1,0 +1,125 @@
+"""The one table that chooses how each property is checked.
+
+The methods are asked in order, for each property by itself.  A method either says what keeps it
+from the property, or tries to settle it.  What it leaves open goes on to the next.  So the choice
+for a property does not depend on the properties beside it.  ``docs/design/reductions.md`` has the
+premises of each method.
+"""
+
+from collections.abc import Callable
+from typing import NamedTuple
+
+from poqi_checker.poqi_protocol.planner import delivery, first_runs, proof, termination
+from poqi_checker.poqi_protocol.planner.all_cases import (
+    INTEGRITY,
+    by_one_node,
+    by_single_views,
+    obstacle_to_one_node,
+    obstacle_to_views,
+)
+from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
+from poqi_checker.poqi_protocol.planner.searches import (
+    by_all_nodes,
+    by_composed,
+    by_evidence,
+    obstacle_to_composed,
+    obstacle_to_evidence,
+)
+from poqi_checker.poqi_protocol.results.verdicts import Obstacle
+from poqi_checker.question import Question
+from poqi_checker.verdict import Verdict
+from poqi_core.properties import Property
+
+
+class MethodRow(NamedTuple):
+    """A row of the table: one way to a verdict.
+
+    Attributes:
+        name: the method, in words for the user.
+        is_for: whether it is made for this kind of protocol and property at all.
+        obstacle: what keeps it from a property of that kind; None if nothing does.  The question
+            has only this property.
+        settle: adds its verdicts on the properties of the question to the answer.  It may return
+            what has kept it from the others.
+    """
+
+    name: str
+    is_for: Callable[[Question, Property], bool]
+    obstacle: Callable[[Question, Property], str | None]
+    settle: Callable[[PartialAnswer, Question], str | None]
+
+
+def _of_losses(question: Question, entry: Property) -> bool:
+    return entry.of_lost is not None
+
+
+def _searchable(question: Question, entry: Property) -> bool:
+    return question.is_searchable(entry)
+
+
+def _of_evidence(question: Question, entry: Property) -> bool:
+    return question.is_searchable(entry) and question.config.uses_evidence
+
+
+def _of_ballots(question: Question, entry: Property) -> bool:
+    return question.is_searchable(entry) and question.config.has_ballots
+
+
+def _of_views(question: Question, entry: Property) -> bool:
+    return question.is_searchable(entry) and not question.config.uses_evidence
+
+
+def _of_one_node(question: Question, entry: Property) -> bool:
+    return _of_views(question, entry) and entry == INTEGRITY and question.samples > 1
+
+
+def _of_time(question: Question, entry: Property) -> bool:
+    return not _of_losses(question, entry) and question.assumes_timely(entry)
+
+
+def _none(question: Question, entry: Property) -> None:
+    return None
+
+
+METHODS = (
+    MethodRow("the network's assumption", _of_losses, delivery.obstacle, delivery.by_assumption),
+    MethodRow("random runs with losses", _of_losses, _none, delivery.by_random_runs),
+    MethodRow("the proof of agreement", _of_evidence, proof.obstacle, proof.by_proof),
+    MethodRow("the proof of termination", _of_time, termination.obstacle, termination.by_duties),
+    MethodRow("random timely runs", _of_time, _none, termination.by_random_runs),
+    MethodRow("one node alone", _of_one_node, obstacle_to_one_node, by_one_node),
+    MethodRow("single views", _of_views, obstacle_to_views, by_single_views),
+    MethodRow("random runs", _searchable, first_runs.obstacle, first_runs.by_random_runs),
+    MethodRow("the engine evidence", _of_ballots, obstacle_to_evidence, by_evidence),
+    MethodRow("the engine composed", _of_views, obstacle_to_composed, by_composed),
+    MethodRow("a search of all nodes", _searchable, _none, by_all_nodes),
+)
+"""From the quickest to the most general."""
+
+
+def ask_in_order(answer: PartialAnswer) -> None:
+    """Ask each method for the properties that are still open, until a limit is reached."""
+    for method in METHODS:
+        with answer.up_to_a_limit():
+            ask(method, answer)
+
+
+def ask(method: MethodRow, answer: PartialAnswer) -> None:
+    """Let ``method`` try the open properties that nothing keeps it from, and note the obstacles."""
+    question = answer.question
+    covered = []
+    for entry in answer.open(question.properties):
+        if not method.is_for(question, entry):
+            continue
+        with answer.working_on("testing the rules"):
+            reason = method.obstacle(question.about([entry]), entry)
+        if reason is None:
+            covered.append(entry)
+        else:
+            answer.note_obstacle(entry, Obstacle(method.name, reason))
+    if not covered:
+        return
+    reason = method.settle(answer, question.about(covered))
+    for entry in covered:
+        if reason is not None and answer.result_of(entry).verdict is Verdict.UNDETERMINED:
+            answer.note_obstacle(entry, Obstacle(method.name, reason))

@@ -1,0 +1,240 @@
+"""The answer to a question while it grows: the verdicts so far, the limits, and the progress.
+
+Each method of :mod:`.methods` adds its verdicts here as it finds them, so that a limit loses none.
+A property is *open* until it has a verdict, or a method *closes* it as undetermined.
+"""
+
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import replace
+
+from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_of_a_holds
+from poqi_checker.poqi_protocol.results.verdicts import (
+    CheckMethod,
+    Obstacle,
+    PropertyResult,
+    QuestionResult,
+    unanswered,
+    violated,
+)
+from poqi_checker.progress import Progress
+from poqi_checker.question import Question
+from poqi_checker.verdict import Verdict
+from poqi_common.resources import occupied_kibibytes
+from poqi_core.properties import Property
+
+_GRACE = 3.0
+"""Seconds for the last random runs after the time limit.  A search that has used up its time on
+one property would otherwise lose the ``holds`` of another."""
+
+_NO_LIMIT = None, Resource.PROPERTIES
+"""The ends of a search that leave no property open."""
+
+
+class PartialAnswer:
+    """The answer to one question, as it grows.
+
+    Attributes:
+        question: the whole question.
+        found: the verdicts so far, with the counts for the properties that a search can cover.
+        untested: the names of the properties that hold, but have not yet had their random runs.
+        fallbacks: a ``holds`` that may be vacuous; it counts if no search finds a better verdict.
+        reported_runs: the random runs whose number the answer gives; None for the last ones.
+        is_swept: whether some search has gone through the cases.
+    """
+
+    def __init__(
+        self,
+        question: Question,
+        limits: Limits,
+        report: Callable[[Progress], None] | None,
+        started: float,
+    ) -> None:
+        """Begin an answer; the time limit counts from ``started``, a ``time.monotonic()``."""
+        self.question = question
+        self.found = unanswered(question, None)
+        self.untested: set[str] = set()
+        self.fallbacks: list[PropertyResult] = []
+        self.reported_runs: RandomRuns | None = None
+        self.is_swept = False
+        self.limits = limits
+        self.budget = Budget()
+        self._report = report
+        self._started = started
+        self._progress = Progress(0, 1, 0, 0, 0, 0)
+        self._closed: set[Property] = set()
+        self._obstacles: dict[str, list[Obstacle]] = {}
+        self._tested: set[str] = set()
+        """The properties that have had enough random runs for a ``holds``."""
+        self._unsearched: list[QuestionResult] = []
+        """The answers for the properties that no search covers."""
+
+    # The verdicts
+
+    def result_of(self, entry: Property) -> PropertyResult:
+        """Return the verdict on ``entry`` so far."""
+        return next(result for result in self.found.results if result.name == entry.name)
+
+    def open(self, properties: Iterable[Property]) -> list[Property]:
+        """Return those of ``properties`` that further methods are still asked for."""
+        return [
+            entry
+            for entry in properties
+            if self.result_of(entry).verdict is Verdict.UNDETERMINED and entry not in self._closed
+        ]
+
+    def close(self, properties: Iterable[Property]) -> None:
+        """Ask no further method for ``properties``."""
+        self._closed.update(properties)
+
+    def note_obstacle(self, entry: Property, obstacle: Obstacle) -> None:
+        """Remember what has kept a method from settling ``entry``."""
+        self._obstacles.setdefault(entry.name, []).append(obstacle)
+
+    def take(self, results: Iterable[PropertyResult]) -> None:
+        """Replace the verdicts on these properties."""
+        new = {result.name: result for result in results}
+        merged = tuple(new.get(result.name, result) for result in self.found.results)
+        self.found = replace(self.found, results=merged)
+
+    def take_untested(self, results: Sequence[PropertyResult]) -> None:
+        """Take verdicts of which each ``holds`` must still survive random runs."""
+        self.take(results)
+        holding = {result.name for result in results if result.verdict is Verdict.HOLDS}
+        self.untested |= holding - self._tested
+
+    def take_sweep(self, swept: QuestionResult) -> None:
+        """Take the verdicts and the counts of a pass over the cases.
+
+        The counts of cases are those of the pass that a limit has ended, or else of a whole one.
+        """
+        self.take_untested(swept.results)
+        states = self.found.states + swept.states
+        transitions = self.found.transitions + swept.transitions
+        self.found = replace(self.found, states=states, transitions=transitions)
+        is_first_whole = self.found.exhausted is (Resource.PROPERTIES if self.is_swept else None)
+        if is_first_whole or swept.exhausted not in _NO_LIMIT:
+            self.found = replace(
+                self.found,
+                instances=swept.instances,
+                finished=swept.finished,
+                covered=swept.covered,
+                exhausted=swept.exhausted,
+            )
+        self.is_swept = True
+        if swept.exhausted not in _NO_LIMIT:
+            self._stop(swept.exhausted)
+
+    def take_unsearched(self, question: Question, found: QuestionResult) -> None:
+        """Take the final answer to ``question``, whose properties no search covers."""
+        self.take(found.results)
+        self.close(question.properties)
+        self._unsearched.append(found)
+        if found.exhausted is Resource.CTRL_C and self.open(self.question.properties):
+            self._stop(Resource.CTRL_C)
+
+    def play(
+        self,
+        question: Question,
+        runs: RandomRuns,
+        count: int,
+        enough: Callable[[Iterable[bool]], bool] = all,
+        *,
+        is_last: bool = False,
+    ) -> None:
+        """Play up to ``count`` runs, and take their violations, also if a limit ends them.
+
+        They end once ``enough`` of the properties of ``question`` are violated: ``all`` or ``any``.
+        """
+        names = [entry.name for entry in question.properties if entry in runs.properties]
+        method = CheckMethod.RUN_AFTER_SEARCH if is_last else CheckMethod.RANDOM_RUN
+        try:
+            with self.working_on("random runs", _GRACE if is_last else 0.0):
+                runs.play(count, lambda: enough(name in runs.violations for name in names))
+            if runs.error is None and runs.runs >= runs_of_a_holds(question):
+                self._tested.update(names)
+        finally:
+            violations = {name: runs.violations[name] for name in names if name in runs.violations}
+            self.untested -= violations.keys()
+            self.take(
+                violated(question, name, instance, run, method, shortest=False)
+                for name, (instance, run) in violations.items()
+            )
+            if self.reported_runs in (None, runs):
+                self.found = replace(self.found, random_runs=runs.runs)
+
+    def whole(self) -> QuestionResult:
+        """Return the answer on all properties, each with its obstacles."""
+        found, others = self.found, self._unsearched
+        if not any(map(self.question.is_searchable, self.question.properties)) and others:
+            found, *others = others
+        for other in others:
+            found = replace(found, missed_duty=found.missed_duty or other.missed_duty)
+            if found.exhausted in _NO_LIMIT and other.exhausted not in _NO_LIMIT:
+                found = replace(found, exhausted=other.exhausted, finished=0)
+        results = tuple(
+            replace(result, obstacles=tuple(self._obstacles.get(result.name, ())))
+            for result in self.found.results
+        )
+        return replace(found, results=results, seconds=self.seconds)
+
+    # The limits and the progress
+
+    @property
+    def seconds(self) -> float:
+        """The time of the answer so far."""
+        return time.monotonic() - self._started
+
+    def limits_left(self) -> Limits:
+        """Return the limits without the time and the states that are used."""
+        limits = self.limits.since(self._started)
+        if limits.states is None:
+            return limits
+        return replace(limits, states=max(0, limits.states - self.found.states))
+
+    def working_on(self, activity: str, grace: float = 0.0) -> AbstractContextManager[None]:
+        """Show ``activity`` during a block, and bound that by the time limit plus ``grace``."""
+
+        def tell(*_: int) -> None:
+            self._tell(replace(self._progress, kibibytes=occupied_kibibytes(), activity=activity))
+
+        seconds = None if self.limits.seconds is None else self.limits.seconds + grace
+        self.budget = Budget(seconds=seconds, started=self._started, progress=tell)
+        return bounded_by(self.budget)
+
+    @contextmanager
+    def up_to_a_limit(self) -> Iterator[None]:
+        """End the block, and all further searches, at a limit or at Ctrl-C."""
+        try:
+            yield
+        except ExhaustedError:
+            self._stop(self.budget.exhausted)
+        except KeyboardInterrupt:
+            self._stop(Resource.CTRL_C)
+
+    def _stop(self, reason: Resource | None) -> None:
+        self.found = replace(self.found, exhausted=reason)
+        # The methods for the other properties take no states, and mind the time by themselves.
+        self.close(
+            entry
+            for entry in self.question.properties
+            if reason is Resource.CTRL_C or self.question.is_searchable(entry)
+        )
+
+    @property
+    def teller(self) -> Callable[[Progress], None] | None:
+        """The function that reports the progress; None if nobody listens."""
+        return self._report and self._tell
+
+    def give_notice(self, notice: str) -> None:
+        """Show ``notice`` at once, beside the progress."""
+        self._tell(replace(self._progress, notice=notice))
+
+    def _tell(self, progress: Progress) -> None:
+        known = (result.name for result in self.found.results if result.verdict is Verdict.VIOLATED)
+        names = tuple(dict.fromkeys((*known, *progress.violated)))
+        self._progress = replace(progress, violated=names)
+        if self._report is not None:
+            self._report(self._progress)

@@ -1,0 +1,173 @@
+"""Settle properties of the repaired protocols by the proof that nodes agree on evidence.
+
+The code must conform to that proof, and random runs test it.  What remains is whether every outcome
+of some evidence keeps the property.  Counting votes shows that for all cases at once.
+"""
+
+from dataclasses import replace
+
+from poqi_checker.budget import ExhaustedError, Resource
+from poqi_checker.poqi_protocol.adversary.aim import Aim
+from poqi_checker.poqi_protocol.conformance.check import (
+    forbidden_step,
+    proved_config,
+    smallest_config,
+)
+from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
+from poqi_checker.poqi_protocol.conformance.shipped import are_rules_shipped
+from poqi_checker.poqi_protocol.evidence.broadcast_search import (
+    broadcast_holds,
+    searches_broadcast,
+    searching_ahead,
+)
+from poqi_checker.poqi_protocol.evidence.counts import holding_by_counts
+from poqi_checker.poqi_protocol.evidence.engine import obstacle_to_outcomes
+from poqi_checker.poqi_protocol.planner.directed import EXTRA_RUNS_FACTOR, RandomRuns, runs_for
+from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
+from poqi_checker.poqi_protocol.planner.searches import (
+    MOST_WITH_ABSTENTIONS,
+    noting_abstentions,
+    sweep,
+)
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, ForbiddenStep, PropertyResult
+from poqi_checker.provable import obstacle_to_agreement
+from poqi_checker.question import MOST_INSTANCES, Question
+from poqi_checker.verdict import Verdict
+from poqi_common.words import counted
+from poqi_core.node.state import initial
+from poqi_core.properties import Property, property_named
+
+NOT_COVERED = "the proof does not cover these rules"
+"""The obstacle if the code may take a step that a proof does not allow."""
+
+_CONFORMANCE = "checking the code against the proof"
+_SAME_EVIDENCE = property_named("evidence-agreement")
+
+
+def obstacle(question: Question, entry: Property) -> str | None:
+    """Say why the proof cannot settle ``entry``, whatever the code does; None if it may."""
+    return obstacle_to_agreement(question) or obstacle_to_outcomes(question, entry)
+
+
+def by_proof(answer: PartialAnswer, question: Question) -> str | None:
+    """Play the runs, check the code against the proof, and settle what follows from it."""
+    # The runs go beyond any bound, and also watch what the proof is about.
+    watched = dict.fromkeys((*question.properties, _SAME_EVIDENCE))
+    runs = RandomRuns(replace(question, drawn=True), tuple(watched))
+    answer.reported_runs = runs
+    with searching_ahead(question, answer.limits.workers):
+        step = _step_outside_the_proof(answer, question, runs)
+        if step is not None:
+            return _without_proof(answer, question, runs, step)
+        if runs.error is not None:
+            raise runs.error
+        if not answer.open(question.properties):
+            return None
+        with answer.working_on("computing all outcomes"):
+            if searches_broadcast(question) and not broadcast_holds(question, answer.budget):
+                return "the search of the broadcast has found a run that breaks its promises"
+    proved_nodes = proved_config(question.config).nodes
+    if proved_nodes < question.nodes and not are_rules_shipped():
+        reason = f"these edited rules are proved only at N={proved_nodes}"
+        return _by_runs_alone(answer, question, runs, reason)
+    method = CheckMethod.BROADCAST if searches_broadcast(question) else CheckMethod.PROOF
+    _by_counts(answer, question, method)
+    is_unproved = answer.open(question.properties) or proved_nodes < question.nodes
+    if is_unproved and question.instances_count > MOST_INSTANCES:
+        answer.play(question, runs, EXTRA_RUNS_FACTOR * runs_for(question))
+    if left := answer.open(question.properties):
+        sweep(answer, question.about(left), method)
+    return None
+
+
+def _step_outside_the_proof(
+    answer: PartialAnswer, question: Question, runs: RandomRuns
+) -> ForbiddenStep | None:
+    """Return a step that the conformance check or the ``runs`` show; None if there is none."""
+    if not are_rules_shipped():
+        _tell_of_unproved_python(answer, question)
+    # Most runs come after the check, since a step that it refutes can steer them.
+    answer.play(question, runs, 1 + runs_for(question) // 3)
+    config = question.config
+    if not answer.open(question.properties):
+        config = smallest_config(config)  # The check only explains why, and a small one will do.
+    if question.adds_termination:  # One proof then serves for termination, too.
+        config = replace(config, proofs=question.samples)
+    with answer.working_on(_CONFORMANCE):
+        step = forbidden_step(config, answer.limits.workers)
+    if step is not None:
+        return step
+    answer.play(question, runs, runs_for(question))
+    return _contradiction(question, runs)
+
+
+def _tell_of_unproved_python(answer: PartialAnswer, question: Question) -> None:
+    """Check edited rules at a small size, and say at once if the proof cannot follow them."""
+    # Most of a time limit is left to the runs, which may find a violation sooner.
+    spared = 2 / 3 * (answer.limits.seconds or 0)
+    config = smallest_config(question.config)
+    if question.adds_termination:  # As in the whole check, which this one may then spare.
+        config = replace(config, proofs=question.samples)
+    try:
+        with answer.working_on(_CONFORMANCE, -spared):
+            step = forbidden_step(config, answer.limits.workers)
+    except ExhaustedError:
+        if answer.budget.exhausted is not Resource.SECONDS:
+            raise
+        return
+    if step is not None and not step.is_confirmed:
+        answer.give_notice(f"{step_in_words(step)}\nrandom runs now look for a violation")
+
+
+def _contradiction(question: Question, runs: RandomRuns) -> ForbiddenStep | None:
+    """Return the sign that the code has left the proof, if a run has shown that."""
+    broken = [entry for entry in question.properties if entry.name in runs.violations]
+    proved = [entry.name for entry in holding_by_counts(question, broken)]
+    for name in (*proved, _SAME_EVIDENCE.name):
+        if name in runs.violations:
+            instance, run = runs.violations[name]
+            last = run.deliveries[-1].node if run.deliveries else instance.honest[0]
+            reason = f"violates {name} in a random run, which the conformance check does not cover"
+            return ForbiddenStep(question.config, initial(question.config, last), (), reason)
+    return None
+
+
+def _without_proof(
+    answer: PartialAnswer, question: Question, runs: RandomRuns, step: ForbiddenStep
+) -> str:
+    """Look for a violation near ``step``, unless a search can still answer; return the obstacle."""
+    if not question.fault.forges:
+        # The step may need a lie, and without lies a search can end.
+        answer.reported_runs = None
+        return f"{NOT_COVERED}: {step_in_words(step)}"
+    answer.found = replace(answer.found, forbidden_step=step)
+    answer.close(question.properties)
+    runs.aim = Aim.of(step)
+    # Nothing can hold now, and one counterexample is enough to show why.
+    answer.play(question, runs, EXTRA_RUNS_FACTOR * runs_for(question), any)
+    return NOT_COVERED
+
+
+def _by_runs_alone(answer: PartialAnswer, question: Question, runs: RandomRuns, reason: str) -> str:
+    """Leave all that further runs do not violate undetermined, as no search of it would end."""
+    answer.play(question, runs, EXTRA_RUNS_FACTOR * runs_for(question))
+    lack = f"{reason}; no violation in {counted(runs.runs, 'random run')}"
+    answer.take(
+        PropertyResult(entry.name, Verdict.UNDETERMINED, method=CheckMethod.RANDOM_RUN, reason=lack)
+        for entry in answer.open(question.properties)
+    )
+    answer.close(question.properties)
+    return reason
+
+
+def _by_counts(answer: PartialAnswer, question: Question, method: CheckMethod) -> None:
+    """Settle the open properties that hold for all counts of votes."""
+    cases = replace(question, abstentions=True)
+    if cases.sorted_patterns_count**question.samples > MOST_WITH_ABSTENTIONS:
+        cases = question
+    with answer.working_on("computing all outcomes"):
+        holding = holding_by_counts(cases, answer.open(question.properties))
+    results = noting_abstentions(cases, holding.values())
+    answer.take(replace(result, method=method) for result in results)
+    if not answer.open(question.properties):
+        answer.found = replace(answer.found, instances=cases.instances_count)

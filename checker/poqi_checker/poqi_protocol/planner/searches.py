@@ -1,0 +1,104 @@
+"""The three methods that search each case, each in one pass over the cases for its properties.
+
+The quicker passes come first, so that a limit which ends a long search loses none of their
+verdicts.  Where a quicker engine cannot settle a case, that case is searched with all nodes.
+"""
+
+from collections.abc import Iterable
+from dataclasses import replace
+
+from poqi_checker.budget import Resource
+from poqi_checker.instance import QuestionError
+from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
+from poqi_checker.poqi_protocol.compositional.conditions import obstacle_to_composition
+from poqi_checker.poqi_protocol.evidence.engine import obstacle_to_split
+from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
+from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult
+from poqi_checker.question import MOST_INSTANCES, Question, TooManyInstancesError
+from poqi_core.properties import Property
+
+MOST_WITH_ABSTENTIONS = 6_000
+"""The most cases, with those in which honest nodes abstain, whose outcomes are all computed."""
+
+
+def obstacle_to_evidence(question: Question, entry: Property) -> str | None:
+    """Say why agreement on evidence cannot be searched first; None if it can."""
+    return _too_many_cases(question) or obstacle_to_split(question, entry)
+
+
+def by_evidence(answer: PartialAnswer, question: Question) -> None:
+    """Search agreement on evidence, and compute the outcome of all evidence."""
+    sweep(answer, question, CheckMethod.EVIDENCE)
+
+
+def obstacle_to_composed(question: Question, entry: Property) -> str | None:
+    """Say why the views cannot be searched one at a time; None if they can."""
+    return _too_many_cases(question) or obstacle_to_composition(question, entry)
+
+
+def by_composed(answer: PartialAnswer, question: Question) -> None:
+    """Search one view at a time."""
+    sweep(answer, question, CheckMethod.COMPOSED)
+
+
+def by_all_nodes(answer: PartialAnswer, question: Question) -> str | None:
+    """Search the states of all nodes together.
+
+    Raises:
+        QuestionError: the question names the engine ``composed``, and edited rules rule that out.
+    """
+    if question.engine == "composed" and _too_many_cases(with_true_symmetry(question)) is None:
+        reason = obstacle_to_composition(question, question.properties[0])
+        raise QuestionError(f"{reason}, so the engine composed cannot be used; leave out --engine")
+    return sweep(answer, question, None)
+
+
+def _too_many_cases(question: Question) -> str | None:
+    """Return the obstacle of every search; it spares the slow tests of the rules."""
+    if question.instances_count > MOST_INSTANCES:
+        return f"there are more than {MOST_INSTANCES:,} cases"
+    return None
+
+
+def with_true_symmetry(question: Question) -> Question:
+    """Return ``question``, in which labels are renamed only if the running rules allow that."""
+    if question.predictions or question.config.orders_labels:
+        return question
+    return replace(question, renames_labels=compares_labels(question.config))
+
+
+def sweep(answer: PartialAnswer, question: Question, first: CheckMethod | None) -> str | None:
+    """Search each case, by the method ``first`` or else with all nodes; return an obstacle, if any.
+
+    Raises:
+        TooManyInstancesError: there are too many cases, and no other verdict to give.
+    """
+    question = with_true_symmetry(question)
+    if (obstacle := _too_many_cases(question)) is not None:
+        searchable = list(filter(answer.question.is_searchable, answer.question.properties))
+        if answer.open(searchable) == searchable:
+            raise TooManyInstancesError
+        cases = question.instances_count
+        answer.found = replace(answer.found, instances=cases, finished=0, exhausted=Resource.CASES)
+        answer.close(question.properties)
+        return obstacle
+    # A search of all nodes for each case would take several times as long with abstentions.
+    if first not in (None, CheckMethod.COMPOSED):
+        if replace(question, abstentions=True).instances_count <= MOST_WITH_ABSTENTIONS:
+            question = replace(question, abstentions=True)
+    methods = {} if first is None else {entry.name: first for entry in question.properties}
+    instances = tuple(question.instances())
+    search = InstanceSweep(question, instances, answer.limits_left(), answer.teller, methods)
+    swept = search.answer()
+    answer.close(question.properties)
+    answer.take_sweep(replace(swept, results=noting_abstentions(question, swept.results)))
+    return None
+
+
+def noting_abstentions(
+    asked: Question, results: Iterable[PropertyResult]
+) -> tuple[PropertyResult, ...]:
+    """Return the ``results`` of ``asked``, each of which says whether it leaves out abstentions."""
+    omits = asked.allows_abstentions and not asked.abstentions
+    return tuple(replace(result, omits_abstentions=omits) for result in results)

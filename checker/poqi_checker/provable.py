@@ -1,0 +1,84 @@
+"""Which options the proofs about the repaired protocols cover.
+
+Nothing here looks at the code, which may be edited: the conformance check does that.
+"""
+
+from dataclasses import replace
+from typing import Protocol
+
+from poqi_core.config import Config
+from poqi_core.readings import HARDENED, SYNCHRONOUS
+
+MOST_NODES_OF_TERMINATION = 10
+"""The largest N at which the code of ``hardened`` is proved to decide."""
+MOST_SAMPLES_OF_TERMINATION = 8
+"""The most samples of that proof, in which nodes keep the decision proof of each sample."""
+
+
+class ProofSetting(Protocol):
+    """The parts of a question that decide whether a proof covers it."""
+
+    @property
+    def config(self) -> Config: ...  # noqa: D102
+
+    @property
+    def network(self) -> str: ...  # noqa: D102
+
+    @property
+    def named_engine(self) -> str | None: ...  # noqa: D102
+
+    @property
+    def samples(self) -> int: ...  # noqa: D102
+
+    @property
+    def ballots(self) -> int | None: ...  # noqa: D102
+
+    @property
+    def limits_lies(self) -> bool: ...  # noqa: D102
+
+    @property
+    def faulty_count(self) -> int: ...  # noqa: D102
+
+    @property
+    def drawn(self) -> bool: ...  # noqa: D102
+
+
+def obstacle_to_agreement(question: ProofSetting) -> str | None:
+    """Say why the proof that nodes agree on evidence does not cover ``question``; None if it does.
+
+    The kind of fault is no obstacle, since a Byzantine node can also be silent or crash.
+    """
+    config = question.config
+    # The reading ``outcome`` affects the label, but not agreement on evidence.
+    if replace(config.readings, outcome=HARDENED.outcome) not in (HARDENED, SYNCHRONOUS):
+        return "the proof needs the readings of hardened or synchronous, with any outcome"
+    if config.has_broadcast and question.network != "rounds":
+        return "the proof of the broadcast needs --network rounds"
+    if question.named_engine is not None:
+        return question.named_engine
+    if question.ballots is not None or question.limits_lies:
+        return "a search was asked for, by --ballots, --adversary-labels or --adversary-evidence"
+    if question.drawn:
+        return "the cases are drawn at random"
+    return _too_many_faults(question)
+
+
+def obstacle_to_termination(question: ProofSetting) -> str | None:
+    """Say why the proof that nodes decide does not cover ``question``; None if it does."""
+    if (obstacle := _too_many_faults(question)) is not None:
+        return obstacle
+    if not 2 <= question.config.nodes <= MOST_NODES_OF_TERMINATION:
+        return f"the code's duties are proved for 2 to {MOST_NODES_OF_TERMINATION} nodes"
+    if question.samples > MOST_SAMPLES_OF_TERMINATION:
+        return f"the code's duties are proved for up to {MOST_SAMPLES_OF_TERMINATION} samples"
+    if not question.config.orders_labels:
+        return "the outcome of outcome=vote has no proof"
+    return None
+
+
+def _too_many_faults(question: ProofSetting) -> str | None:
+    config = question.config
+    factor = 2 if config.has_broadcast else 3
+    if config.nodes <= factor * config.faults or question.faulty_count > config.faults:
+        return f"the proof needs N > {factor}f, and at most f faulty nodes"
+    return None
