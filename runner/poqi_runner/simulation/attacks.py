@@ -1,6 +1,6 @@
 """Attacks in a simulation: what liars know, and what they send to whom.
 
-To add an attack, write a subclass of :class:`Attack` and register it in :data:`ATTACKS`.
+An attack is a subclass of :class:`Attack`.  Those in :data:`ATTACKS` have a name in the commands.
 
 Every node runs a neural network, and the nodes vote on the label of each sample.  Before each
 vote, the attack chooses which output each faulty node claims to have got from its network.  The
@@ -15,7 +15,6 @@ A faulty node runs one copy of the protocol's own code, :mod:`poqi_core`, for ea
 copy sends only to its receiver.
 """
 
-from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from fractions import Fraction
@@ -46,7 +45,8 @@ class AttackView(NamedTuple):
 class Attack:
     """Base class of attacks; by default, faulty nodes send their networks' real outputs.
 
-    Subclasses override :meth:`show` to lie.
+    Subclasses override :meth:`show` to lie, and :func:`poqi.experiment` takes such a class.  If it
+    reads the rewards, set ``depends_on_rewards = True`` in it.
 
     Attributes:
         faulty: the faulty nodes, in ascending order.
@@ -65,8 +65,16 @@ class Attack:
     depends_on_rewards: ClassVar[bool] = False
     """True if the outputs that faulty nodes send depend on the rewards of the nodes."""
 
+    def __init_subclass__(cls) -> None:
+        # A simulation never asks an attack that does not deceive, so this must not be forgotten.
+        cls.deceives = cls.show is not Attack.show
+
     def show(self, view: AttackView) -> NDArray[np.float64]:
         """Return the outputs that faulty nodes send for a sample.
+
+        Args:
+            view: has the number of the ``sample``; each node's real ``vectors``, of shape (nodes,
+                classes); their ``labels``; and their ``rewards``.
 
         Returns:
             Shape (faulty nodes, receivers, classes).  All nodes are receivers; the output that a
@@ -91,8 +99,6 @@ class RandomOutputs(Attack):
 
     The outputs are drawn uniformly from the probability simplex.
     """
-
-    deceives = True
 
     @cached_property
     def _generators(self) -> list[np.random.Generator]:
@@ -124,8 +130,6 @@ class HonestLabels(NamedTuple):
 class _VoteAwareAttack(Attack):
     """Base class of attacks that depend on the labels that honest nodes predict."""
 
-    deceives = True
-
     @cached_property
     def _generator(self) -> np.random.Generator:
         return self.generator()
@@ -139,16 +143,16 @@ class _VoteAwareAttack(Attack):
         Ties are broken by the sum of probabilities, and then at random.
         """
         honest, classes = self._honest(view), view.vectors.shape[1]
-        votes = Counter(view.labels[node] for node in honest if view.labels[node] != ABSTAINS)
+        predicted = [view.labels[node] for node in honest if view.labels[node] != ABSTAINS]
+        votes = [0] * classes
+        for label in predicted:
+            votes[label] += 1
         # Rounding removes errors that depend on the order of the sum.
-        believed = view.vectors[honest].sum(axis=0).round(12).tolist()
-        drawn = self._generator.permutation(classes).tolist()
-        order = sorted(
-            range(classes),
-            key=lambda label: (votes[label], believed[label], drawn[label]),
-            reverse=True,
-        )
-        return HonestLabels(order[0], order[1], frozenset(votes), votes[order[0]])
+        believed = view.vectors.take(honest, axis=0).sum(axis=0).round(12).tolist()
+        drawn = [*range(classes)]
+        self._generator.shuffle(drawn)
+        *_, second, first = sorted(zip(votes, believed, drawn, range(classes), strict=True))
+        return HonestLabels(first[-1], second[-1], frozenset(predicted), first[0])
 
     def _certain_of(self, view: AttackView, labels: Sequence[Label]) -> NDArray[np.float64]:
         """Return one-hot outputs, scaled by the amplitude, for all faulty nodes.
@@ -156,7 +160,7 @@ class _VoteAwareAttack(Attack):
         ``labels`` contains the label for each receiver.
         """
         shown = np.zeros((len(self.faulty), *view.vectors.shape))
-        shown[:, range(len(labels)), labels] = self.amplitude
+        shown[:, np.arange(len(labels)), labels] = self.amplitude
         return shown
 
 
@@ -165,7 +169,9 @@ class Colluding(_VoteAwareAttack):
 
     def show(self, view: AttackView) -> NDArray[np.float64]:
         """Return outputs with which faulty nodes vote for the second most frequent label."""
-        return self._certain_of(view, [self._honest_labels(view).runner_up] * len(view.labels))
+        shown = np.zeros((len(self.faulty), *view.vectors.shape))
+        shown[..., self._honest_labels(view).runner_up] = self.amplitude
+        return shown
 
 
 class Equivocating(_VoteAwareAttack):
@@ -234,4 +240,4 @@ ATTACKS: dict[str, type[Attack]] = {
 """Command-line name -> attack class."""
 
 RANDOM_ATTACKS = ("random", "equivocating")
-"""Names of the attacks that ``poqi paper tables`` repeats with several seeds."""
+"""Names of the attacks that an experiment repeats with several seeds."""

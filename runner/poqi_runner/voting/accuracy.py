@@ -6,6 +6,7 @@ An accuracy is a share of the samples with a true label, and an undecided sample
 from typing import NamedTuple, TypeAlias
 
 import numpy as np
+from numpy.typing import NDArray
 
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.voting.tally import Integers, VoteTable, is_mostly_empty, matches_of
@@ -82,6 +83,15 @@ def accuracy_of_models(votes: VoteTable, wanted: Integers, *, is_truth: bool) ->
     return right / np.where(asked > 0, asked, np.nan)
 
 
+def nodes_differ(decided: Integers) -> NDArray[np.bool_]:
+    """Return for each sample whether two nodes have different labels; no label is not one.
+
+    ``decided`` has the shape (..., nodes, samples).
+    """
+    greatest = decided.max(axis=-2, keepdims=True)
+    return np.asarray(((decided >= 0) & (decided < greatest)).any(axis=-2))
+
+
 def accuracy_of(
     decided: Integers, wanted: Integers, honest: list[int], of_models: Floats, vote_seconds: float
 ) -> Accuracy:
@@ -90,17 +100,16 @@ def accuracy_of(
     ``decided`` has the shape (methods, honest nodes, samples), with one node if all decide alike.
     """
 
-    def shares(flags: Floats) -> Shares:
+    def shares(flags: NDArray[np.bool_]) -> Shares:
         means = flags.sum(axis=1) / max(flags.shape[1], 1)
         return dict(zip(METHODS, means.tolist(), strict=True))
 
-    is_right, greatest = (decided == wanted)[..., wanted != ABSTAINS], decided.max(axis=1)
-    least = np.where(decided < 0, greatest[:, np.newaxis], decided).min(axis=1)
+    is_right = (decided == wanted)[..., wanted != ABSTAINS]
     each = [shares(own) for own in is_right.swapaxes(0, 1)]
     return Accuracy(
         tuple(of_models.tolist()),
         shares(is_right.all(axis=1)),
         dict(zip(honest, each * (len(honest) // len(each)), strict=True)),
-        shares(least < greatest),
+        shares(nodes_differ(decided)),
         vote_seconds,
     )

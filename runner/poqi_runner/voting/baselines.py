@@ -15,6 +15,9 @@ from numpy.typing import NDArray
 from poqi_runner.votes import labels_or_abstentions
 from poqi_runner.voting.decisions import ROUNDING, Gate, decide
 
+BASELINES = ("majority", "mean", "weighted_average", "median", "trimmed_mean", "geometric_median")
+"""Names of the rules of :func:`labels_of_baseline`."""
+
 
 def received(
     vectors: NDArray[np.float64],
@@ -237,13 +240,34 @@ def aggregated(
         geometric median.
     """
     ordered = _sorted_by_output(vectors)
-    middle, trimmed = _middle(ordered), min(faults, (len(vectors) - 1) // 2)
     return np.stack(
         [
             weighted_average(vectors, weights),
             majority_vote(vectors),
-            label_of_greatest(middle),
-            label_of_greatest(_without_extremes(ordered, trimmed)),
-            _labels_of_geometric_medians(vectors, middle),
+            label_of_greatest(_middle(ordered)),
+            _labels_of_trimmed_means(ordered, faults),
+            _labels_of_geometric_medians(vectors, _middle(ordered)),
         ]
     )
+
+
+def labels_of_baseline(
+    name: str, vectors: NDArray[np.float64], weights: NDArray[np.float64], faults: int
+) -> NDArray[np.int64]:
+    """Compute the labels of one of :data:`BASELINES`; :func:`aggregated` has the arguments."""
+    if name == "majority":
+        return majority_vote(vectors)
+    if name in ("mean", "weighted_average"):
+        return weighted_average(vectors, np.ones(len(vectors)) if name == "mean" else weights)
+    ordered = _sorted_by_output(vectors)
+    if name == "trimmed_mean":
+        return _labels_of_trimmed_means(ordered, faults)
+    if name == "median":
+        return label_of_greatest(_middle(ordered))
+    return _labels_of_geometric_medians(vectors, _middle(ordered))
+
+
+def _labels_of_trimmed_means(
+    ordered: Sequence[NDArray[np.float64]], faults: int
+) -> NDArray[np.int64]:
+    return label_of_greatest(_without_extremes(ordered, min(faults, (len(ordered) - 1) // 2)))
