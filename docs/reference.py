@@ -46,6 +46,7 @@ _SHOWN_IN_GUIDES = (
     "ask",
     "certify",
     "check",
+    "experiment",
     "linearizable",
 )
 """Names whose examples are left out, since a guide has one like it."""

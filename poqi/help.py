@@ -18,7 +18,7 @@ from poqi_common.terminal import columns
 _GROUPS = {
     "check the protocol": ("check", "compare", "simulate", "prove"),
     "look at a counterexample": ("show", "explore", "blame", "trace"),
-    "run it on models": ("robustness", "evaluate", "certify", "cluster", "paper"),
+    "run it on models": ("robustness", "evaluate", "certify", "experiment", "cluster", "paper"),
 }
 """Headings of ``poqi --help`` with their commands.  Other commands are listed last."""
 

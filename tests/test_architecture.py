@@ -57,9 +57,10 @@ ORDER = {
     "poqi_checker.actors": "processes network steps properties runs search fuzzing proof effort "
     "saving regression protocol",
     "poqi_runner": "errors arrays provenance formats reading votes simulation voting report "
-    "agreement kinds guessing models load agree paper",
+    "agreement kinds guessing models load agree experiments paper",
     "poqi_cluster": "monitoring network storage membership models client history node server admin",
-    "poqi": "options command_line checking evaluating explorer commands completion help main",
+    "poqi": "options command_line checking evaluating experimenting explorer commands completion "
+    "help main",
 }
 """The folders of each package, and some modules beside them.  Each imports only earlier ones."""
 

@@ -1,0 +1,124 @@
+"""Compare rules of deciding under attacks, and write the table and the figure.
+
+Examples:
+  poqi experiment --methods hardened majority rules.py:surest --save table.tex figure.pdf
+  poqi experiment --methods paper paper,quorum=majority --attacks colluding --liars 0 1 2 3
+  poqi experiment --outputs DIR --labels FILE --attacks random --seeds 5 --json
+
+A method is a profile, with readings after commas; FILE.py:NAME of a function; or one of majority,
+mean, weighted_average, median, trimmed_mean and geometric_median.  All are tested against the
+first.  An attack is random, colluding, equivocating, experts, adaptive, or FILE.py:NAME.
+
+If the command was interrupted, run it again: it continues with the runs that are missing.
+"""
+
+import argparse
+import json
+import os
+import re
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import redirect_stdout
+from pathlib import Path
+
+from poqi.evaluating.asking import ask_models
+from poqi.evaluating.inputs import how_it_was_read
+from poqi.experimenting.options import add_experiment_options, design_without_liars, experiment_of
+from poqi_common.errors import CommandError, Exit
+from poqi_common.output import STANDARD_STREAM, check_all_writable, print_answer, write_result
+from poqi_common.terminal import print_warnings
+from poqi_core.version import format_fields
+from poqi_runner.errors import DataError
+from poqi_runner.experiments.result import ending_of, file_content
+from poqi_runner.guessing import guess
+
+
+def configure(parser: argparse.ArgumentParser) -> None:
+    """Declare the options."""
+    parser.usage = "%(prog)s [options]"
+    add_experiment_options(parser)
+    parser.add_argument(
+        "--save",
+        metavar="FILE",
+        type=Path,
+        nargs="+",
+        action="extend",
+        default=[],
+        help="write the table (.csv, .md, .tex) or the figure (.pdf, .svg, .png)",
+    )
+    parser.add_argument("--json", action="store_true", help="print one JSON object")
+
+
+def run(arguments: argparse.Namespace) -> int:
+    """Run the experiment, print its table, and write the files."""
+    files: list[Path] = arguments.save
+    _check_files(files, prints=arguments.json)
+    arguments.methods = arguments.methods and [*_names(arguments.methods)]
+    arguments.attacks = arguments.attacks and [*_names(arguments.attacks)]
+    arguments.liars = arguments.liars and [*_choices(arguments.liars)]
+    warnings: list[str] = []
+
+    def warn(warning: str) -> None:
+        warnings.append(warning)
+        print_warnings("experiment", [warning])
+
+    try:
+        design = design_without_liars(arguments)
+        ask_models(arguments, "experiment", needs_truth=True)
+        with redirect_stdout(sys.stderr):  # What a user's function prints is not the result.
+            reading, result = experiment_of(arguments, design, warn)
+    except DataError as error:
+        raise CommandError(str(error)) from None
+    except KeyboardInterrupt:
+        raise CommandError(
+            "interrupted; the same command goes on from the finished runs, and repeats only those "
+            "of your own code",
+            Exit.INTERRUPTED,
+        ) from None
+    if arguments.json:
+        document = {
+            **format_fields(1, "schema"),
+            "nodes": result.nodes,
+            "samples": result.samples,
+            "faults": result.faults,
+            "rows": [row._asdict() for row in result.rows],
+            "warnings": warnings,
+            "input": guess.as_json(reading),
+        }
+        print(json.dumps(document, indent=1))
+    else:
+        stream = STANDARD_STREAM if STANDARD_STREAM in files else None
+        print_answer(f"{result}{how_it_was_read(arguments, reading)}", stream)
+    for file in files:
+        changes: list[str] = []
+        write_result(file, file_content(result, file, changes))
+        print_warnings("experiment", changes)
+    return Exit.OK
+
+
+def _check_files(files: Sequence[Path], *, prints: bool) -> None:
+    """Check before any run that the files can be written."""
+    try:
+        for file in files:
+            ending_of(file)
+    except ValueError as error:
+        raise CommandError(str(error)) from None
+    check_all_writable(files, prints=prints)
+
+
+def _names(words: Sequence[str]) -> Iterator[str]:
+    """Split words at commas, as other commands do; a reading stays with its profile."""
+    for word in words:
+        is_one_file = os.path.isfile(word.rpartition(":")[0])  # noqa: PTH113 - It never raises.
+        yield from [word] if is_one_file else re.split(r",(?![^,]*=)", word)
+
+
+def _choices(words: Sequence[str]) -> Iterator[object]:
+    """Yield the choices of liars: ``0,1,2`` has three numbers of liars, ``[3,5]`` two models."""
+    for word in words:
+        parts = [part.strip() for part in word.strip("[]").split(",")]
+        items = [int(part) if re.fullmatch(r"-?[0-9]{1,9}", part) else part for part in parts]
+        if not word.startswith("[") and all(isinstance(item, int) for item in items):
+            yield from items
+        else:
+            yield items

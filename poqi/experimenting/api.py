@@ -1,0 +1,94 @@
+"""Function :func:`poqi.experiment`."""
+
+from collections.abc import Callable, Iterable, Mapping
+from pathlib import Path
+from typing import TypeAlias, Unpack
+
+from numpy.typing import ArrayLike
+
+from poqi.evaluating.api import AnswerOptions, Truth, call_arguments
+from poqi.experimenting.options import (
+    DEFAULT_ATTACKS,
+    DEFAULT_METHODS,
+    add_experiment_options,
+    design_without_liars,
+    experiment_of,
+)
+from poqi.options.calls import CommandCall
+from poqi_runner.experiments.result import Experiment
+from poqi_runner.kinds.classes.numbering import GivenClasses
+from poqi_runner.load import Networks
+from poqi_runner.reading.schema import GivenSchema
+from poqi_runner.simulation.attacks import Attack
+from poqi_runner.voting.weights import Floats
+
+GivenMethod: TypeAlias = str | Callable[[Floats], ArrayLike]
+GivenAttack: TypeAlias = str | type[Attack] | Callable[[Floats, list[int]], ArrayLike]
+GivenLiars: TypeAlias = int | str | Iterable[int | str | Iterable[int | str]]
+
+
+def experiment(
+    answers: Networks | None = None,
+    truth: Truth = None,
+    *,
+    methods: GivenMethod | Iterable[GivenMethod] | Mapping[str, GivenMethod] = DEFAULT_METHODS,
+    attacks: GivenAttack | Iterable[GivenAttack] | Mapping[str, GivenAttack] = DEFAULT_ATTACKS,
+    liars: GivenLiars | None = None,
+    faults: int | None = None,
+    seeds: int = 1,
+    store: str | Path | None = None,
+    workers: int | None = None,
+    kind: str | None = None,
+    classes: GivenClasses = (),
+    schema: GivenSchema | None = None,
+    **options: Unpack[AnswerOptions],
+) -> Experiment:
+    """Run every method under every attack and number of liars, and compare their accuracy.
+
+    The command ``poqi experiment`` does the same.  Finished runs are kept, so that a second call
+    goes on after Ctrl-C; runs of your own functions and classes are always made again.
+
+    Args:
+        answers: the answers of each model, as for :func:`poqi.certify`; None for the bundled ones.
+        truth: the true labels, as for :func:`poqi.certify`.
+        methods: profiles such as ``hardened`` or ``paper,quorum=majority``; the baselines
+            ``majority``, ``mean``, ``weighted_average``, ``median``, ``trimmed_mean`` and
+            ``geometric_median``; or functions from scores of shape (models, samples, classes) to a
+            class number for each sample.  All are tested against the first.  A dict gives titles.
+            By default ``hardened``, ``majority``, ``weighted_average`` and ``median``.
+        attacks: ``random``, ``colluding``, ``equivocating``, ``experts`` or ``adaptive``;
+            subclasses of :class:`poqi.Attack`; or functions from the scores and the list of the
+            liars' numbers to what they send, of shape (liars, samples, classes).  By default
+            ``random`` and ``adaptive``.
+        liars: the choices of liars.  A number means the last models, and a list names them, by name
+            or number from 0: ``[0, 1, ["vgg11", "vgg16"]]``.  By default 0 to ``faults``.
+        faults: f, the number of liars that the protocols tolerate and the trimmed mean drops; by
+            default (N-1)/3, rounded down.
+        seeds: the number of runs of ``random``, ``equivocating`` and your subclasses.
+        store: the folder for finished runs; by default in PoQI's cache folder.
+        workers: the number of processes; by default one for each core.
+        kind: ``votes``, ``probabilities``, ``logits``, or None to infer it.
+        classes: the names of the classes; empty if the answers contain them.
+        schema: where things are in tables, as for :func:`poqi.agree`.
+        **options: the command's other options about the answers, such as ``samples=100``,
+            ``exclude=["vgg*"]`` or ``data_set="svhn"``.
+
+    Raises:
+        ValueError: an argument is invalid; or a function raises an exception, changes its input,
+            or returns a wrong shape or label.
+
+    Example:
+        >>> import poqi
+        >>> votes = {"ann": "abab", "bob": "abab", "eve": "abbb", "joe": "abaa"}
+        >>> answers = {name: [*said] for name, said in votes.items()}
+        >>> found = poqi.experiment(answers, [*"abab"], methods="median", attacks="adaptive")
+        >>> [(row.liars, row.accuracy) for row in found.rows]
+        [(0, 1.0), (1, 1.0)]
+    """
+    call = CommandCall("experiment", add_experiment_options)
+    with call.in_python():
+        given = {"faults": faults, "seeds": seeds, "store": store, "workers": workers, "kind": kind}
+        arguments = call_arguments(call, given, options, answers, truth, classes, schema)
+        vars(arguments).update(methods=methods, attacks=attacks, liars=liars)
+        _, result = experiment_of(arguments, design_without_liars(arguments), call.warn)
+    return result

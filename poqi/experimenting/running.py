@@ -1,0 +1,49 @@
+"""The way from an experiment's design to its result, for all three callers.
+
+These are :func:`poqi.experiment`, ``poqi experiment`` and ``poqi paper tables``.
+"""
+
+from collections.abc import Callable
+from pathlib import Path
+
+from poqi_checker.poqi_protocol.results.cache import running_code
+from poqi_common.fileio import cache_folder
+from poqi_runner.experiments.design import Design
+from poqi_runner.experiments.methods import Ensemble
+from poqi_runner.experiments.result import Experiment
+from poqi_runner.experiments.rows import CertifiedShares, rows_of
+from poqi_runner.experiments.schedule import run_all
+from poqi_runner.experiments.store import RunStore
+
+
+def run_experiment(
+    ensemble: Ensemble,
+    design: Design,
+    *,
+    folder: Path | None,
+    workers: int,
+    certify: Callable[[], CertifiedShares] = dict,
+) -> Experiment:
+    """Make the runs that ``folder`` lacks, or the user's cache folder, and sum them all up.
+
+    ``certify`` returns the certified bounds.  It is called after the runs, which fail sooner.
+
+    Raises:
+        DataError: a user's code fails, or a run cannot be stored.
+    """
+    runs = run_all(ensemble, design, _store(ensemble, folder), workers)
+    outputs = ensemble.outputs
+    rows = rows_of(design, runs, certify(), outputs.names)
+    return Experiment((*rows,), outputs.names, outputs.samples, ensemble.faults, runs)
+
+
+def _store(ensemble: Ensemble, folder: Path | None) -> RunStore | None:
+    core = running_code()
+    if core is None:  # A rule was replaced from outside, as in a notebook, so no digest says all.
+        return None
+    if folder is not None:
+        return RunStore(folder, ensemble, core)
+    try:
+        return RunStore(cache_folder() / "experiments", ensemble, core, is_optional=True)
+    except RuntimeError:  # The user has no home folder.
+        return None

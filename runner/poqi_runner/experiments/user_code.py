@@ -1,0 +1,86 @@
+"""Call a user's method or attack, and refuse what it must not do, with an error that names it."""
+
+import traceback
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import numpy as np
+
+from poqi_runner.arrays import AnyArray, zeros
+from poqi_runner.errors import DataError
+from poqi_runner.voting.tally import Integers
+from poqi_runner.voting.weights import Floats
+
+
+class ExperimentError(DataError):
+    """Error for a method, an attack or a choice of liars that cannot be used."""
+
+
+@contextmanager
+def naming(who: str) -> Iterator[None]:
+    """Convert what a user's code raises to an error about ``who``, such as "the method mine"."""
+    try:
+        yield
+    except MemoryError:
+        raise
+    except (Exception, SystemExit) as error:  # It is any code, and can raise anything.
+        frames = traceback.extract_tb(error.__traceback__)
+        outside = [frame for frame in frames if "poqi_runner" not in Path(frame.filename).parts]
+        own = [frame for frame in outside if frame.filename == outside[0].filename]
+        place = f" ({Path(own[-1].filename).name}, line {own[-1].lineno})" if own else ""
+        raise ExperimentError(f"{who} raised {type(error).__name__}: {error}{place}") from error
+
+
+def call_on_copy(who: str, function: Callable[[Floats], object], scores: Floats) -> object:
+    """Return what ``function`` makes of the scores.
+
+    Raises:
+        ExperimentError: it raises an exception, or changes them.
+    """
+    # A read-only array would not do: torch writes to it all the same, and others refuse it.
+    copy = zeros(scores.shape, np.float64)
+    copy[:] = scores
+    with naming(who):
+        result = function(copy)
+    if not np.array_equal(copy, scores):
+        raise ExperimentError(f"{who} changes its input; let it work on scores.copy()")
+    return result
+
+
+def checked_numbers(who: str, result: object, shape: tuple[int, ...], axes: str) -> AnyArray:
+    """Return a copy of ``result`` as an array of ``shape``, whose ``axes`` errors name.
+
+    Raises:
+        ExperimentError: it has another shape, or something other than finite numbers.
+    """
+    wanted = f"it must return numbers of shape ({axes}), here {shape}"
+    try:
+        numbers = np.asarray(result).copy()
+    except (ValueError, TypeError, RuntimeError) as error:
+        raise ExperimentError(f"{who} returns what is not an array ({error}); {wanted}") from None
+    if numbers.dtype.kind not in "biuf":
+        what = type(result).__name__ if numbers.ndim == 0 else f"values of type {numbers.dtype}"
+        raise ExperimentError(f"{who} returns {what}; {wanted}")
+    if numbers.shape != shape:
+        raise ExperimentError(f"{who} returns the shape {numbers.shape}; {wanted}")
+    if np.ma.is_masked(result) or not np.isfinite(numbers).all():
+        raise ExperimentError(f"{who} returns NaN, infinity or masked values; {wanted}")
+    return numbers
+
+
+def checked_labels(who: str, result: object, samples: int, classes: int) -> Integers:
+    """Return ``result`` as a class number for each sample.
+
+    Raises:
+        ExperimentError: it is something else.
+    """
+    labels = checked_numbers(who, result, (samples,), "samples,")
+    is_wrong = (labels < 0) | (labels >= classes) | (labels % 1 != 0)
+    if is_wrong.any():
+        sample = int(is_wrong.argmax())
+        raise ExperimentError(
+            f"{who} returns the label {labels[sample]} for sample {sample}; a label is a whole "
+            f"number from 0 to {classes - 1}"
+        )
+    return labels.astype(np.int64)
