@@ -6,37 +6,34 @@ Examples:
   poqi paper tables --outputs svhn.npz --reading quorum=majority
 
 If the command was interrupted, run it again: it continues with the runs that are missing.  After
-you have changed the code, choose another folder for finished runs with --output.
+you have changed the rules, it makes all runs again.
 
 PoQI is run with the profile experiments.  --profile and --reading add rows for another protocol;
 --reading alone changes the profile paper.
 """
 
 import argparse
+from collections.abc import Mapping
 from pathlib import Path
 
+from poqi.experimenting.running import run_experiment
 from poqi.options.common import add_readings_options, readings_for_classes, whole_number_from
 from poqi_common.errors import CommandError, Exit
-from poqi_common.parallel import in_processes
-from poqi_common.progress import StepProgress
 from poqi_common.resources import cores
 from poqi_common.terminal import print_warnings
+from poqi_core import ConfigError
+from poqi_core.readings import Readings
 from poqi_runner.errors import DataError
 from poqi_runner.paper.experiments import (
     SEEDS,
     VARIANTS,
-    Case,
-    CaseResult,
-    earlier_variants,
-    experiments,
-    is_of_earlier_release,
-    run_experiment,
+    design_of,
+    runs_without_digest,
     source_of,
-    variant_with,
+    variants_of,
 )
-from poqi_runner.paper.tables import tables_page
+from poqi_runner.paper.tables import DataSetResult, tables_page
 from poqi_runner.reading.bundled import SHIPPED, shipped_outputs
-from poqi_runner.voting.rules import RulesError
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -81,54 +78,55 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Run the experiments that have no stored result yet, and print the tables."""
-    if not is_of_earlier_release(arguments.output):
-        return _run(arguments)
-    note = (
-        f"an earlier release began {arguments.output}, so the tables keep its rows: hardened means "
-        "outcome=vote; for the profile experiments and today's hardened, name a new --output"
-    )
-    print_warnings("paper tables", [note])
-    with earlier_variants():
-        return _run(arguments)
-
-
-def _run(arguments: argparse.Namespace) -> int:
-    folder: Path = arguments.output
+    """Run the experiment of each data set, and print the tables."""
+    variants = _variants(arguments)
+    folder = _folder_for_runs(arguments.output)
+    results = []
     try:
-        folder.mkdir(parents=True, exist_ok=True)
-        variants = _variants(arguments)
-        sources = [source_of(path, arguments.samples) for path in arguments.outputs]
-        all_runs = list(experiments(sources, variants, arguments.seeds, every_attack=arguments.all))
-        # Runs with more liars take longer; they go first, so that no worker is idle in the end.
-        longest_first = sorted(all_runs, key=lambda run: -len(run[0].faulty))
-        finished = {}
-        with StepProgress(len(all_runs), "runs") as progress:
-            for seeded, result in in_processes(
-                lambda seeded: run_experiment(*seeded, folder), longest_first, arguments.workers
-            ):
-                finished[seeded] = result
-                progress(len(finished))
-    except (DataError, RulesError) as error:
+        for source in [source_of(path, arguments.samples) for path in arguments.outputs]:
+            design = design_of(source, variants, arguments.seeds, every_attack=arguments.all)
+            experiment = run_experiment(
+                source.ensemble, design, folder=folder, workers=arguments.workers
+            )
+            results.append(DataSetResult(source, design, experiment))
+    except (DataError, ConfigError) as error:
         raise CommandError(str(error)) from None
     except KeyboardInterrupt:
         raise CommandError(
-            f"interrupted; finished runs are kept in {folder}, and the same command resumes from "
-            "there",
+            f"interrupted; finished runs are kept in {folder or 'the cache'}, and the same command "
+            "resumes from there",
             Exit.INTERRUPTED,
         ) from None
-    results: dict[Case, list[CaseResult]] = {}
-    for case, seed in all_runs:
-        results.setdefault(case, []).append(finished[case, seed])
     print(tables_page(results, every_attack=arguments.all))
     return Exit.OK
 
 
-def _variants(arguments: argparse.Namespace) -> list[str]:
-    """Return the variants of the protocol that get rows."""
-    variants = list(VARIANTS) if arguments.all else [next(iter(VARIANTS))]
+def _folder_for_runs(given: Path) -> Path | None:
+    """Return the folder of ``--output``; None, for the cache, if it is an earlier release's."""
+    if not runs_without_digest(given):
+        return given
+    note = (
+        f"the runs in {given} are of an earlier release, and do not say by which rules they were "
+        "made; they stay as they are, and new ones are kept in PoQI's cache"
+    )
+    print_warnings("paper tables", [note])
+    return None
+
+
+def _variants(arguments: argparse.Namespace) -> Mapping[str, Readings]:
+    """Return the variants of the protocol that get rows, by their names."""
+    known = variants_of(arguments.output)
+    if known != VARIANTS:
+        note = (
+            f"an earlier release began {arguments.output}, so the tables keep its rows: hardened "
+            "means outcome=vote; for the profile experiments and today's hardened, name a new "
+            "--output"
+        )
+        print_warnings("paper tables", [note])
+    variants = dict([*known.items()][: None if arguments.all else 1])
     if arguments.profile is not None or arguments.reading:
         arguments.profile = arguments.profile or "paper"
-        name = ", ".join(["PoQI", arguments.profile, *sorted(arguments.reading)])
-        variants.append(variant_with(readings_for_classes(arguments), name))
-    return list(dict.fromkeys(variants))
+        readings = readings_for_classes(arguments)
+        new = ", ".join(["PoQI", arguments.profile, *sorted(arguments.reading)])
+        variants[next((name for name in known if known[name] == readings), new)] = readings
+    return variants

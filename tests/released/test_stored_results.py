@@ -4,6 +4,7 @@ import csv
 import gzip
 import json
 import pickle
+import re
 import shutil
 from pathlib import Path
 
@@ -12,9 +13,6 @@ import pytest
 
 import poqi
 from poqi.main import main
-from poqi_core.version import __version__
-from poqi_runner.errors import DataError
-from poqi_runner.paper.experiments import VARIANTS, experiments, run_experiment, source_of
 from poqi_runner.reading.bundled import read_outputs
 
 STORED = Path(__file__).parent / "d83d1e6"
@@ -33,25 +31,19 @@ def test_outputs_are_evaluated_and_labels_replace_earlier_ones(
     assert [{**new, **old} for new, old in zip(after, before, strict=True)] == after
 
 
-def test_a_run_of_the_tables_is_taken_as_it_is_and_a_newer_one_refused(tmp_path: Path) -> None:
-    source = source_of(STORED / "outputs.npz", None)
-    case, seed = next(
-        run
-        for run in experiments([source], [*VARIANTS], 1, every_attack=True)
-        if run[0].variant == "PoQI, paper"
-    )
+def test_a_run_of_the_tables_stays_as_it_is_but_is_not_taken_for_todays_rules(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     (stored,) = (STORED / "tables").iterdir()
-    kept = Path(shutil.copy(stored, tmp_path))
-    assert run_experiment(case, seed, tmp_path).quorum == 3
-    assert [*tmp_path.iterdir()] == [kept], "the run is found, and not done again"
-    written = json.loads(kept.read_text())
-    written["decided_by"]["tie_break"] = 0  # A way to decide that came after this release.
-    kept.unlink()
-    run_experiment(case, seed, tmp_path)
-    assert json.loads(kept.read_text()) == {"format": 1, "poqi": __version__, **written}
-    kept.write_text(json.dumps({**written, "format": 2, "poqi": "7.0"}))
-    with pytest.raises(DataError, match=r"it has format 2, .* up to 1; PoQI 7.0 reads it"):
-        run_experiment(case, seed, tmp_path)
+    run = json.loads(stored.read_text())
+    of_other_rules = json.dumps({**run, "accuracy": dict.fromkeys(run["accuracy"], [0.1234] * 4)})
+    (tmp_path / stored.name).write_text(of_other_rules)
+    asked = f"paper tables --seeds 1 --workers 1 --outputs {STORED / 'outputs.npz'}"
+    assert main([*asked.split(), "--output", str(tmp_path)]) == 0
+    printed = capsys.readouterr()
+    assert "do not say by which rules they were made" in printed.err
+    assert re.search(rf"PoQI +\| here .* {100 * run['accuracy']['poqi'][0]:.1f}", printed.out)
+    assert [file.read_text() for file in tmp_path.iterdir()] == [of_other_rules]
 
 
 def test_a_folder_of_an_earlier_release_goes_on_with_the_rows_that_it_had(

@@ -6,57 +6,72 @@ from statistics import mean, stdev
 from typing import NamedTuple
 
 from poqi_common.words import counted
-from poqi_runner.paper.experiments import WAYS_TO_DECIDE, Case, EvaluatedFile, Results
+from poqi_runner.experiments.design import Design
+from poqi_runner.experiments.measurement import Measurement
+from poqi_runner.experiments.methods import ProtocolMethod
+from poqi_runner.experiments.result import Experiment
+from poqi_runner.paper.experiments import EvaluatedFile
 from poqi_runner.paper.published import AS_PUBLISHED, DATA_SETS, NETWORKS, TABLE_I, TABLE_II
 from poqi_runner.simulation.attacks import ATTACKS
 
-_RULES_OF_THE_PAPER = {"Weighted Average": "weighted_average", "Majority Voting": "majority"}
-"""Row title -> field of ``Scores``, for the aggregation rules that the paper compares with PoQI."""
-
-_ROBUST_RULES = {
-    "Median": "median",
-    "Trimmed mean": "trimmed_mean",
-    "Geometric median": "geometric_median",
+_WAYS_TO_DECIDE = {
+    "consensus": "consensus",
+    "experts": "experts",
+    "most honest": "most_honest",
+    "tie-break": "tie_break",
+    "undecided": "undecided",
 }
-"""Further aggregation rules, for the tables of every attack."""
+"""Column title -> key in :attr:`.Measurement.decided_by`."""
 
 
 class _Row(NamedTuple):
     """A way to decide labels.
 
     Attributes:
-        variant: the variant of the protocol from whose runs the figures come.
-        rule: ``poqi`` for the protocol itself, or an aggregation rule such as ``majority``.
+        method: its title in the experiment.
         published: the key of its figures in the paper's tables; empty if there are none.
     """
 
     title: str
-    variant: str
-    rule: str
+    method: str
     published: str = ""
 
 
-def tables_page(results: Results, *, every_attack: bool) -> str:
+class DataSetResult(NamedTuple):
+    """The experiment on one data set.  All of them have the same methods."""
+
+    source: EvaluatedFile
+    design: Design
+    experiment: Experiment
+
+    def runs(
+        self, row: _Row, faulty: tuple[int, ...] = (), attack: str = "random"
+    ) -> Sequence[Measurement]:
+        """Return the result of a row's method for each seed."""
+        return self.experiment.runs[row.method, attack, faulty]
+
+
+def tables_page(results: Sequence[DataSetResult], *, every_attack: bool) -> str:
     """Render Tables I and II as Markdown, and with ``every_attack`` three more for each source."""
-    sources = list(dict.fromkeys(case.source for case in results))
-    variants = list(dict.fromkeys(case.variant for case in results))
-    rows = _rows(variants, every_attack=every_attack)
-    tables = [_table_i(results, sources, rows), *_tables_ii(results, rows)]
+    rows = _rows(results[0].design)
+    tables = [_table_i(results, rows), *_tables_ii(results, rows)]
     if every_attack:
-        tables += [table for source in sources for table in _every_attack(results, source, rows)]
-    return "\n\n".join([*tables, "\n".join(_notes(results, sources, variants))])
+        tables += [table for result in results for table in _every_attack(result, rows)]
+    return "\n\n".join([*tables, "\n".join(_notes(results))])
 
 
-def _rows(variants: Sequence[str], *, every_attack: bool) -> list[_Row]:
+def _protocols(design: Design) -> list[ProtocolMethod]:
+    return [method for method in design.methods if isinstance(method, ProtocolMethod)]
+
+
+def _rows(design: Design) -> list[_Row]:
     """Return the rows in the paper's order.  Its figures for PoQI go with the first variant."""
-    first, *others = variants
-    # The attack ``experts`` follows the rewards, so the aggregations depend on the variant.
-    plain = "PoQI, paper" if every_attack else first
-    rules = _RULES_OF_THE_PAPER | (_ROBUST_RULES if every_attack else {})
+    rules = [method.title for method in design.methods if not isinstance(method, ProtocolMethod)]
+    first, *others = (protocol.title for protocol in _protocols(design))
     return [
-        *(_Row(title, plain, rule, title) for title, rule in rules.items()),
-        _Row("PoQI", first, "poqi", AS_PUBLISHED),
-        *(_Row(f"PoQI, {_profile(variant)}", variant, "poqi") for variant in others),
+        *(_Row(title, title, title) for title in rules),
+        _Row("PoQI", first, AS_PUBLISHED),
+        *(_Row(f"PoQI, {_profile(variant)}", variant) for variant in others),
     ]
 
 
@@ -64,32 +79,32 @@ def _profile(variant: str) -> str:
     return f"profile {variant.removeprefix('PoQI, ')}"
 
 
-def _notes(
-    results: Results, sources: Sequence[EvaluatedFile], variants: Sequence[str]
-) -> Iterator[str]:
-    yield f"- PoQI here is the {_profile(variants[0])}.  An undecided sample counts as wrong."
-    for source in sources:
-        quorums = [results[Case(source, variant, "", ())][0].quorum for variant in variants]
+def _notes(results: Sequence[DataSetResult]) -> Iterator[str]:
+    protocols = _protocols(results[0].design)
+    profile = _profile(protocols[0].title)
+    yield f"- PoQI here is the {profile}.  An undecided sample counts as wrong."
+    for source, _, experiment in results:
+        quorums = [source.ensemble.config(protocol.readings).quorum for protocol in protocols]
         name, quorum = DATA_SETS[source.data_set], ", ".join(map(str, quorums))
-        yield f"- {name} here: {source.samples:,} samples, quorum {quorum}, and from N1 on"
-        yield f"  {', '.join(source.names)}."
-    seeds = max(map(len, results.values()))
+        yield f"- {name} here: {experiment.samples:,} samples, quorum {quorum}, and from N1 on"
+        yield f"  {', '.join(experiment.nodes)}."
+    seeds = max(row.seeds for result in results for row in result.experiment.rows)
     if seeds > 1:
         yield f"- With liars, a figure here is the mean of {seeds} seeds."
     yield "- A dash is a liar, or what was not measured."
     yield "- The networks are not the paper's.  docs/results/experiments.md says what reproduces."
 
 
-def _table_i(results: Results, sources: Sequence[EvaluatedFile], rows: Sequence[_Row]) -> str:
+def _table_i(results: Sequence[DataSetResult], rows: Sequence[_Row]) -> str:
     here: dict[str, dict[str, str]] = {title: {} for title in NETWORKS.values()}
-    for source in sources:
-        own = results[Case(source, rows[0].variant, "", ())][0].own
-        for network, share in zip(source.names, own, strict=True):
+    for source, _, experiment in results:
+        for network, share in zip(
+            experiment.nodes, source.ensemble.accuracies.tolist(), strict=True
+        ):
             here.setdefault(NETWORKS.get(network, network), {})[source.data_set] = _percent([share])
     for row in rows:
         here[row.title] = {
-            source.data_set: _accuracy(results, Case(source, row.variant, "", ()), row.rule)
-            for source in sources
+            result.source.data_set: _accuracy(result.runs(row)) for result in results
         }
     keys = {row.title: row.published for row in rows}
     lines = []
@@ -101,12 +116,12 @@ def _table_i(results: Results, sources: Sequence[EvaluatedFile], rows: Sequence[
     return _table("Table I: accuracy in %, all nodes honest", ["", "", *DATA_SETS.values()], lines)
 
 
-def _tables_ii(results: Results, rows: Sequence[_Row]) -> Iterator[str]:
+def _tables_ii(results: Sequence[DataSetResult], rows: Sequence[_Row]) -> Iterator[str]:
     """Yield the accuracy at each node, in one table for each number of liars and of nodes."""
-    lying = {case.source for case in results if case.faulty}
-    runs = dict.fromkeys((case.source, case.faulty) for case in results if case.source in lying)
+    lying = [result for result in results if any(result.design.placements)]
+    runs = [(result, faulty) for result in lying for faulty in result.design.placements]
     sizes = [(len(NETWORKS), len(faulty)) for _, faulty in TABLE_II]
-    sizes += [(len(source.names), len(faulty)) for source, faulty in runs]
+    sizes += [(len(result.experiment.nodes), len(faulty)) for result, faulty in runs]
     for nodes, liars in dict.fromkeys(sizes):
         lines = []
         for row in rows:
@@ -115,12 +130,11 @@ def _tables_ii(results: Results, rows: Sequence[_Row]) -> Iterator[str]:
                     printed = (f"{figure:.2f}" for figure in block[row.published])
                     cells = _by_node(printed, nodes, faulty)
                     lines.append([row.title, "published", DATA_SETS[data_set], *cells])
-            for source, faulty in runs:
-                if (len(source.names), len(faulty)) == (nodes, liars):
-                    seeds = results[Case(source, row.variant, "random" if faulty else "", faulty)]
-                    shares = zip(*(result.accuracy[row.rule] for result in seeds), strict=True)
+            for result, faulty in runs:
+                if (len(result.experiment.nodes), len(faulty)) == (nodes, liars):
+                    shares = zip(*(run.by_node for run in result.runs(row, faulty)), strict=True)
                     cells = _by_node((_percent([mean(its)]) for its in shares), nodes, faulty)
-                    lines.append([row.title, "here", DATA_SETS[source.data_set], *cells])
+                    lines.append([row.title, "here", DATA_SETS[result.source.data_set], *cells])
         title = f"Table II: accuracy in % at each node, {counted(liars, 'liar')} of {nodes}"
         head = ["", "", "", *(f"N{node + 1}" for node in range(nodes))]
         yield _table(title + (", sending random outputs" if liars else ""), head, lines)
@@ -132,45 +146,37 @@ def _by_node(figures: Iterable[str], nodes: int, faulty: Sequence[int]) -> list[
     return ["-" if node in faulty else next(honest) for node in range(nodes)]
 
 
-def _every_attack(results: Results, source: EvaluatedFile, rows: Sequence[_Row]) -> Iterator[str]:
+def _every_attack(result: DataSetResult, rows: Sequence[_Row]) -> Iterator[str]:
     """Yield three tables with a row for each attack and number of liars.
 
     They show the accuracy, the fraction of samples for which honest nodes got different labels, and
     how the samples were decided.
     """
-    placements = dict.fromkeys(case.faulty for case in results if case.source == source)
     accuracy, differing, decided_by = [], [], []
-    for attack, faulty in product(ATTACKS, filter(None, placements)):
+    for attack, faulty in product(ATTACKS, filter(None, result.design.placements)):
         where = [attack, str(len(faulty))]
-        cases = {row: Case(source, row.variant, attack, faulty) for row in rows}
-        accuracy.append(where + [_accuracy(results, case, row.rule) for row, case in cases.items()])
-        differing.append(
-            where
-            + [
-                _percent([result.differing[row.rule] for result in results[case]])
-                for row, case in cases.items()
-            ]
-        )
-        for row in (row for row in rows if row.rule == "poqi"):
-            shares = (
-                [result.decided_by.get(way, 0) for result in results[cases[row]]]
-                for way in WAYS_TO_DECIDE.values()
-            )
-            decided_by.append([*where, row.title, *map(_percent, shares)])
-    name, head = DATA_SETS[source.data_set], ["attack", "liars", *(row.title for row in rows)]
+        runs = {row: result.runs(row, faulty, attack) for row in rows}
+        accuracy.append([*where, *map(_accuracy, runs.values())])
+        differing.append(where + [_percent([run.differ for run in own]) for own in runs.values()])
+        for row, own in runs.items():
+            if own[0].decided_by:
+                shares = ([run.decided_by[way] for run in own] for way in _WAYS_TO_DECIDE.values())
+                decided_by.append([*where, row.title, *map(_percent, shares)])
+    name = DATA_SETS[result.source.data_set]
+    head = ["attack", "liars", *(row.title for row in rows)]
     spread = "± the standard deviation over the seeds"
     yield _table(f"{name}: accuracy in %, mean over the honest nodes, {spread}", head, accuracy)
     yield _table(f"{name}: samples in % with different labels at honest nodes", head, differing)
     yield _table(
         f"{name}: samples in % by how every honest node decided them",
-        ["attack", "liars", "rule", *WAYS_TO_DECIDE],
+        ["attack", "liars", "rule", *_WAYS_TO_DECIDE],
         decided_by,
     )
 
 
-def _accuracy(results: Results, case: Case, rule: str) -> str:
-    """Format the honest nodes' mean accuracy under ``rule``."""
-    return _percent([mean(result.accuracy[rule]) for result in results[case]])
+def _accuracy(runs: Sequence[Measurement]) -> str:
+    """Format the honest nodes' mean accuracy."""
+    return _percent([mean(run.by_node) for run in runs])
 
 
 def _percent(shares: Sequence[float]) -> str:

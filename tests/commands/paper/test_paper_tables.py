@@ -13,7 +13,6 @@ import numpy as np
 import pytest
 
 from poqi.main import main
-from poqi_runner.paper.experiments import VARIANTS
 from poqi_runner.paper.published import DATA_SETS, NETWORKS, TABLE_I, TABLE_II
 
 SAMPLES = 20
@@ -81,7 +80,6 @@ def test_a_variant_has_rows_of_its_own(data: Path, capsys: pytest.CaptureFixture
     assert main(command(data, *options)) == 0
     titles = [row[:2] for row in rows_of(capsys.readouterr().out)]
     assert ["PoQI, profile paper, conflict_after=2", "here"] in titles
-    VARIANTS.popitem()
 
 
 def test_a_full_disk_is_no_misuse(
