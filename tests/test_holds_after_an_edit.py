@@ -62,7 +62,7 @@ def test_without_a_counterexample_the_answer_is_undetermined(tmp_path: Path) -> 
     question = (
         "-n 3 -f 1 --profile synchronous --network rounds --property agreement --predictions ?AB"
     )
-    ended = run_with(tmp_path, "poqi", "check", *question.split())
+    ended = run_with(tmp_path, "poqi", "check", *question.split(), "--verbose")
     text = " ".join(ended.out.split())
     assert ended.status == 3
     assert "(the proof does not cover these rules; no violation in 1,875 random runs)" in text

@@ -21,14 +21,18 @@ class Verdict(Enum):
         return Verdict.HOLDS
 
 
-def in_one_line(result: object, verdicts: Mapping[str, Verdict]) -> str:
+def in_one_line(
+    result: object, verdicts: Mapping[str, Verdict], words: Mapping[str, str] | None = None
+) -> str:
     """Return the ``repr`` of a result with these verdicts, by the names of their properties.
 
     Pytest shows it for a failed ``assert``, and cuts a long one short.  So the worst come first.
+    ``words`` has the wording of each verdict, such as ``holds for one sample``, if that says more.
     """
-    groups = []
+    names: dict[str, list[str]] = {}
     for verdict in (Verdict.VIOLATED, Verdict.UNDETERMINED, Verdict.HOLDS):
-        names = [name for name, found in verdicts.items() if found is verdict]
-        if names:
-            groups.append(f"{verdict.value}: {', '.join(names)}")
+        for name, found in verdicts.items():
+            if found is verdict:
+                names.setdefault(words[name] if words else verdict.value, []).append(name)
+    groups = [f"{wording}: {', '.join(some)}" for wording, some in names.items()]
     return f"<{type(result).__name__} {'; '.join(groups) or 'without a property'}>"

@@ -3,13 +3,14 @@
 import argparse
 import warnings
 from base64 import b64encode
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from html import escape
 from pathlib import Path
 from typing import TypeAlias, cast
 
 import poqi_traces
+from poqi.checking.paper_question import SAMPLES
 from poqi.checking.printing import CheckReport
 from poqi.checking.search import add_search_options, search
 from poqi.checking.simulation import add_simulation_options, try_random_runs
@@ -108,7 +109,8 @@ class Counterexample:
 class CheckResult:
     """Result of :func:`poqi.check` or :func:`poqi.simulate`: verdicts and counterexamples.
 
-    It is true only if every property holds.  ``print`` shows the verdicts with their scope.
+    It is true only if every property holds, and none of ``four_properties`` is violated.  ``print``
+    shows the verdicts with their scope.
 
     Attributes:
         verdicts: property name -> ``holds``, ``violated`` or ``undetermined``.
@@ -120,6 +122,9 @@ class CheckResult:
         descriptions: property name -> its verdict as the command words it; also for those of the
             paper's properties that were not checked.
         seed: the seed of the runs of :func:`poqi.simulate`; None after a search.
+        four_properties: if the question had only ``nodes``, ``faults``, ``profile`` and
+            ``readings``, the result for the paper's four properties with two samples; else None.
+        heading: beside ``four_properties``, the line that says what ``verdicts`` are about.
     """
 
     verdicts: Mapping[str, str]
@@ -130,10 +135,14 @@ class CheckResult:
     scope_table: str = ""
     descriptions: Mapping[str, str] | None = None
     seed: int | None = None
+    four_properties: "CheckResult | None" = None
+    heading: str = ""
 
     @property
     def holds(self) -> bool | None:
         """True if all properties hold, False if one is violated, None if the search gave up."""
+        if self.four_properties is not None and self.four_properties.holds is False:
+            return False
         return {Verdict.HOLDS: True, Verdict.VIOLATED: False, Verdict.UNDETERMINED: None}[
             Verdict.of_all(map(Verdict, self.verdicts.values()))
         ]
@@ -141,26 +150,48 @@ class CheckResult:
     @property
     def counterexample(self) -> Counterexample | None:
         """Counterexample to the first violated property; None if no property is violated."""
-        return next(iter(self.counterexamples.values()), None)
+        of_the_four = None if self.four_properties is None else self.four_properties.counterexample
+        return next(iter(self.counterexamples.values()), of_the_four)
 
     def __bool__(self) -> bool:
         return self.holds is True
 
     def __repr__(self) -> str:
-        return in_one_line(self, {name: Verdict(one) for name, one in self.verdicts.items()})
+        verdicts: dict[str, Verdict] = {}
+        words: dict[str, str] = {}
+        for result, suffix in (self.four_properties, f" ({SAMPLES} samples)"), (self, ""):
+            for name, verdict, wording in () if result is None else result._briefly():
+                verdicts[name + suffix] = verdict
+                words[name + suffix] = wording
+        return in_one_line(self, verdicts, words)
+
+    def _briefly(self) -> Iterator[tuple[str, Verdict, str]]:
+        """Yield each property, its verdict, and its words; a ``holds`` keeps what limits it."""
+        for name, verdict in self.verdicts.items():
+            words = verdict
+            if name in self.vacuous:
+                words = "vacuous"
+            elif verdict == "holds" and self.descriptions:
+                words = self.descriptions[name]
+            yield name, Verdict(verdict), words
 
     def __str__(self) -> str:
+        parts = [self] if self.four_properties is None else [self.four_properties, self]
+        return "\n\n".join(part._as_text() for part in parts)
+
+    def _as_text(self) -> str:
+        """Return the verdicts, notes and scope of this result, without ``four_properties``."""
         # A result that an earlier release has pickled has only the verdicts.
         words = self.descriptions or {
             name: f"{verdict} (vacuously)" if name in self.vacuous else verdict
             for name, verdict in self.verdicts.items()
         }
+        if self.four_properties is not None:
+            words = {name: text for name, text in words.items() if name in self.verdicts}
         width = max(map(len, ["property", *words]))
-        rows = [
-            line
-            for name, verdict in {"property": "verdict", **words}.items()
-            for line in PLAIN.wrapped(f"{name:<{width}}  ", " " * (width + 2), verdict)
-        ]
+        rows = [self.heading or f"{'property':<{width}}  verdict"]
+        for name, verdict in words.items():
+            rows += PLAIN.wrapped(f"{name:<{width}}  ", " " * (width + 2), verdict)
         notes = [line for note in self.notes for line in PLAIN.wrapped("", "", f"Note: {note}.")]
         # A result that an earlier release has pickled has only the sentence.
         scope = [self.scope_table] if self.scope_table else PLAIN.wrapped("", "", self.scope)
@@ -179,7 +210,7 @@ def check(
     *,
     profile: str = "paper",
     readings: GivenReadings = (),
-    network: str = "asynchronous",
+    network: str | None = None,
     predictions: str | Iterable[str] | None = None,
     labels: int | None = None,
     faulty_nodes: str | Iterable[int] | None = None,
@@ -215,7 +246,8 @@ def check(
             repaired one (``hardened`` or ``synchronous``).
         readings: changes to the protocol's rules, such as ``{"name_sample": "yes"}``.
         network: how messages arrive, such as ``asynchronous`` if they can take any time, or
-            ``rounds`` if all messages of a round arrive before the next one begins.
+            ``rounds`` if all messages of a round arrive before the next one begins.  The default is
+            ``asynchronous``, and ``rounds`` for the profile ``synchronous``.
         predictions: the label that each node predicts, such as ``?AAB``: one letter per node, ``?``
             for a faulty node, and commas between samples.  By default every pattern is searched.
         labels: the number of labels, without ``predictions``; 2 by default.
@@ -246,7 +278,7 @@ def check(
         >>> import poqi
         >>> result = poqi.check(nodes=4, faults=1, properties=["agreement", "termination"])
         >>> result
-        <CheckResult violated: termination; holds: agreement>
+        <CheckResult violated: termination; holds for one sample: agreement>
         >>> bool(result)
         False
         >>> result.counterexample
@@ -263,7 +295,8 @@ def check(
     call = CommandCall("check", add_search_options)
     with call.in_python():
         report = search(_arguments(call, given), call.warn, keeps_runs=True)
-    if report.fields["exhausted"] == Resource.CTRL_C.value:
+    parts = [report] if report.lead is None else [report, report.lead]
+    if any(part.fields.get("exhausted") == Resource.CTRL_C.value for part in parts):
         raise KeyboardInterrupt
     return _result(report, call)
 
@@ -328,6 +361,7 @@ def _arguments(call: CommandCall, given: Mapping[str, object]) -> argparse.Names
     limit = {"max_seconds": None} if has_no_time else {}
     arguments = call.parse({**given, "properties": names, **limit})
     arguments.property = asked
+    arguments.names_network = given["network"] is not None
     if any(isinstance(one, Property) and one not in EVERY_PROPERTY for one in asked):
         call.command = ""  # No command can ask for a user's property.
     if has_no_time:
@@ -354,7 +388,10 @@ def _properties(given: object) -> list[str | Property]:
 
 def _result(report: CheckReport, call: CommandCall) -> CheckResult:
     """Return what Python shows of the report of a command."""
-    rows = cast("list[dict[str, object]]", report.fields["results"])
+    rows = report.results
+    descriptions = report.verdicts
+    if report.lead is not None:  # It has checked what the other question leaves out.
+        descriptions = {**report.lead.verdicts, **descriptions}
     counterexamples = {}
     for name, trace in report.counterexamples.items():
         if isinstance(trace, OwnTrace):
@@ -369,6 +406,8 @@ def _result(report: CheckReport, call: CommandCall) -> CheckResult:
         scope=report.scope,
         notes=tuple(cast("Iterable[str]", report.fields.get("notes", ()))),
         scope_table=report.scope_table,
-        descriptions=report.verdicts,
+        descriptions=descriptions,
         seed=cast("int | None", report.fields.get("seed")),
+        four_properties=None if report.lead is None else _result(report.lead, call),
+        heading=report.heading,
     )

@@ -9,14 +9,15 @@ from dataclasses import replace
 from typing import NamedTuple
 
 import poqi_traces
-from poqi.checking.options import question_of
-from poqi.checking.scope import proved_part, scope_of, searched, tested_part
+from poqi.checking.paper_question import SAMPLES, question_of_the_paper
+from poqi.checking.scope import limits_of_holds, proved_part, scope_of, searched, tested_part
 from poqi.checking.scope_table import scope_table
+from poqi.checking.wording import wording_of
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError, parse_patterns
 from poqi_checker.poqi_protocol.planner.notes import failure_notes
-from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
 from poqi_checker.progress import Progress, SearchProgress
 from poqi_checker.question import MOST_INSTANCES, Question, TooManyInstancesError
 from poqi_checker.verdict import Verdict
@@ -25,11 +26,13 @@ from poqi_common.interrupt import ctrl_c_ends_searches
 from poqi_common.parallel import in_background
 from poqi_common.terminal import fitted, table
 from poqi_common.words import counted, joined
-from poqi_core.properties import OF_THE_PAPER
+from poqi_core.config import ConfigError
+from poqi_core.properties import OF_THE_PAPER, Property
+from poqi_core.readings import PROFILES
 from poqi_core.version import format_fields
 from poqi_traces.text.run import short_summary
 
-OPTIONS = ("paper", "nodes", "faulty", "json", "max_seconds", "max_memory", "workers")
+OPTIONS = ("paper", "nodes", "faulty", "json", "verbose", "max_seconds", "max_memory", "workers")
 """The options of ``poqi compare`` that can go with ``--paper``."""
 
 _PROFILES = {"published": "paper", "repaired": "synchronous"}
@@ -47,14 +50,12 @@ _MEANINGS = {
 _NODES, _FAULTS = 4, 1
 """The smallest system with a liar for which the paper's quorum of 2f+1 is meant."""
 
-_SAMPLES = 2
-"""The fewest samples that have an order."""
-
-
 _MOST_NAMED = 7
 """The most nodes with which ``name_sample=yes`` is checked too; its violations are rarer."""
 
 _IF_NAMED = "If messages name their sample (--reading name_sample=yes)"
+
+_AUDIT = "how each verdict was reached"
 
 _VERBS = {
     "holds": ("holds", "hold"),
@@ -90,6 +91,8 @@ def compare_with_repair(arguments: argparse.Namespace, limits: Limits) -> int:
 
     def published_columns() -> tuple[_Column, list[_Column]]:
         plain = column(_PROFILES["published"], 1, None)
+        if not (arguments.verbose or arguments.json):
+            return plain, []
         return plain, _with_named_samples(plain, limits.since(started))
 
     # Random runs soon violate the published protocol.  It gets one core, or else the first turn.
@@ -104,7 +107,7 @@ def compare_with_repair(arguments: argparse.Namespace, limits: Limits) -> int:
     if arguments.json:
         print(json.dumps(_as_json(columns, named), indent=1))
     else:
-        print(fitted("\n".join(_as_text(columns, named))))
+        print(fitted("\n".join(_as_text(columns, named, arguments.verbose))))
     verdicts = {
         result.verdict for one in (*columns.values(), *named) for result in one.answer.results
     }
@@ -117,12 +120,7 @@ def _with_named_samples(published: _Column, limits: Limits) -> list[_Column]:
     With N = 3f+1, quorums of 2f+1 share an honest node, so one node more is checked too.
     """
     started, question = time.monotonic(), published.question
-    results = zip(question.properties, published.answer.results, strict=True)
-    violated = tuple(
-        entry
-        for entry, result in results
-        if result.verdict is Verdict.VIOLATED and entry.name in OF_THE_PAPER
-    )
+    violated = _to_check_with_names(published)
     readings = replace(question.readings, name_sample="yes")
 
     def column(nodes: int) -> _Column:
@@ -130,11 +128,23 @@ def _with_named_samples(published: _Column, limits: Limits) -> list[_Column]:
         found = answer(asked, replace(limits, workers=1, shrinks=False).since(started))
         return _Column(published.profile, asked, found)
 
-    if not violated or question.nodes > _MOST_NAMED:
+    if not violated:
         return []
     if question.nodes != 3 * question.faults + 1:
         return [column(question.nodes)]
     return [column(question.nodes), column(question.nodes + 1)]
+
+
+def _to_check_with_names(published: _Column) -> tuple[Property, ...]:
+    """Return the paper's properties that are violated; none if there are too many nodes."""
+    if published.question.nodes > _MOST_NAMED:
+        return ()
+    results = zip(published.question.properties, published.answer.results, strict=True)
+    return tuple(
+        entry
+        for entry, result in results
+        if result.verdict is Verdict.VIOLATED and entry.name in OF_THE_PAPER
+    )
 
 
 def _named_in_words(named: Sequence[_Column]) -> str:
@@ -156,26 +166,18 @@ def _named_in_words(named: Sequence[_Column]) -> str:
 def _question(arguments: argparse.Namespace, profile: str) -> Question:
     faults = _FAULTS if arguments.faulty is None else arguments.faulty
     nodes: int = max(_NODES, 3 * faults + 1) if arguments.nodes is None else arguments.nodes
-    options = vars(arguments) | {
-        "nodes": nodes,
-        "faulty": faults,
-        "profile": profile,
-        "network": "rounds",
-        "samples": _SAMPLES,
-        "property": tuple(_MEANINGS),
-    }
     try:
-        return question_of(argparse.Namespace(**options))
-    except CommandError as error:
-        if not isinstance(error.__cause__, TooManyInstancesError):
-            raise
+        return question_of_the_paper(nodes, faults, PROFILES[profile], _MEANINGS)
+    except (QuestionError, ConfigError) as error:
+        if not isinstance(error, TooManyInstancesError):
+            raise CommandError(str(error)) from error
     pattern = "?" * faults + ("AB" * nodes)[: nodes - faults]
     common = f"-n {nodes} -f {faults} --network rounds"
     raise CommandError(
         f"there are more than {MOST_INSTANCES:,} combinations of predictions and faulty nodes.  "
         "Check one of them, or draw them at random; add --profile synchronous for the repair:\n"
         f"  poqi check {common} --predictions '{pattern},{pattern}'\n"
-        f"  poqi simulate {common} --samples {_SAMPLES}"
+        f"  poqi simulate {common} --samples {SAMPLES}"
     )
 
 
@@ -201,7 +203,9 @@ def _with_runs_of_commands(
     return replace(found, results=tuple(results))
 
 
-def _as_text(columns: Mapping[str, _Column], named: Sequence[_Column]) -> Iterator[str]:
+def _as_text(
+    columns: Mapping[str, _Column], named: Sequence[_Column], is_verbose: bool
+) -> Iterator[str]:
     question = columns["published"].question
     yield (
         f"The paper's four properties, with {counted(question.faults, 'liar')} among "
@@ -209,7 +213,10 @@ def _as_text(columns: Mapping[str, _Column], named: Sequence[_Column]) -> Iterat
     )
     rows = [["", *columns, ""], ["--profile", *_PROFILES.values(), ""]]
     for place, name in enumerate(_MEANINGS):
-        verdicts = [_verdict(column.answer.results[place]) for column in columns.values()]
+        verdicts = [
+            wording_of(asked, found, replace(found.results[place], run=None)).summary
+            for _, asked, found in columns.values()
+        ]
         rows.append([name.replace("-", " "), *verdicts, _MEANINGS[name]])
     *of_the_paper, stronger = table(rows).splitlines()
     yield from (
@@ -222,16 +229,31 @@ def _as_text(columns: Mapping[str, _Column], named: Sequence[_Column]) -> Iterat
     )
     for heading, column in columns.items():
         for result in column.answer.results:
-            if result.method is CheckMethod.ASSUMED:
-                yield f"{result.name}: holds {result.reason}."
-            elif result.predictions is not None:
-                where = "" if heading == "published" else f" ({heading})"
-                yield f"{result.name.replace('-', ' ')}{where}: {_violation(result)}."
+            name = result.name.replace("-", " ")
+            name += "" if heading == "published" else f" ({heading})"
+            wording = wording_of(column.question, column.answer, result)
+            if result.predictions is not None:
+                yield f"{name}: {_violation(result)}."
                 yield f"  {_command(column, result)}"
+            elif wording.detail:
+                yield f"{name}: {wording.description}."
     yield from filter(None, [_named_in_words(named)])
     for heading, column in columns.items():
         yield from (f"note ({heading}): {note}" for note in _notes(column))
-    yield _scope(columns)
+    yield ""
+    yield _scope(columns, is_verbose)
+    if is_verbose:
+        return
+    if not _to_check_with_names(columns["published"]):
+        yield f"--verbose adds {_AUDIT}."
+        return
+    yield (
+        f"To see {_AUDIT}, and which violations end if messages name their sample "
+        "(--reading name_sample=yes):"
+    )
+    is_usual = (question.nodes, question.faults) == (_NODES, _FAULTS)
+    size = "" if is_usual else f" -n {question.nodes} -f {question.faults}"
+    yield f"  poqi compare --paper{size} --verbose"
 
 
 def _notes(column: _Column) -> list[str]:
@@ -262,12 +284,17 @@ def _command(column: _Column, result: PropertyResult) -> str | None:
     return shlex.join([*words, "--property", result.name, "--first"])
 
 
-def _scope(columns: Mapping[str, _Column]) -> str:
-    """Say briefly which runs were searched, and on what a ``holds`` rests."""
+def _scope(columns: Mapping[str, _Column], is_verbose: bool) -> str:
+    """Say which runs the verdicts are about, and what limits a ``holds`` or how it was reached."""
     question = columns["published"].question
     labels = f"any predictions of {question.labels} labels"
-    bounds = f"{_SAMPLES} samples, {labels}, any lies, also with a third label"
+    bounds = f"{SAMPLES} samples, {labels}, any lies, also with a third label"
     rows = [("bounds", bounds)]
+    if not is_verbose:
+        # The repaired protocol has every limit that the published one has, if anything holds.
+        published, repaired = (dict(limits_of_holds(*column[1:])) for column in columns.values())
+        rows += [(name, repaired[name] or published[name]) for name in repaired]
+        return scope_table(rows)
     for heading, (_, asked, found) in columns.items():
         extent = searched(asked, found, "every run, up to each violation")
         rows += [(heading, extent), ("proved", proved := proved_part(asked, found))]

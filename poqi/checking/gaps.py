@@ -52,13 +52,22 @@ def with_second_sample(profile: str, question: Question, result: PropertyResult)
     is_unsure = is_single and result.name == "agreement" and result.verdict is Verdict.HOLDS
     if not (result.needs_samples or is_unsure):
         return None
+    return command_for(profile, question, result.name, samples=2)
+
+
+def command_for(profile: str, question: Question, names: str, samples: int | None = None) -> str:
+    """Return the command that asks ``question`` of these properties, or with other ``samples``."""
     network = _changed(
         ("--network", question.network, Question.network),
         ("--losses", question.losses, 0),
         ("--partition", question.partition and question.partition.text(), None),
     )
-    words = [*_protocol(profile, question), *_cases(question, 2), *network]
-    return shlex.join([*words, "--property", result.name])
+    words = [
+        *_protocol(profile, question),
+        *_cases(question, samples or question.samples),
+        *network,
+    ]
+    return shlex.join([*words, "--property", names])
 
 
 def _changed(*options: tuple[str, object, object]) -> list[str]:

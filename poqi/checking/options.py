@@ -16,6 +16,20 @@ _SPELLINGS = {"faulty": "-f", "byzantine": "--faulty-nodes"}
 """Name of an argument -> its option, where that is spelled differently."""
 
 
+class _NamedNetwork(argparse.Action):
+    """Store ``--network``, and note in ``names_network`` that the user has chosen it."""
+
+    def __call__(
+        self,
+        parser: argparse.ArgumentParser,
+        namespace: argparse.Namespace,
+        values: object,
+        option_string: str | None = None,
+    ) -> None:
+        namespace.network = values
+        namespace.names_network = True
+
+
 def add_question_options(parser: argparse.ArgumentParser) -> None:
     """Declare the options that select the runs to search and the properties to check."""
     add_protocol_options(parser)
@@ -83,11 +97,13 @@ def add_instance_options(parser: argparse.ArgumentParser, networks: Collection[s
     )
     parser.add_argument(
         "--network",
+        action=_NamedNetwork,
         choices=list(networks),
         default=Question.network,
         metavar="NAME",
         help=f"how messages arrive: {', '.join(networks)} (default: {Question.network})",
     )
+    parser.set_defaults(names_network=False)
     bounds = parser.add_argument_group("limits")
     for name, what in (
         ("samples", f"number of samples (default: {Question.samples})"),
@@ -260,5 +276,5 @@ def other_options(
     alone = argparse.ArgumentParser()
     configure(alone)
     for option, usual in vars(alone.parse_args([])).items():
-        if option not in known and getattr(arguments, option) != usual:
+        if option not in (*known, "names_network") and getattr(arguments, option) != usual:
             yield _SPELLINGS.get(option, f"--{option.replace('_', '-')}")

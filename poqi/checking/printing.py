@@ -6,21 +6,27 @@ PoQI's protocol and custom protocols each fill in a :class:`CheckReport`.
 import argparse
 import json
 import sys
-from collections.abc import Mapping, Sequence
+import textwrap
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import cast
 
 from poqi.checking.loading import run_as_text
+from poqi.checking.scope_table import scope_table
 from poqi_checker.budget import STOP_REASONS
 from poqi_checker.model import Findings
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.verdict import Verdict
 from poqi_common.errors import Exit
 from poqi_common.output import STANDARD_STREAM, print_answer, write_result
-from poqi_common.terminal import fitted
+from poqi_common.terminal import columns, fitted
 from poqi_common.words import counted
 from poqi_core.version import format_fields
 from poqi_traces import OwnTrace, Trace, write, write_own
+
+AUDIT = "how each verdict was reached, and the counts of cases"
+"""What ``--verbose`` adds to the first screen of a check."""
 
 
 def add_output_options(parser: argparse.ArgumentParser) -> None:
@@ -40,6 +46,7 @@ class CheckReport:
         scope: a sentence that says which runs were covered.
         verdicts: property -> its verdict in words.
         remarks: the lines below the verdicts.
+        advice: the lines below the remarks, about what to try next.
         effort: a line with the size and duration of the work; may be empty.
         schema: the version of the JSON fields.
         fields: the JSON fields between ``verdict`` and ``scope``.
@@ -48,6 +55,11 @@ class CheckReport:
         hint: the line that says where the run was written, if not the usual one; may be empty.
         scope_table: what the text shows in place of ``scope``; empty to show the sentence.
         counterexamples: violated property -> its run, for Python's results.
+        limits: the rows of the scope that the first screen has.  If there are any, ``effort`` and
+            ``scope_table`` are printed only with ``--verbose``.
+        lead: in a plain check, the report on the paper's four properties, which comes first.
+        heading: beside a lead, the line that says which question the verdicts answer.
+        repeated: the properties whose lines the lead replaces on the first screen.
     """
 
     verdict: Verdict
@@ -62,6 +74,23 @@ class CheckReport:
     hint: str | None = None
     scope_table: str = ""
     counterexamples: Mapping[str, Trace | OwnTrace] = field(default_factory=dict)
+    advice: Sequence[str] = ()
+    limits: Sequence[tuple[str, str]] = ()
+    lead: "CheckReport | None" = None
+    heading: str = ""
+    repeated: frozenset[str] = frozenset()
+
+    @property
+    def results(self) -> Sequence[Mapping[str, object]]:
+        """The JSON fields of each property."""
+        return cast("Sequence[Mapping[str, object]]", self.fields["results"])
+
+    @property
+    def status(self) -> int:
+        """The exit status, for which only a violation in the lead counts."""
+        if self.lead is not None and self.lead.verdict is Verdict.VIOLATED:
+            return Exit.VIOLATED
+        return Exit.of_verdict(self.verdict.value)
 
 
 def report_of_search(
@@ -107,7 +136,8 @@ def report_of_search(
         search.verdict,
         scope,
         verdicts,
-        remarks=[*(f"note: {note}" for note in notes), *advice],
+        remarks=[f"note: {note}" for note in notes],
+        advice=advice,
         effort=", ".join(effort),
         schema=2,
         fields={
@@ -124,37 +154,74 @@ def report_of_search(
     )
 
 
-def print_report(report: CheckReport, arguments: argparse.Namespace) -> int:
+def print_report(
+    report: CheckReport, arguments: argparse.Namespace, *, is_verbose: bool = False
+) -> int:
     """Print a report as ``--json`` says, write the file of ``--trace``, and return the status."""
     file: Path | None = arguments.trace
-    print_answer(_as_json(report) if arguments.json else _as_text(report), file)
+    print_answer(_as_json(report) if arguments.json else _as_text(report, is_verbose), file)
     if file is not None:
         hint = _write_counterexample(report, file)
         if hint and not arguments.json:
             print_answer(hint, file)
-    return Exit.of_verdict(report.verdict.value)
+    return report.status
 
 
 def _as_json(report: CheckReport) -> str:
     head = {**format_fields(report.schema, "schema"), "verdict": report.verdict.value}
-    return json.dumps({**head, **report.fields, "scope": report.scope}, indent=1)
+    document = {**head, **report.fields, "scope": report.scope}
+    if report.limits:
+        document["limits"] = {name: text for name, text in report.limits if text}
+    if (lead := report.lead) is not None:
+        four = {"heading": lead.heading, "verdict": lead.verdict.value, **lead.fields}
+        document |= {"heading": report.heading, "four_properties": {**four, "scope": lead.scope}}
+    return json.dumps(document, indent=1)
 
 
-def _as_text(report: CheckReport) -> str:
-    width = max(map(len, report.verdicts), default=0)
-    lines = [f"{name:<{width}}  {verdict}" for name, verdict in report.verdicts.items()]
-    lines += [
-        *report.remarks,
-        "",
-        *filter(None, [report.effort]),
-        report.scope_table or report.scope,
-    ]
+def _as_text(report: CheckReport, is_verbose: bool) -> str:
+    parts = [report] if report.lead is None else [report.lead, report]
+    lines = list(_verdict_lines(parts, is_verbose))
+    lines += dict.fromkeys(remark for part in parts for remark in part.remarks)
+    advice = [line for part in parts for line in part.advice]
+    lines += ["", *advice] if advice and report.lead is not None else advice
+    if report.limits and not is_verbose:
+        lines += ["", scope_table(report.limits), f"--verbose adds {AUDIT}."]
+    else:
+        for part in parts:
+            lines += [
+                "",
+                *filter(None, [part.heading, part.effort, part.scope_table or part.scope]),
+            ]
     text, trace = fitted("\n".join(lines)), report.counterexample
     if trace is None or not report.shows_run:
         return text
     if isinstance(trace, OwnTrace):
         return f"{fitted(str(trace))}\n\n{text}"
     return f"{run_as_text(replace(trace, origin=trace.origin._replace(scope='')))}\n{text}"
+
+
+def _verdict_lines(parts: Sequence[CheckReport], is_verbose: bool) -> Iterator[str]:
+    """Yield a line for each property, under the heading of its part."""
+    width = max((len(name) for part in parts for name in part.verdicts), default=0)
+    for part in parts:
+        if part.heading:
+            yield from [part.heading] if part is parts[0] else ["", part.heading]
+        for name, verdict in part.verdicts.items():
+            if name in part.repeated and not is_verbose:
+                continue
+            line = f"{name:<{width}}  {verdict}"
+            yield _with_hanging_indent(line, width + 2) if part.limits else line
+
+
+def _with_hanging_indent(line: str, indent: int) -> str:
+    """Wrap a line so that only names begin at the left edge."""
+    return textwrap.fill(
+        line,
+        columns(),
+        subsequent_indent=" " * min(indent, columns() // 2),
+        break_long_words=False,
+        break_on_hyphens=False,
+    )
 
 
 def _write_counterexample(report: CheckReport, file: Path) -> str | None:

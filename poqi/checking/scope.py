@@ -11,7 +11,6 @@ from poqi_checker.poqi_protocol.conformance.explanation import (
     only_tested_of_the_code,
     proved_of_the_code,
 )
-from poqi_checker.poqi_protocol.evidence.engine import proof_covers
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
@@ -40,6 +39,9 @@ _SEARCHED = {
 }
 """Method -> what it has searched; the other methods go through the runs of each case."""
 
+_UNBOUNDED = None, CheckMethod.RANDOM_RUN, CheckMethod.ASSUMED
+"""The methods beside a proof that no bound on the ballots limits; None if no search has begun."""
+
 
 def scope_of(profile: str, question: Question, answer: QuestionResult) -> str:
     """Return a sentence that says which runs a search has covered."""
@@ -66,6 +68,35 @@ def table_of_scope(profile: str, question: Question, answer: QuestionResult) -> 
         *_of_termination(question, answer),
     ]
     return scope_table([*rows_of_subject(profile, question, answer), *rows])
+
+
+def limits_of_holds(question: Question, answer: QuestionResult) -> list[tuple[str, str]]:
+    """Return the rows that say in plain words what a ``holds`` assumes, and what was only tested.
+
+    The first screen has them.  :func:`table_of_scope` says the same exactly, with the methods.
+    """
+    assumed = []
+    only_tested = []
+    if _assumes_agreement(question, answer):
+        assumed.append(f"that the code follows its proof with {question.nodes} nodes too")
+    pairs = zip(question.properties, answer.results, strict=True)
+    if any(question.assumes_timely(entry) and result for entry, result in pairs):
+        assumed.append(
+            "for termination, that all nodes get the same inputs, that timers run, and that from "
+            "some point on honest messages arrive within a bound (partial synchrony)"
+        )
+        assumed.append("that the prose argument which joins its proved lemmas is right")
+    if answer.rests_on_proof or CheckMethod.DUTIES in answer.methods:
+        # The duties are proved only at the size of the question.
+        is_mostly_proved = not answer.rests_on_proof or is_proved_at_its_size(question.config)
+        only_tested.append(
+            "the parts of the code that its proof leaves out"
+            if is_mostly_proved
+            else f"the code with {question.nodes} nodes, as it is proved with fewer"
+        )
+    if _has_holds(answer):
+        only_tested.append("that the rules allow the search's shortcuts, such as swapping labels")
+    return [("assumed", "; ".join(assumed)), ("only tested", "; ".join(only_tested))]
 
 
 def _of_termination(question: Question, answer: QuestionResult) -> list[tuple[str, str]]:
@@ -98,12 +129,13 @@ def rows_of_subject(
     profile: str, question: Question, answer: QuestionResult | None = None
 ) -> list[tuple[str, str]]:
     """Return what :func:`subject_of` says, as rows of a table."""
+    length = _length_of_sample(question, answer)
     return [
         ("protocol", f"{_protocol(profile, question)}, N={question.nodes}, f={question.faults}"),
         ("network", _network(question).removeprefix("network of ")),
         ("faults", _faults(question)),
         ("predictions", _predictions(question, answer).removeprefix("predictions ")),
-        ("bounds", f"{counted(question.samples, 'sample')}, {_length_of_sample(question)}"),
+        ("bounds", f"{counted(question.samples, 'sample')}, {length}"),
     ]
 
 
@@ -196,7 +228,7 @@ def subject_of(profile: str, question: Question, answer: QuestionResult | None =
     return (
         f"profile {_protocol(profile, question)}, N={question.nodes} with quorums for "
         f"f={question.faults}, {_network(question)}, {_predictions(question, answer)}, "
-        f"{_faults(question)}, {_bounds(question)}"
+        f"{_faults(question)}, {_bounds(question, answer)}"
     )
 
 
@@ -208,33 +240,43 @@ def _protocol(profile: str, question: Question) -> str:
     return ", ".join([profile, *changes])
 
 
-def deciding_bounds(question: Question) -> str:
+def deciding_bounds(question: Question, result: PropertyResult) -> str:
     """Return the bounds that can hide a violation, such as ``for one sample``; empty if none.
 
     In the published protocol a sample depends on those before it, and on all of its views.
     """
     if question.config.uses_evidence:
-        is_short = question.config.has_ballots and not proof_covers(question)
-        return f"for {_length_of_sample(question)}" if is_short else ""
+        is_short = question.config.has_ballots and not result.covers_all_ballots
+        return f"for {counted(question.ballots_a_sample, 'ballot')} per sample" if is_short else ""
     bounds = ["one sample"] if question.samples == 1 else []
     if question.views_a_sample < question.config.conflict_after:
         bounds.append(counted(question.views_a_sample, "view") + ("" if bounds else " per sample"))
     return f"for {joined(bounds)}" if bounds else ""
 
 
-def _length_of_sample(question: Question, each: str = "per sample") -> str:
+def _length_of_sample(
+    question: Question, answer: QuestionResult | None, each: str = "per sample"
+) -> str:
     """Describe the bound on the views or ballots of a sample."""
     if question.config.has_ballots:
-        if proof_covers(question) or all(map(question.assumes_timely, question.properties)):
+        if all(map(question.assumes_timely, question.properties)):
             return "any number of ballots"
-        return f"{counted(question.ballots_a_sample, 'ballot')} {each}"
+        bound = f"{counted(question.ballots_a_sample, 'ballot')} {each}"
+        if answer is None or not (answer.rests_on_proof or answer.forbidden_step is not None):
+            return bound
+        if all(
+            result.covers_all_ballots or result.method in _UNBOUNDED for result in answer.results
+        ):
+            return "any number of ballots"
+        return f"{bound} in the search, and any number in the proof"
     views = question.views_a_sample
     conflict = " (up to a conflict)" if views == question.config.conflict_after else ""
     return f"{counted(views, 'view')} {each}{conflict}"
 
 
-def _bounds(question: Question) -> str:
-    length = _length_of_sample(question, "a sample")  # The JSON field keeps its released words.
+def _bounds(question: Question, answer: QuestionResult | None) -> str:
+    # The JSON field keeps its released words.
+    length = _length_of_sample(question, answer, "a sample")
     return f"{counted(question.samples, 'sample')} from view 0, {length}"
 
 

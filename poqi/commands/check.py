@@ -1,17 +1,19 @@
 """Search all runs of the protocol, within limits, for one that breaks a property.
 
 Examples:
+  poqi check -n 4 -f 1
   poqi check --profile paper -n 5 -f 1 --property agreement --trace out.itf.json
-  poqi check -n 4 -f 1 --samples 2 --network rounds --profile synchronous
 
+With only -n, -f, --profile and --reading, the paper's four properties come first, for two samples.
 Exit status: 0 holds, 1 violated, 2 wrong options, 3 undetermined.
 """
 
 import argparse
 import sys
 
-from poqi.checking.printing import print_report
+from poqi.checking.printing import AUDIT, print_report
 from poqi.checking.search import add_search_options, search
+from poqi.options.common import add_verbose_option
 from poqi_common.terminal import fitted
 
 
@@ -19,11 +21,13 @@ def configure(parser: argparse.ArgumentParser) -> None:
     """Declare the options."""
     parser.usage = "%(prog)s -n N -f F [options]     %(prog)s FILE.py [options]"
     add_search_options(parser)
+    add_verbose_option(parser, AUDIT)
 
 
 def run(arguments: argparse.Namespace) -> int:
     """Search for violations, and print which properties hold."""
-    return print_report(search(arguments, _print_warning), arguments)
+    report = search(arguments, _print_warning)
+    return print_report(report, arguments, is_verbose=arguments.verbose)
 
 
 def _print_warning(warning: str) -> None:

@@ -154,4 +154,6 @@ def test_two_faulty_nodes_break_agreement_if_the_rounds_are_for_one() -> None:
 
 
 def test_a_broadcast_is_refused_in_an_asynchronous_network() -> None:
-    assert "needs lock-step rounds" in refusal("-n 3 -f 1 --profile synchronous")
+    assert "needs lock-step rounds" in refusal(
+        "-n 3 -f 1 --profile synchronous --network asynchronous"
+    )

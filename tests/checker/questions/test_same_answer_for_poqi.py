@@ -90,7 +90,7 @@ def checked(options: str, folder: Path, seed: int, setup: str) -> object:
         *in_soak(
             "-n 7 -f 1 --samples 2 --property total-order",
             "-n 7 -f 2 --samples 2 --network rounds --property participation",
-            "-n 6 -f 1",
+            "-n 6 -f 1 --samples 1",
         ),
     ],
 )

@@ -50,7 +50,7 @@ def ask(capsys: Capture, question: str, status: int) -> Answer:
 def test_five_nodes_can_be_split_by_a_faulty_primary(capsys: Capture) -> None:
     """Among five nodes, two quorums of three may overlap in the faulty primary alone."""
     command = "check --nodes 5 --faulty 1 --property agreement --predictions ?AABB --views 1"
-    assert main(command.split()) == 1
+    assert main([*command.split(), "--verbose"]) == 1
     out, err = capsys.readouterr()
     assert err == ""
     assert "agreement  violated in 20 steps, predictions ?AABB, node 0 Byzantine\n" in out

@@ -112,3 +112,16 @@ def test_each_sentence_is_about_the_run_that_its_command_shows(tmp_path: Path) -
     *_, sentence, command = poqi("compare", *question, *properties).splitlines()
     shown = " ".join(poqi(*command.split()[1:]).split())
     assert f"but: {sentence.removeprefix('agreement: ')}" in shown
+
+
+@pytest.mark.slow
+def test_a_plain_comparison_asks_the_four_properties_with_two_samples(tmp_path: Path) -> None:
+    words = "compare -n 2 -f 0 --reading quorum=majority --workers 1 --max-seconds 600"
+    found = subprocess.run(
+        [sys.executable, "-m", "poqi", *words.split()], cwd=tmp_path, capture_output=True, text=True
+    )
+    assert found.returncode == 1
+    lines = [" ".join(line.split()) for line in found.stdout.splitlines()]
+    assert lines[3] == "agreement violated holds"
+    assert "view-consistency violated in 3 steps holds for one sample" in lines
+    assert f"poqi {words} --samples 2 --network rounds --property agreement --first" in lines

@@ -8,7 +8,10 @@ import sys
 import pytest
 from soaking import in_soak
 
+from poqi.checking import four_properties
 from poqi.main import main
+from poqi_checker.budget import Resource
+from poqi_checker.poqi_protocol.results.verdicts import unanswered
 from poqi_core.properties import OF_THE_PAPER
 
 
@@ -26,7 +29,7 @@ def result_of(name: str, report: dict) -> dict:
     "options",
     [
         "-n 4 -f 1 --predictions AAAA",
-        pytest.param("-n 4 -f 1 --profile hardened", marks=pytest.mark.slow),
+        "-n 4 -f 1 --profile hardened --samples 1",
         "-n 3 -f 1 --profile synchronous --network rounds",
     ],
 )
@@ -127,6 +130,31 @@ def test_side_by_side_each_violation_has_a_command_that_shows_it(capsys) -> None
         assert ran.stdout.startswith(f"{name} is violated after")
         _, conjunct = published[name]["reason"].split(", so ")
         assert f"but: {conjunct}" in " ".join(ran.stdout.split())
+
+
+@pytest.mark.slow
+def test_side_by_side_named_samples_are_checked_only_on_request(capsys, monkeypatch) -> None:
+    """The repaired protocol gets no answer, since its proof would take long."""
+    answer, named = four_properties.answer, []
+
+    def published_only(question, *others):
+        named.append(question.readings.name_sample == "yes" and not question.config.uses_evidence)
+        if question.config.uses_evidence:
+            return unanswered(question, Resource.SECONDS)
+        return answer(question, *others)
+
+    monkeypatch.setattr(four_properties, "answer", published_only)
+    main(["compare", "--paper", "-n", "2", "-f", "0", "--workers", "1"])
+    first = capsys.readouterr().out
+    assert not any(named)
+    assert "\n  only tested that the rules allow" in first
+    assert "agreement (repaired): undetermined (the time was up)." in first
+    main([*first.splitlines()[-1].split()[1:], "--workers", "1"])
+    verbose = capsys.readouterr().out
+    assert any(named)
+    assert verbose.startswith(first.partition("\n\nScope")[0])
+    assert "If messages name their sample (--reading name_sample=yes), agreement" in verbose
+    assert ("\n  trusted " in first, "\n  trusted " in verbose) == (False, True)
 
 
 def test_side_by_side_too_many_nodes_get_commands_that_work(capsys, monkeypatch) -> None:

@@ -52,9 +52,10 @@ def test_ctrl_c_ends_with_what_is_known(command: str, monkeypatch: pytest.Monkey
     monkeypatch.setenv("POQI_SINCE", str(time.perf_counter() - 2))
     if "fast" in command:
         pytest.importorskip("numba")
+    verbose = ["--verbose"] if command in CHECKS else []
     terminal, other_end = pty.openpty()
     process = subprocess.Popen(
-        [sys.executable, "-m", "poqi", *command.split()],
+        [sys.executable, "-m", "poqi", *command.split(), *verbose],
         stdout=subprocess.PIPE,
         stderr=other_end,
         text=True,
@@ -77,7 +78,7 @@ def test_ctrl_c_ends_with_what_is_known(command: str, monkeypatch: pytest.Monkey
     assert members(process.pid) == []
     if command in CHECKS:
         assert process.returncode == 3
-        assert "  undetermined\n" in out
+        assert "  undetermined (Ctrl-C was pressed)\n" in out
         assert " cases were finished when Ctrl-C was pressed" in out.partition("searched    in")[2]
         assert shown.endswith("\r\x1b[K")
     else:

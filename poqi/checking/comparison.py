@@ -1,0 +1,178 @@
+"""Two answers of ``poqi check --json`` side by side: with the unchanged rules, and with yours.
+
+The unchanged rules may be those of an earlier release, whose answer lacks the newer fields.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple, NotRequired, TypeAlias, TypedDict
+
+from poqi.checking.scope_table import scope_table
+from poqi_common.terminal import fitted, table
+from poqi_common.words import counted, joined
+from poqi_core.properties import OF_THE_PAPER
+
+JsonResult: TypeAlias = Mapping[str, object]
+"""The JSON fields of one property; empty if it was not asked."""
+
+
+class JsonReport(TypedDict):
+    """The fields of ``poqi check --json`` that a comparison reads."""
+
+    results: Sequence[JsonResult]
+    scope: str
+    notes: NotRequired[Sequence[str]]
+    limits: NotRequired[Mapping[str, str]]
+    heading: NotRequired[str]
+    samples: NotRequired[int]
+    network: NotRequired[str]
+    four_properties: NotRequired["JsonReport"]
+
+
+class Change(NamedTuple):
+    """A verdict that differs between the rules.
+
+    Attributes:
+        title: the name, and what tells it from the same property in the other question.
+        options: what turns the user's question into the one that has this verdict.
+    """
+
+    name: str
+    before: JsonResult
+    after: JsonResult
+    title: str
+    options: Sequence[str] = ()
+
+
+def verdict_of(result: JsonResult) -> str:
+    """Return the verdict without its bounds; ``vacuous`` counts as one of its own."""
+    return "vacuous" if result.get("vacuous") else str(result.get("verdict", "not asked"))
+
+
+@dataclass(frozen=True)
+class Comparison:
+    """The answers to one question, ``before`` and ``after`` a change of the rules."""
+
+    before: JsonReport
+    after: JsonReport
+
+    @property
+    def has_one_property(self) -> bool:
+        """True if only one property was asked."""
+        return len(self.after["results"]) == 1
+
+    @property
+    def changes(self) -> list[Change]:
+        """The verdicts that differ, those on the paper's four properties first."""
+        return [*self._changes_of_the_four(), *self._other_changes()]
+
+    def _other_changes(self) -> Iterator[Change]:
+        for name, before, after in _pairs(self.before, self.after):
+            if verdict_of(before) != verdict_of(after):
+                yield Change(name, before, after, name)
+
+    def _changes_of_the_four(self) -> Iterator[Change]:
+        """Yield the changes among the four properties; their time limit makes none."""
+        old, new = self.before.get("four_properties"), self.after.get("four_properties")
+        if old is None or new is None:
+            return
+        for name, before, after in _pairs(old, new):
+            verdicts = {verdict_of(before), verdict_of(after)}
+            if len(verdicts) == 2 and "undetermined" not in verdicts:
+                broken = new if verdict_of(after) == "violated" else old
+                options = "--samples", str(broken["samples"]), "--network", broken["network"]
+                title = f"{name} with {counted(broken['samples'], 'sample')}"
+                yield Change(name, before, after, title, options)
+
+    def as_json(self) -> dict[str, object]:
+        """Return the fields of ``poqi compare --json``."""
+        fields = _fields(self._other_changes(), self.before, self.after)
+        if (four := self.after.get("four_properties")) is not None:
+            before = self.before.get("four_properties")
+            fields["four_properties"] = _fields(self._changes_of_the_four(), before, four)
+        return fields
+
+    def as_text(self, *, is_verbose: bool) -> str:
+        """Return the table of verdicts, what they leave open, and what limits those of yours."""
+        four = self.after.get("four_properties")
+        reports = [self.after] if four is None else [four, self.after]
+        lines = ["", f"{counted(len(self.changes), 'verdict')} changed"]
+        if four is not None and (violated := _violated(four)):
+            samples = counted(four["samples"], "sample")
+            lines.append(f"With {samples}, your rules violate {joined(violated)}.")
+        for report in reports:
+            lines += _caveats(report)
+        if is_verbose:
+            sides = {"unchanged": self.before, "yours": self.after}
+            for side, report in sides.items():
+                parts = filter(None, [report.get("four_properties"), report])
+                lines += [line for part in parts for line in ("", f"{side}: {part['scope']}")]
+        elif "limits" in self.after:
+            lines += ["", scope_table(self.after["limits"].items())]
+        return "\n".join([self._table(is_verbose), fitted("\n".join(lines))])
+
+    def _table(self, is_verbose: bool) -> str:
+        """Return the verdicts in two columns; in a plain check, under a heading for each part."""
+        head = ["property", "unchanged", "yours"]
+        pairs = list(_pairs(self.before, self.after))
+        four = self.after.get("four_properties")
+        if four is None:
+            return table([head, *_rows(pairs)])
+        leading = _rows(list(_pairs(self.before.get("four_properties"), four)))
+        others = _rows([pair for pair in pairs if is_verbose or not _says_nothing(*pair)])
+        first, *lines = table([head, *leading, *others]).splitlines()
+        lines[len(leading) : len(leading)] = ["", self.after["heading"]]
+        return "\n".join([four["heading"], first, *lines])
+
+
+def _by_name(report: JsonReport | None) -> dict[str, JsonResult]:
+    results = () if report is None else report["results"]
+    return {str(result["property"]): result for result in results}
+
+
+def _pairs(
+    before: JsonReport | None, after: JsonReport
+) -> Iterator[tuple[str, JsonResult, JsonResult]]:
+    """Yield each property that is asked ``after`` the change, with both of its results."""
+    earlier = _by_name(before)
+    for name, result in _by_name(after).items():
+        yield name, earlier.get(name, {}), result
+
+
+def _fields(
+    changes: Iterator[Change], before: JsonReport | None, after: JsonReport
+) -> dict[str, object]:
+    changed = [change.name for change in changes]
+    return {"changed": changed, "unchanged": _by_name(before), "yours": _by_name(after)}
+
+
+def _rows(pairs: Sequence[tuple[str, JsonResult, JsonResult]]) -> list[list[str]]:
+    return [[name, _summary(before), _summary(after)] for name, before, after in pairs]
+
+
+def _summary(result: JsonResult) -> str:
+    """Return the verdict as ``poqi check`` words it; custom protocols have no such field."""
+    if "summary" in result:
+        return str(result["summary"])
+    steps = result.get("steps")
+    return verdict_of(result) + (f" in {steps} steps" if steps else "")
+
+
+def _says_nothing(name: str, before: JsonResult, after: JsonResult) -> bool:
+    """Return whether a row only repeats one of the four properties, and holds on both sides."""
+    is_same = verdict_of(before) == verdict_of(after)
+    return name in OF_THE_PAPER and is_same and after["verdict"] == "holds"
+
+
+def _violated(report: JsonReport) -> list[str]:
+    return [name for name, result in _by_name(report).items() if result["verdict"] == "violated"]
+
+
+def _caveats(report: JsonReport) -> Iterator[str]:
+    """Yield why a verdict is undetermined, or what a ``holds`` assumes, and the notes."""
+    where = f" with {counted(report['samples'], 'sample')}" if "samples" in report else ""
+    for name, result in _by_name(report).items():
+        has_more = result.get("description") != result.get("summary")
+        if has_more and verdict_of(result) in ("holds", "undetermined"):
+            yield f"{name}{where}: {result['description']}"
+    yield from (f"note: {note}" for note in report.get("notes", ()))

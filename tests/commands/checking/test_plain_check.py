@@ -1,0 +1,209 @@
+"""The plain check leads with the paper's four properties, and a verdict has one wording."""
+
+import json
+import pickle
+import shlex
+from dataclasses import replace
+
+import pytest
+
+import poqi
+import poqi_traces
+from poqi.checking import plain_check, search
+from poqi.checking.paper_question import question_of_the_paper
+from poqi.help import arguments_of
+from poqi.main import main
+from poqi_checker.budget import Resource
+from poqi_checker.poqi_protocol.results.verdicts import unanswered
+from poqi_checker.question import properties_named
+from poqi_core.properties import OF_THE_PAPER
+from poqi_core.readings import PROFILES
+
+TWO_NODES = "-n 2 -f 0 --workers 1"
+"""Each of two nodes is a quorum by itself, so they disagree; but both decide."""
+
+
+@pytest.fixture(autouse=True)
+def no_hurry(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(plain_check, "MOST_SECONDS", 600.0)
+    monkeypatch.setenv("COLUMNS", "1000")
+
+
+@pytest.fixture
+def only_termination(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Ask only termination beside the four properties, so that nothing else is violated."""
+    question_of, asked = search.question_of, properties_named(["termination"])
+    monkeypatch.setattr(
+        search, "question_of", lambda options: replace(question_of(options), properties=asked)
+    )
+
+
+def checked(options: str, capsys) -> tuple[int, str]:
+    status = main(["check", *shlex.split(options)])
+    return status, capsys.readouterr().out
+
+
+def verdict_lines(text: str) -> list[tuple[str, str]]:
+    """Return ``(name, wording)`` for the lines above the advice and the scope."""
+    lines = text.partition("\nScope")[0].splitlines()
+    rows = [line.split(None, 1) for line in lines if "  " in line and not line.startswith(" ")]
+    return [(name, wording) for name, wording in rows]
+
+
+@pytest.mark.parametrize(
+    ("options", "is_plain"),
+    [
+        ("", True),
+        ("--profile literal --reading quorum=majority --json --first --trace t --verbose", True),
+        ("--workers 1 --max-seconds 1 --max-states 1 --max-memory 1", True),
+        *(
+            (options, False)
+            for options in (
+                *("--property agreement", "--samples 1", "--network asynchronous", "--views 1"),
+                *("--predictions ?AAB", "--faulty-nodes 0", "--fault none", "--labels 2"),
+                *("--engine full", "--ray", "--adversary-labels 2"),
+            )
+        ),
+    ],
+)
+def test_a_check_is_plain_if_it_names_only_a_protocol(options: str, is_plain: bool) -> None:
+    arguments = arguments_of("check", f"-n 4 -f 1 {options}".split())
+    assert plain_check.is_plain(arguments, search.add_search_options) == is_plain
+
+
+@pytest.mark.parametrize("profile", PROFILES)
+def test_only_hardened_is_asked_without_rounds(profile: str) -> None:
+    question = question_of_the_paper(4, 1, PROFILES[profile])
+    assert question.network == ("asynchronous" if profile == "hardened" else "rounds")
+    assert question.samples == 2
+    assert tuple(entry.name for entry in question.properties) == OF_THE_PAPER
+
+
+@pytest.mark.slow
+def test_the_four_lead_with_the_verdicts_of_their_own_question(capsys) -> None:
+    status, text = checked(TWO_NODES, capsys)
+    assert status == 1
+    assert text.startswith("The paper's four properties, with 2 samples, in lock-step rounds:\n")
+    lines = verdict_lines(text)
+    assert tuple(name for name, _ in lines[:4]) == OF_THE_PAPER
+    assert [name for name, _ in lines[4:7]] == ["agreement", "total-order", "total-order-strict"]
+    assert ("termination", "holds for one sample") in lines
+    assert "not checked" not in text
+    report = json.loads(checked(f"{TWO_NODES} --json", capsys)[1])
+    four = report["four_properties"]["results"]
+    assert [(row["property"], row["description"]) for row in four] == lines[:4]
+    named = f"{TWO_NODES} --samples 2 --network rounds --property {','.join(OF_THE_PAPER)} --first"
+    alone = json.loads(checked(f"{named} --json", capsys)[1])["results"]
+    assert [row["verdict"] for row in four] == [row["verdict"] for row in alone]
+    assert [row["verdict"] for row in four] == ["holds", "violated", "holds", "violated"]
+    commands = [line for line in text.splitlines() if line.startswith("  poqi check ")]
+    assert ["--samples 2" in command for command in commands] == [True, False]
+    for command in commands:
+        _, shown = checked(f"{command.removeprefix('  poqi check')} --workers 1", capsys)
+        assert shown.startswith("agreement is violated after")
+
+
+@pytest.mark.slow
+def test_the_released_fields_are_about_one_sample_as_before(capsys) -> None:
+    plain = json.loads(checked(f"{TWO_NODES} --json", capsys)[1])
+    before = json.loads(checked(f"{TWO_NODES} --samples 1 --json", capsys)[1])
+    assert plain.keys() - before.keys() == {"four_properties", "heading"}
+    released = before.keys() - {"seconds", "limits"}
+    assert {name: plain[name] for name in released} == {name: before[name] for name in released}
+
+
+@pytest.mark.slow
+def test_a_violation_of_the_four_alone_fails_the_check(only_termination, tmp_path, capsys) -> None:
+    file = tmp_path / "run.json"
+    status, text = checked(f"{TWO_NODES} --json --trace {file}", capsys)
+    report = json.loads(text)
+    assert (status, report["verdict"]) == (1, "holds")
+    assert report["four_properties"]["results"][1]["trace"] == str(file)
+    trace = poqi_traces.read(file)
+    assert (trace.violation.property, trace.run.network) == ("agreement", "rounds")
+    result = pickle.loads(pickle.dumps(poqi.check(2, 0)))
+    assert (result.holds, bool(result), result.verdicts) == (False, False, {"termination": "holds"})
+    assert result.counterexample.trace.violation.property == "agreement"
+    assert repr(result).startswith("<CheckResult violated: agreement (2 samples), total-order (2")
+    assert repr(result).endswith("; holds for one sample: termination>")
+    assert [name for name, _ in verdict_lines(str(result))] == [*OF_THE_PAPER]
+    assert result.descriptions["validity"].startswith("holds (by the network's assumption")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("workers", [1, 2])
+def test_their_limit_changes_no_status_and_the_line_says_so(
+    workers: int, only_termination, monkeypatch, capsys
+) -> None:
+    monkeypatch.setattr(plain_check, "MOST_SECONDS", 0.0)
+    status, text = checked(f"-n 2 -f 0 --workers {workers} --max-seconds 600", capsys)
+    assert status == 0
+    words = "undetermined (the time was up; this changes no exit status)"
+    assert verdict_lines(text)[1:4] == [(name, words) for name in OF_THE_PAPER[1:]]
+    assert "--samples 2 --network rounds --property agreement,integrity,total-order\n" in text
+
+
+@pytest.mark.slow
+def test_a_verdict_for_one_sample_stays_if_two_have_none(monkeypatch, capsys) -> None:
+    monkeypatch.setattr(plain_check, "MOST_SECONDS", 0.0)
+    lines = verdict_lines(checked("-n 3 -f 0 --reading quorum=majority --workers 1", capsys)[1])
+    assert lines[4] == ("agreement", "holds for one sample")
+    assert [name for name, _ in lines].count("integrity") == 1, "it is vacuous for one sample"
+
+
+@pytest.mark.slow
+def test_the_users_limit_also_ends_the_four_and_a_refusal_of_theirs_is_none(capsys) -> None:
+    status, text = checked(f"{TWO_NODES} --max-seconds 0.000001", capsys)
+    assert (status, verdict_lines(text)[1][1][:29]) == (3, "undetermined (the time was up")
+    status, text = checked(
+        f"{TWO_NODES} --reading conflict_after=501 --max-seconds 0.000001", capsys
+    )
+    assert status == 3
+    assert "(the question is too large; this changes no exit status)" in text
+    assert "note: with 2 samples, the question spans 1002 views" in text
+
+
+@pytest.mark.slow
+def test_ctrl_c_in_the_four_ends_a_python_program(only_termination, monkeypatch) -> None:
+    monkeypatch.setattr(plain_check, "answer", lambda asked, *_: unanswered(asked, Resource.CTRL_C))
+    with pytest.raises(KeyboardInterrupt):
+        poqi.check(2, 0)
+
+
+def test_synchronous_is_checked_in_rounds_unless_a_network_is_named(capsys) -> None:
+    options = "-n 3 -f 1 --profile synchronous --workers 1 --max-seconds 0.000001"
+    status, text = checked(options, capsys)
+    assert status == 3
+    assert "\nWith 1 sample, in lock-step rounds:\n" in text
+    assert checked(f"{options} --network asynchronous", capsys)[0] == 2
+
+
+@pytest.mark.slow
+def test_verbose_has_the_audit_and_the_first_screen_what_limits_a_holds(capsys) -> None:
+    _, first = checked(TWO_NODES, capsys)
+    _, verbose = checked(f"{TWO_NODES} --verbose", capsys)
+    for audit in "\n  searched ", "\n  trusted ", " cases ", "\nintegrity           vacuous: ":
+        assert (audit in first.rpartition("--verbose")[0], audit in verbose) == (False, True), audit
+    assert verbose.count("\nScope\n") == 2
+    assert {*verdict_lines(first)} < {*verdict_lines(verbose)}
+    assert first.partition("\nScope\n")[2].splitlines()[3:5] == [
+        "  bounds      2 views per sample (up to a conflict)",
+        "  only tested that the rules allow the search's shortcuts, such as swapping labels",
+    ]
+
+
+@pytest.mark.slow
+def test_a_verdict_has_the_same_words_everywhere(capsys) -> None:
+    names = "agreement,integrity,termination"
+    options = f"-n 4 -f 1 --predictions ?AAB --views 1 --property {names} --workers 1"
+    lines = verdict_lines(checked(options, capsys)[1])
+    rows = json.loads(checked(f"{options} --json", capsys)[1])["results"]
+    result = poqi.check(4, 1, names, predictions="?AAB", views=1)
+    assert lines == [(row["property"], row["description"]) for row in rows]
+    assert lines == [*result.descriptions.items()]
+    summaries = ["holds for one sample and 1 view", "vacuous", "violated in 3 steps"]
+    assert [row["summary"] for row in rows] == summaries
+    assert summaries[0] in result._repr_html_()
+    assert repr(result) == (
+        f"<CheckResult violated: termination; {summaries[0]}: agreement; vacuous: integrity>"
+    )

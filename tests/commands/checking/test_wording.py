@@ -1,0 +1,130 @@
+"""What ``wording`` and ``scope`` say of a verdict, and how ``comparison`` sets two side by side.
+
+These are tests of words, so their answers are made up.
+"""
+
+from dataclasses import replace
+
+import pytest
+
+from poqi.checking import scope
+from poqi.checking.comparison import Comparison
+from poqi.checking.scope import limits_of_holds, rows_of_subject
+from poqi.checking.wording import wording_of
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, unanswered
+from poqi_checker.question import Question, properties_named
+from poqi_checker.verdict import Verdict
+from poqi_core.readings import HARDENED
+
+
+def holding(nodes: int, methods: dict[str, CheckMethod], network: str = "asynchronous"):
+    """Return a question about ``hardened``, and the answer that these methods find it to hold."""
+    question = Question(nodes, 1, HARDENED, network, properties=properties_named(methods))
+    results = (PropertyResult(name, Verdict.HOLDS, method=how) for name, how in methods.items())
+    return question, replace(unanswered(question, None), results=tuple(results))
+
+
+def summaries(question, answer) -> list[str]:
+    return [wording_of(question, answer, result).summary for result in answer.results]
+
+
+def test_only_a_search_is_bounded_by_its_ballots() -> None:
+    proved = {"agreement": CheckMethod.PROOF}
+    searched = {"blame-soundness": CheckMethod.REDUCED}
+    assert summaries(*holding(4, proved | searched)) == ["holds", "holds for 2 ballots per sample"]
+    bounds = [
+        dict(rows_of_subject("hardened", *holding(4, methods)))["bounds"]
+        for methods in (proved, searched, proved | searched)
+    ]
+    assert bounds == [
+        "1 sample, any number of ballots",
+        "1 sample, 2 ballots per sample",
+        "1 sample, 2 ballots per sample in the search, and any number in the proof",
+    ]
+
+
+def test_termination_says_what_it_assumes() -> None:
+    question, answer = holding(4, {"termination": CheckMethod.DUTIES}, "partially-synchronous")
+    assert summaries(question, answer) == ["holds under partial synchrony"]
+    limits = dict(limits_of_holds(question, answer))
+    assert "honest messages arrive within a bound" in limits["assumed"]
+    assert "prose argument" in limits["assumed"]
+    assert "parts of the code" in limits["only tested"]
+    assert [text for _, text in limits_of_holds(question, unanswered(question, None))] == ["", ""]
+
+
+@pytest.mark.parametrize(("nodes", "is_proved"), [(10, True), (11, False)])
+def test_the_first_screen_says_if_the_code_is_only_tested(nodes, is_proved, monkeypatch) -> None:
+    monkeypatch.setattr(scope, "is_proved_at_its_size", lambda config: config.nodes <= 10)
+    limits = dict(limits_of_holds(*holding(nodes, {"agreement": CheckMethod.PROOF})))
+    assert ("follows its proof with 11 nodes" not in limits["assumed"]) == is_proved
+    assert limits["only tested"].startswith("the parts of the code") == is_proved
+    assert limits["only tested"].startswith("the code with 11 nodes") != is_proved
+
+
+def row(summary: str, name: str = "agreement") -> dict:
+    verdict = summary.split()[0]
+    description = f"{summary} (the time was up)" if verdict == "undetermined" else summary
+    fields = {"verdict": verdict, "summary": summary, "description": description}
+    return {"property": name, **fields}
+
+
+def plain(one_sample: str, two_samples: str) -> dict:
+    """Return the JSON of a plain check with these verdicts on agreement."""
+    four = {"heading": "Four:", "samples": 2, "network": "rounds", "scope": "Scope: two."}
+    return {
+        "results": [row(one_sample), row("holds for one sample", "unanimity")],
+        "heading": "One:",
+        "scope": "Scope: one.",
+        "limits": {"bounds": "4 views"},
+        "four_properties": {**four, "results": [row(two_samples)]},
+    }
+
+
+def test_a_repair_that_fails_with_two_samples_is_not_called_good() -> None:
+    before, after = (
+        plain("violated in 9 steps", "violated"),
+        plain("holds for one sample", "violated"),
+    )
+    assert Comparison(before, after).as_text(is_verbose=False).splitlines() == [
+        "Four:",
+        "property   unchanged             yours",
+        "agreement  violated              violated",
+        "",
+        "One:",
+        "agreement  violated in 9 steps   holds for one sample",
+        "unanimity  holds for one sample  holds for one sample",
+        "",
+        "1 verdict changed",
+        "With 2 samples, your rules violate agreement.",
+        "",
+        "Scope",
+        "  bounds      4 views",
+    ]
+
+
+def test_a_change_with_two_samples_counts_but_a_limit_does_not() -> None:
+    kept, broken, cut = (plain("holds", two) for two in ("holds", "violated", "undetermined"))
+    (change,) = Comparison(kept, broken).changes
+    assert change.options == ("--samples", "2", "--network", "rounds")
+    fields = Comparison(kept, broken).as_json()
+    assert (fields["changed"], fields["four_properties"]["changed"]) == ([], ["agreement"])
+    assert Comparison(broken, cut).changes == Comparison(cut, kept).changes == []
+    text = Comparison(broken, cut).as_text(is_verbose=False)
+    assert "agreement with 2 samples: undetermined (the time was up)" in text
+    assert "your rules violate" not in text
+
+
+def test_verbose_adds_the_repeated_rows_and_every_scope() -> None:
+    same = Comparison(plain("holds", "holds"), plain("holds", "holds"))
+    first, verbose = (same.as_text(is_verbose=flag) for flag in (False, True))
+    assert [text.count("\nagreement  ") for text in (first, verbose)] == [1, 2]
+    assert [text.count("Scope: ") for text in (first, verbose)] == [0, 4]
+
+
+def test_the_unchanged_rules_can_be_those_of_an_earlier_release() -> None:
+    results = [{"property": "agreement", "verdict": "violated", "steps": 9}]
+    comparison = Comparison({"results": results, "scope": ""}, plain("holds", "violated"))
+    lines = [line.split("  ") for line in comparison.as_text(is_verbose=False).splitlines()]
+    assert (lines[2][1], lines[5][1]) == ("not asked", "violated in 9 steps")
+    assert comparison.as_json()["four_properties"]["changed"] == []
