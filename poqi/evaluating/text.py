@@ -1,6 +1,6 @@
 """The report of ``poqi evaluate`` in the terminal, made from the result of the vote."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from math import isnan, nan
 from pathlib import Path
 from statistics import fmean
@@ -32,26 +32,32 @@ _SHOWN = 5
 
 _ON_ANSWERED = "Each model is measured on the samples that it answers."
 
-_METHODS = ("weighted average", "majority", "median", "trimmed mean", "geometric median", "PoQI")
-_COLUMNS = ("    own", "weighted", "majority", "  median", " trimmed", "geometric", "   PoQI")
+_AUDIT = "notes on the baselines, each model's mistakes, rewards, messages and times"
+"""What ``--verbose`` adds to the first screen."""
+
+_BASELINES = ("weighted average", "majority", "median", "trimmed mean", "geometric median")
+_COLUMNS = ("weighted", "majority", "  median", " trimmed", "geometric")
 
 
-def as_text(vote: VoteFindings, rules: Rules, reading: LoadedAnswers, seconds: float) -> str:
-    """Format the report: what was run, the accuracies, how it ended, and who differs."""
+def as_text(
+    vote: VoteFindings, rules: Rules, reading: LoadedAnswers, seconds: float, *, is_verbose: bool
+) -> str:
+    """Format the report: what was run, the accuracies, how it ended, and who is suspicious."""
     assert vote.accuracy is not None
-    spent = vote.accuracy.vote_seconds
-    time = f"time: {seconds:.1f} s, of which the"
+    protocol = f"PoQI, {rules.profile}"
     if vote.run is None:
-        accuracies = _accuracy_of_vote(vote, vote.accuracy)
-        end = [" ".join(summary_of(vote)), f"{time} vote {spent:.1f} s"]
+        accuracies = _accuracy_of_vote(vote, vote.accuracy, protocol)
+        end = [" ".join(summary_of(vote))]
     else:
-        accuracies = _accuracy_by_node(vote, vote.accuracy)
-        speed = f"{time} protocol {spent:.1f} s: {reading.samples / spent:,.0f} samples a second"
-        end = [*_what_happened(vote, vote.run), speed]
+        accuracies = _accuracy_by_node(vote, vote.accuracy, protocol)
+        end = [*_what_happened(vote, vote.run)]
     begin = map(printable, [*_what_was_run(vote, rules, reading), *_what_was_read(reading)])
-    return "\n".join(
-        [*map(fitted, begin), "", *accuracies, "", *map(fitted, end), "", _about_nodes(vote)]
-    )
+    parts = [map(fitted, begin), accuracies, map(fitted, end), _suspicions(vote)]
+    if is_verbose:
+        parts += [map(fitted, _audit(vote, reading, seconds)), [table_of_differences(vote)]]
+    else:
+        parts.append([fitted(f"--verbose adds {_AUDIT}.")])
+    return "\n\n".join(filter(None, map("\n".join, parts)))
 
 
 def _what_was_run(vote: VoteFindings, rules: Rules, reading: LoadedAnswers) -> Iterator[str]:
@@ -113,46 +119,55 @@ def _figure(share: float) -> str:
     return "-" if isnan(share) else percent(share, 2)
 
 
-def _accuracy_by_node(vote: VoteFindings, accuracy: Accuracy) -> Iterator[str]:
-    """Yield the lines of the accuracy table of a simulation, in which nodes can differ."""
+def _accuracy_by_node(vote: VoteFindings, accuracy: Accuracy, protocol: str) -> Iterator[str]:
+    """Yield the lines of the accuracy tables of a simulation, in which nodes can differ."""
     names = [f"{node:>2}  {printable(name)}" for node, name in enumerate(vote.node_names)]
-    width = max(len("every honest node") + 4, *map(len, names))
-
-    def row(name: str, *shares: float) -> str:
-        cells = (
-            _figure(share).rjust(len(column))
-            for share, column in zip(shares, _COLUMNS, strict=False)
-        )
-        return "  ".join([name.ljust(width), *cells])
-
-    has_truth = vote.truth is not None
-    header = "  ".join(["accuracy in %".ljust(width), *_COLUMNS])
-    yield header if has_truth else _header_without_truth(vote)
+    width = max(map(len, names))
+    yield _header_without_truth(vote) if vote.truth is None else "accuracy in % of each model"
     own_shares, coverage = _own_accuracies(vote)
     for node, (name, own) in enumerate(zip(names, own_shares, strict=True)):
-        shares = (
-            accuracy.by_node.get(node, dict.fromkeys(_METHODS, nan)).values() if has_truth else ()
-        )
         faulty = "  faulty" if node in vote.faulty else ""
-        yield row(name, own, *shares) + _answers(coverage, node) + faulty
-    if has_truth:
-        yield row("every honest node", nan, *accuracy.of_all.values())
+        yield f"{name:<{width}}  {_figure(own):>6}{_answers(coverage, node)}{faulty}"
     if coverage:
         yield _ON_ANSWERED
-    if not has_truth:
-        return
-    yield fitted(
-        "Undecided samples count as wrong.  The last row counts the samples for which every "
-        "honest node has the true label."
-    )
-    yield fitted(f"Weights of the weighted average: {WEIGHTS}.")
-    yield fitted(
-        "Median and trimmed mean are taken class by class; geometric: the geometric median.  "
-        "Each node uses what it has received."
-    )
+    if vote.truth is not None:
+        yield ""
+        yield from _accuracy_of_methods(accuracy, protocol)
 
 
-def _accuracy_of_vote(vote: VoteFindings, accuracy: Accuracy) -> Iterator[str]:
+def _accuracy_of_methods(accuracy: Accuracy, protocol: str) -> Iterator[str]:
+    """Yield the table of what the honest nodes get by each method; equal rows stand once."""
+    nodes_with: dict[tuple[str, ...], list[int]] = {}
+    for node, shares in accuracy.by_node.items():
+        nodes_with.setdefault(tuple(map(_figure, shares.values())), []).append(node)
+    of_all = tuple(map(_figure, accuracy.of_all.values()))
+    are_alike = [*nodes_with] == [of_all]
+    head = (*_COLUMNS, protocol)
+    rows = [("accuracy in %", head)]
+    if not are_alike:
+        rows += [(_in_ranges(nodes), figures) for figures, nodes in nodes_with.items()]
+    rows.append(("every honest node", of_all))
+    width = max(len(name) for name, _ in rows)
+    for name, figures in rows:
+        cells = (figure.rjust(len(column)) for figure, column in zip(figures, head, strict=True))
+        yield "  ".join([name.ljust(width), *cells])
+    last = "  The last row counts the samples for which every honest node has the true label."
+    yield fitted("Undecided samples count as wrong." + ("" if are_alike else last))
+
+
+def _in_ranges(nodes: Sequence[int]) -> str:
+    """Name ascending nodes briefly, such as ``nodes 0-2, 5``."""
+    ranges: list[list[int]] = []
+    for node in nodes:
+        if ranges and ranges[-1][-1] == node - 1:
+            ranges[-1][1:] = [node]
+        else:
+            ranges.append([node])
+    listed = ", ".join("-".join(map(str, ends)) for ends in ranges)
+    return f"node {listed}" if len(nodes) == 1 else f"nodes {listed}"
+
+
+def _accuracy_of_vote(vote: VoteFindings, accuracy: Accuracy, protocol: str) -> Iterator[str]:
     """Yield the lines of the accuracy table of a counted vote, in which all nodes decide alike."""
     yield _header_without_truth(vote) if vote.truth is None else "accuracy in %"
     shares, coverage = _own_accuracies(vote)
@@ -166,9 +181,9 @@ def _accuracy_of_vote(vote: VoteFindings, accuracy: Accuracy) -> Iterator[str]:
         rows.append((f"    mean of {len(others):,} more", fmean(measured or [nan]), answers))
     notes = [_ON_ANSWERED] if coverage else []
     if vote.truth is not None:
-        methods = zip(_METHODS, accuracy.of_all.values(), strict=True)
+        methods = zip((*_BASELINES, protocol), accuracy.of_all.values(), strict=True)
         rows += [(name, share, "") for name, share in methods]
-        notes += "Undecided samples count as wrong.", f"Weights of the weighted average: {WEIGHTS}."
+        notes.append("Undecided samples count as wrong.")
     width = max(len(name) for name, *_ in rows)
     for name, share, answers in rows:
         yield f"{name:<{width}}  {_figure(share):>6}{answers}"
@@ -212,20 +227,38 @@ def _what_happened(vote: VoteFindings, run: SimulatedRun) -> Iterator[str]:
     )
     yield from about_overruled_majorities(vote)
     yield f"interventions: {len(run.interventions):,} samples given up"
+
+
+def _audit(vote: VoteFindings, reading: LoadedAnswers, seconds: float) -> Iterator[str]:
+    """Yield the lines that say how the baselines were computed, and what the vote has cost."""
+    assert vote.accuracy is not None
+    spent = vote.accuracy.vote_seconds
+    time = f"time: {seconds:.1f} s, of which the"
+    if vote.truth is not None:
+        yield f"Weights of the weighted average: {WEIGHTS}."
+    if (run := vote.run) is None:
+        yield f"{time} vote {spent:.1f} s"
+        return
+    if vote.truth is not None:
+        yield (
+            "Median and trimmed mean are taken class by class; geometric: the geometric median.  "
+            "Each node uses what it has received."
+        )
     rewards, *others = dict.fromkeys((*map(float, node.rewards),) for node in run.honest)
     remark = " (other nodes have recorded other rewards)" if others else ""
     yield f"rewards: {', '.join(f'{reward:.6g}' for reward in rewards)}{remark}"
-    sent, decided = sum(run.sent_by_kind.values()), len(vote.labels) - counts["undecided"]
+    sent = sum(run.sent_by_kind.values())
+    decided = len(vote.labels) - count_decisions(vote.decided_by)["undecided"]
     faulty = f", {run.sent_by_faulty:,} by faulty nodes" if run.sent_by_faulty else ""
     each = f"; {sent / decided:.1f} for each decided sample" if sent and decided else ""
     yield f"messages: {sent:,}{faulty}{each}"
+    yield f"{time} protocol {spent:.1f} s: {reading.samples / spent:,.0f} samples a second"
 
 
-def _about_nodes(agreement: VoteFindings) -> str:
-    """Describe a bloc, the suspects, and how often each model disagrees with the vote."""
+def _suspicions(agreement: VoteFindings) -> list[str]:
+    """Describe a bloc, the suspects, and a model that differs far more often than the others."""
     sentences = [*about_bloc(agreement), *suspects_of(agreement)]
     if outsider := outsider_of(agreement):
         model, clause = outsider
         sentences.append(f"{agreement.node_names[model]}{clause}.")
-    suspects = [fitted(printable(sentence)) for sentence in sentences]
-    return "\n".join([*suspects, *([""] if suspects else []), table_of_differences(agreement)])
+    return [fitted(printable(sentence)) for sentence in sentences]

@@ -108,7 +108,7 @@ def test_terminal_json_and_page_count_only_what_a_voter_answered(
     votes.iloc[:, : 3 + has_truth].to_csv("votes.csv", index=False)
     known = votes[["task", "truth"]].dropna().drop_duplicates()[:30]
     known.to_csv("known.csv", index=False)
-    command = f"evaluate --outputs votes.csv {options} --schema sample=task model=worker"
+    command = f"evaluate --verbose --outputs votes.csv {options} --schema sample=task model=worker"
     command += " answer=label" + " truth=truth" * has_truth
     assert main([*command.split(), "--html", "page.html", "--save-labels", "agreed.csv"]) == 0
     text, page = capsys.readouterr().out, Path("page.html").read_text("utf-8")

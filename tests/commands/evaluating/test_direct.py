@@ -39,7 +39,7 @@ def test_many_voters_get_the_labels_of_agree(votes, option, weights, capsys) -> 
     command = ["evaluate", "--outputs", "votes.csv", "--save-labels", "agreed.csv"]
     command += ["--assumed-faults", "9"]
     command += [] if option is None else ["--weights", option]
-    assert main(command) == 0
+    assert main([*command, "--verbose"]) == 0
     assert "and 30 more" in capsys.readouterr().out
     wanted = poqi.agree(votes, faults=9, weights=weights)
     saved = pd.read_csv("agreed.csv")
@@ -68,7 +68,7 @@ def test_bad_weights_are_refused(votes, options: str, message: str, capsys) -> N
 
 @pytest.mark.slow
 def test_scores_keep_the_protocol_of_the_paper_and_classes_have_names(capsys) -> None:
-    assert main(["evaluate", "--samples", "100"]) == 0
+    assert main(["evaluate", "--samples", "100", "--verbose"]) == 0
     shown = capsys.readouterr().out
     assert "profile paper" in shown
     assert "For the paper's figure, add --profile experiments;" in shown

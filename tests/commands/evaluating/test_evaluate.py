@@ -13,6 +13,7 @@ import pytest
 
 from poqi.main import main
 from poqi_common import progress
+from poqi_common.words import percent
 
 SAMPLES = 40
 
@@ -46,9 +47,46 @@ def test_the_plain_command(data: Path, capsys: pytest.CaptureFixture[str]) -> No
     # Three of four nodes are right about every sample, so each gets its true label.
     assert "every honest node" in shown.out
     assert "decided by every honest node: consensus 40, experts 0" in shown.out
-    row, differs = [line.split() for line in shown.out.splitlines() if "net2" in line][:2]
-    assert row == ["2", "net2", "75.00", *["100.00"] * 6]
-    assert differs[:3] == ["net2", "25.0", "%"]
+    own, methods = (part.splitlines() for part in shown.out.split("\n\n")[1:3])
+    assert own[3].split() == ["2", "net2", "75.00"]
+    assert methods[0].endswith("  PoQI, paper")
+    assert methods[1].split() == ["every", "honest", "node", *["100.00"] * 6]
+    assert methods[2:] == ["Undecided samples count as wrong."]
+
+
+@pytest.mark.parametrize("profile", ["paper", "hardened"])
+def test_verbose_adds_the_lesser_tables(profile: str, data: Path, capsys) -> None:
+    main(_command(data, "--profile", profile))
+    first = capsys.readouterr().out
+    main(_command(data, "--profile", profile, "--verbose"))
+    verbose = capsys.readouterr().out
+    assert f"PoQI, {profile}" in first
+    assert verbose.startswith(first.partition("--verbose adds")[0])
+    audit = ["Weights of the", "time: ", "net2   25.0 %"]
+    audit += ["Median and", "rewards: ", "messages: "] if profile == "paper" else []
+    for words in audit:
+        assert (f"\n{words}" in first, f"\n{words}" in verbose) == (False, True), words
+
+
+@pytest.mark.slow
+def test_nodes_with_equal_figures_share_a_row(capsys) -> None:
+    command = ["evaluate", "--samples", "40", "--faulty-nodes", "3", "--attack", "equivocating"]
+    main([*command, "--json"])
+    accuracy = json.loads(capsys.readouterr().out)["accuracy"]
+    main(command)
+    _, *rows, _ = capsys.readouterr().out.split("\n\n")[2].partition("\nUndecided")[0].splitlines()
+    shown = {}
+    for row in rows:
+        nodes, figures = row.split(" ", 1)[1].split("  ", 1)
+        for ends in (part.split("-") for part in nodes.split(", ")):
+            shown |= dict.fromkeys(range(int(ends[0]), int(ends[-1]) + 1), figures.split())
+    assert shown == {
+        node: [percent(share, 2) for share in shares.values()]
+        for node, shares in enumerate(accuracy["by_node"])
+        if shares is not None
+    }
+    assert 1 < len(rows) == len({*map(tuple, shown.values())}) < len(shown)
+    assert any("-" in row for row in rows), rows
 
 
 def test_evaluate_prints_one_json_object(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
