@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from poqi.checking.scope import deciding_bounds
 from poqi_checker.budget import STOP_REASONS, Resource
-from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.words import counted
@@ -41,12 +41,13 @@ def wording_of(
         return _violated(question, result)
     if result.verdict is Verdict.UNDETERMINED:
         return Wording("undetermined", f" ({_why_undetermined(answer, result)}{if_undetermined})")
-    if result.reason is not None:
-        return Wording("holds", f" ({result.reason})")
+    detail = "" if result.reason is None else f" ({result.reason})"
+    if result.method is CheckMethod.ASSUMED:
+        return Wording("holds", detail)
     entry = next(entry for entry in question.properties if entry.name == result.name)
     if question.assumes_timely(entry):
-        return Wording("holds under partial synchrony")
-    return Wording(f"holds {deciding_bounds(question, result)}".rstrip())
+        return Wording("holds under partial synchrony", detail)
+    return Wording(f"holds {deciding_bounds(question, result)}".rstrip(), detail)
 
 
 def _violated(question: Question, result: PropertyResult) -> Wording:
@@ -74,4 +75,6 @@ def _why_undetermined(answer: QuestionResult, result: PropertyResult) -> str:
         return "some runs continue past the last view or ballot that was searched"
     if answer.exhausted is None or answer.exhausted is Resource.PROPERTIES:
         return "violated if messages can be late; no such run in rounds was found"
+    if answer.exhausted is Resource.TURN:
+        return "no method has settled it"
     return STOP_REASONS[answer.exhausted]

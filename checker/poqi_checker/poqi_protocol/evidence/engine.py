@@ -26,7 +26,6 @@ from poqi_checker.poqi_protocol.assumptions.symmetry import ignores_order_of_nod
 from poqi_checker.poqi_protocol.conformance.check import treats_samples_alone
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
 from poqi_checker.poqi_protocol.results.verdicts import Finding, SearchResult, Status
-from poqi_checker.provable import obstacle_to_agreement
 from poqi_checker.question import Question
 from poqi_core.history import Facet, Record, extend_record
 from poqi_core.node.state import NodeState, initial
@@ -43,14 +42,6 @@ SAMPLES_INTERACT = "under these rules, a sample depends on more than its own evi
 
 _OUTCOMES = Facet.HISTORY | Facet.CONFLICTS | Facet.OUTCOMES | Facet.REWARDS
 """The parts of a node's record that can be computed from the evidence."""
-
-
-def proof_covers(question: Question) -> bool:
-    """Return whether the proof may settle all properties; only the scope of an answer asks this."""
-    searchable = filter(question.is_searchable, question.properties)
-    return not obstacle_to_agreement(question) and not any(
-        obstacle_to_outcomes(question, entry) for entry in searchable
-    )
 
 
 def obstacle_to_split(question: Question, entry: Property) -> str | None:
