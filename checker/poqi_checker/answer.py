@@ -13,6 +13,7 @@ from poqi_checker.poqi_protocol.planner.conclusion import conclude
 from poqi_checker.poqi_protocol.planner.methods import ask_in_order
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.poqi_protocol.results.deciding_bounds import with_deciding_bounds
 from poqi_checker.poqi_protocol.results.declared_parts import UndeclaredPartError
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.progress import Progress
@@ -41,7 +42,7 @@ def answer(
         partial = PartialAnswer(question, limits or Limits(), report, started)
         try:
             ask_in_order(partial)
-            return conclude(partial)
+            return with_deciding_bounds(question, conclude(partial))
         except UndeclaredPartError as error:
             declared = tuple(map(error.declared_in, question.properties))
             question = replace(question, properties=declared)

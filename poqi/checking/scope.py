@@ -240,20 +240,6 @@ def _protocol(profile: str, question: Question) -> str:
     return ", ".join([profile, *changes])
 
 
-def deciding_bounds(question: Question, result: PropertyResult) -> str:
-    """Return the bounds that can hide a violation, such as ``for one sample``; empty if none.
-
-    In the published protocol a sample depends on those before it, and on all of its views.
-    """
-    if question.config.uses_evidence:
-        is_short = question.config.has_ballots and not result.covers_all_ballots
-        return f"for {counted(question.ballots_a_sample, 'ballot')} per sample" if is_short else ""
-    bounds = ["one sample"] if question.samples == 1 else []
-    if question.views_a_sample < question.config.conflict_after:
-        bounds.append(counted(question.views_a_sample, "view") + ("" if bounds else " per sample"))
-    return f"for {joined(bounds)}" if bounds else ""
-
-
 def _length_of_sample(
     question: Question, answer: QuestionResult | None, each: str = "per sample"
 ) -> str:

@@ -5,9 +5,8 @@
 
 from typing import NamedTuple
 
-from poqi.checking.scope import deciding_bounds
 from poqi_checker.budget import STOP_REASONS, Resource
-from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.words import counted
@@ -36,18 +35,12 @@ def wording_of(
 ) -> Wording:
     """Describe the verdict on one property; ``if_undetermined`` follows the reason for that."""
     if result.vacuous:
-        return Wording("vacuous", f": {result.reason}")
+        return Wording(result.summary, f": {result.reason}")
     if result.verdict is Verdict.VIOLATED:
         return _violated(question, result)
     if result.verdict is Verdict.UNDETERMINED:
         return Wording("undetermined", f" ({_why_undetermined(answer, result)}{if_undetermined})")
-    detail = "" if result.reason is None else f" ({result.reason})"
-    if result.method is CheckMethod.ASSUMED:
-        return Wording("holds", detail)
-    entry = next(entry for entry in question.properties if entry.name == result.name)
-    if question.assumes_timely(entry):
-        return Wording("holds under partial synchrony", detail)
-    return Wording(f"holds {deciding_bounds(question, result)}".rstrip(), detail)
+    return Wording(result.summary, "" if result.reason is None else f" ({result.reason})")
 
 
 def _violated(question: Question, result: PropertyResult) -> Wording:

@@ -2,6 +2,7 @@
 
 import json
 import re
+import runpy
 import shlex
 import sys
 from itertools import product
@@ -89,6 +90,9 @@ def test_a_custom_protocol_says_vacuous(tmp_path, capsys) -> None:
     assert "a leader  holds (vacuous), since" in capsys.readouterr().out
     main(["check", str(tmp_path / "idle.py"), "--json"])
     assert json.loads(capsys.readouterr().out)["results"][0]["vacuous"]
+    protocol = runpy.run_path(str(tmp_path / "idle.py"))["protocol"]
+    assert repr(protocol.check()) == "<Findings holds (vacuous): a leader>"
+    assert main(["check", str(tmp_path / "idle.py"), "--verbose"]) == 0
 
 
 @pytest.mark.parametrize("has_numba", [True, False])

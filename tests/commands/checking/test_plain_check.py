@@ -13,9 +13,11 @@ from poqi.checking import plain_check, search
 from poqi.checking.paper_question import question_of_the_paper
 from poqi.help import arguments_of
 from poqi.main import main
+from poqi_checker.answer import answer
 from poqi_checker.budget import Resource
+from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.results.verdicts import unanswered
-from poqi_checker.question import properties_named
+from poqi_checker.question import Question, properties_named
 from poqi_core.properties import OF_THE_PAPER
 from poqi_core.readings import PROFILES
 
@@ -204,6 +206,9 @@ def test_a_verdict_has_the_same_words_everywhere(capsys) -> None:
     summaries = ["holds for one sample and 1 view", "vacuous", "violated in 3 steps"]
     assert [row["summary"] for row in rows] == summaries
     assert summaries[0] in result._repr_html_()
+    asked = properties_named([names])
+    question = Question(4, 1, predictions=parse_patterns("?AAB"), views=1, properties=asked)
+    assert repr(answer(question)).split()[1:] == repr(result).split()[1:]
     assert repr(result) == (
         f"<CheckResult violated: termination; {summaries[0]}: agreement; vacuous: integrity>"
     )

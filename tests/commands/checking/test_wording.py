@@ -11,6 +11,8 @@ from poqi.checking import scope
 from poqi.checking.comparison import Comparison
 from poqi.checking.scope import limits_of_holds, rows_of_subject
 from poqi.checking.wording import wording_of
+from poqi_checker.budget import Resource
+from poqi_checker.poqi_protocol.results.deciding_bounds import with_deciding_bounds
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, unanswered
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
@@ -21,7 +23,8 @@ def holding(nodes: int, methods: dict[str, CheckMethod], network: str = "asynchr
     """Return a question about ``hardened``, and the answer that these methods find it to hold."""
     question = Question(nodes, 1, HARDENED, network, properties=properties_named(methods))
     results = (PropertyResult(name, Verdict.HOLDS, method=how) for name, how in methods.items())
-    return question, replace(unanswered(question, None), results=tuple(results))
+    answer = replace(unanswered(question, None), results=tuple(results))
+    return question, with_deciding_bounds(question, answer)
 
 
 def summaries(question, answer) -> list[str]:
@@ -40,6 +43,37 @@ def test_only_a_search_is_bounded_by_its_ballots() -> None:
         "1 sample, any number of ballots",
         "1 sample, 2 ballots per sample",
         "1 sample, 2 ballots per sample in the search, and any number in the proof",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("stop", "fields", "why"),
+    [
+        (Resource.STATES, {}, "the state limit was reached"),
+        (Resource.TURN, {}, "no method has settled it"),
+        (Resource.SECONDS, {"beyond": True}, "some runs continue past"),
+        (Resource.TURN, {"reason": "no loss violates it"}, "no loss violates it"),
+        (None, {}, "violated if messages can be late"),
+        (Resource.PROPERTIES, {}, "violated if messages can be late"),
+    ],
+)
+def test_undetermined_says_why(stop, fields, why: str) -> None:
+    question = Question(4, 1)
+    result = PropertyResult("agreement", Verdict.UNDETERMINED, **fields)
+    wording = wording_of(question, unanswered(question, stop), result)
+    assert wording.description.startswith(f"undetermined ({why}")
+
+
+def test_an_assumption_needs_no_bound_but_another_reason_keeps_it() -> None:
+    question = Question(4, 1, properties=properties_named(["validity,agreement"]))
+    results = (
+        PropertyResult("validity", Verdict.HOLDS, method=CheckMethod.ASSUMED, reason="assumed"),
+        PropertyResult("agreement", Verdict.HOLDS, reason="perhaps vacuously"),
+    )
+    answer = with_deciding_bounds(question, replace(unanswered(question, None), results=results))
+    assert [wording_of(question, answer, result).description for result in answer.results] == [
+        "holds (assumed)",
+        "holds for one sample (perhaps vacuously)",
     ]
 
 

@@ -222,7 +222,9 @@ class Findings:
         return self.verdict is Verdict.HOLDS
 
     def __repr__(self) -> str:
-        return in_one_line(self, {result.name: result.verdict for result in self.results})
+        verdicts = {result.name: result.verdict for result in self.results}
+        words = {result.name: result.verdict_as_text.partition(",")[0] for result in self.results}
+        return in_one_line(self, verdicts, words)
 
     def __str__(self) -> str:
         lines = []

@@ -91,6 +91,7 @@ class PropertyResult:
         omits_abstentions: True if the method left out the cases in which an honest node abstains.
         stored_engine: the engine in a result that release 0.8.0 or an earlier one has pickled.
         obstacles: what kept each method that was asked before from settling the property.
+        bounds: what decides a ``holds``, such as ``for one sample``; empty if nothing.
     """
 
     name: str
@@ -107,6 +108,7 @@ class PropertyResult:
     omits_abstentions: bool = False
     stored_engine: str = ""
     obstacles: tuple[Obstacle, ...] = field(default=(), compare=False)
+    bounds: str = field(default="", compare=False)
 
     def __setstate__(self, stored: dict[str, object]) -> None:
         vars(self).update({"stored_engine": stored.pop("engine", "")}, **stored)
@@ -118,6 +120,11 @@ class PropertyResult:
     def engine(self) -> str:
         """The released name for :attr:`method`; empty if there is none."""
         return self.stored_engine if self.method is None else _ENGINES[self.method]
+
+    @property
+    def summary(self) -> str:
+        """The verdict in words, with the bounds that decide it."""
+        return "vacuous" if self.vacuous else f"{self.verdict.value} {self.bounds}".rstrip()
 
     @property
     def covers_all_ballots(self) -> bool:
@@ -187,7 +194,8 @@ class QuestionResult:
         return self.verdict is Verdict.HOLDS
 
     def __repr__(self) -> str:
-        return in_one_line(self, {result.name: result.verdict for result in self.results})
+        verdicts = {result.name: result.verdict for result in self.results}
+        return in_one_line(self, verdicts, {result.name: result.summary for result in self.results})
 
 
 class Status(Enum):
