@@ -123,13 +123,19 @@ class LabService(Service):
         node._requests.model_queue._seconds = 0.2  # By default a new model gets four seconds.
         if isinstance(asyncio.get_running_loop(), uvloop.Loop):  # The clock is not controlled.
             node._timers._call_later = SteadyTimer
+        self._lab.on_node(node)
         return node
 
 
 class Lab:
-    """Test cluster whose nodes can be killed, partitioned and restarted."""
+    """Test cluster whose nodes can be killed, partitioned and restarted.
+
+    Attributes:
+        on_node: gets each new node object, after a start and after a membership change.
+    """
 
     def __init__(self, folder: Path) -> None:
+        self.on_node: Callable[[ClusterNode], object] = lambda node: None
         self.folder = folder
         if not folder.exists():
             create(folder, ["127.0.0.1"] * 4, [""] * 4, 1, (), free_port(8))
@@ -218,10 +224,14 @@ class Lab:
         """Wait until ``holds`` returns a true value; fail if a node fails or it takes too long."""
         async with asyncio.timeout(PATIENCE):
             while not holds():
-                for task in self._tasks.values():
-                    if task.done():
-                        task.result()
+                self.raise_errors()
                 await asyncio.sleep(0.01)
+
+    def raise_errors(self) -> None:
+        """Raise the error of a node that has failed."""
+        for task in self._tasks.values():
+            if task.done() and not task.cancelled():
+                task.result()
 
     async def ask(self, *labels: int, at: int = 0) -> Certificate:
         """Send a request to the node ``at``, and check that the answer contains ``labels``.

@@ -8,12 +8,15 @@ import asyncio
 import time
 from collections.abc import Collection
 from contextlib import suppress
+from dataclasses import replace
 from random import Random
 from typing import NamedTuple, get_args
 
+import numpy as np
 from cluster_world import inputs
 from msgspec import json, structs
 from mutations import mutated
+from simulated_cluster import on_machine
 
 from poqi_cluster.history.entry import with_time
 from poqi_cluster.history.transfer import entries_after
@@ -33,6 +36,12 @@ KINDS = tuple(
 
 _WAYS = {"withholds": 5, "delays": 3, "saves up": 3, "lies": 2, "damages": 1, "repeats": 1}
 """What the member can do instead of delivering a frame, with the weights for drawing that."""
+
+PICTURE = 70_000
+"""Bytes of an input above 64 KiB."""
+
+FORGED = bytes(64)
+"""What the member puts in place of a signature."""
 
 
 def kind_of(frame):
@@ -59,6 +68,8 @@ class Habit(NamedTuple):
 class FaultyMember:
     """Makes the running node ``number`` faulty.  :meth:`tamper` must get all of its frames.
 
+    If the node starts again, or begins another epoch, :meth:`possess` must get the new object.
+
     Attributes:
         habits: kind of frame -> what it does with these; it delivers all others.
         clock_error: the seconds by which its batches are dated wrongly.
@@ -68,13 +79,11 @@ class FaultyMember:
     def __init__(self, lab, number, random):
         self.number, self.habits, self.clock_error, self.patience = number, {}, 0.0, 1.0
         self._lab, self._random = lab, random
-        folder = self.node.folder
-        self._signer = WireFormat(folder.cluster, folder.key)
-        self._peers = [peer for peer in range(folder.cluster.config.nodes) if peer != number]
+        self._forges = False
         self._names = [bytes(32)]
         """The latest requests that it has forwarded, about which it can lie."""
         self._frames_to_live, self._death, self._saved_up = None, None, []
-        self._possess()
+        self.possess(self.node)
 
     @property
     def node(self):
@@ -82,8 +91,11 @@ class FaultyMember:
         service = self._lab.services.get(self.number)
         return service and service.node
 
-    def _possess(self):
-        node, timeout = self.node, self.node._timeouts.timeout
+    def possess(self, node):
+        """Take over a new ``node`` object; each start and each epoch has its own."""
+        self._signer = WireFormat(node.folder.cluster, node.folder.key)
+        self._peers = [peer for peer in range(node.config.nodes) if peer != self.number]
+        timeout = node._timeouts.timeout
         node.history.clock.now = lambda: time.time() + self.clock_error
         node._timeouts.timeout = lambda *ballot: self.patience * timeout(*ballot)
         node._journal_check.refuse_outdated = lambda: None  # Its lies are not in its journal.
@@ -99,15 +111,28 @@ class FaultyMember:
                 to_all = usual._replace(peers=self._peers)
                 self.habits[kind] = random.choice([usual, usual, to_all, self._habit()])
         self.clock_error = random.choice([0, 0, 0, 0, 0, 0, -4.9, 4.9, -3600, 86400])
+        self._forges = random.random() < 0.2
         self.patience = random.choice([1, 1, 1, 0.2, 1000, 1000])
         self._lab.models[self.number].error = random.choice([0, 0, 1])
         if self._death is None:
             self._frames_to_live = random.randrange(60) if random.random() < 0.15 else None
         habits = "".join(f"\n{'':12}{kind}: {habit}" for kind, habit in self.habits.items())
         return (
-            f"clock {self.clock_error:+}, patience {self.patience}, "
+            f"clock {self.clock_error:+}, patience {self.patience}, forges {self._forges}, "
             f"frames to live {self._frames_to_live}{habits}"
         )
+
+    async def settle(self):
+        """Give up all faults; perhaps send some last frames, and keep silent from then on."""
+        self._frames_to_live = self._frames_to_live if self._death else None
+        if self._death:
+            await self._death
+        self.habits, self.clock_error, self.patience, self._forges = {}, 0.0, 1.0, False
+        self._lab.models[self.number].error = 0
+        self.send_saved_up()
+        if self._random.random() < 0.5:
+            self.send_unasked()
+            self.habits = dict.fromkeys(KINDS, Habit("withholds", self._peers))
 
     def _habit(self):
         random, peers = self._random, self._peers
@@ -133,9 +158,20 @@ class FaultyMember:
             name = wire.hashed(frame.inputs)
             self._names = [*(other for other in self._names[-5:] if other != name), name]
         habit = self.habits.get(kind_of(frame))
+        forgeries = self._forgeries(frame) if self._forges else []
         if habit is not None and self._concerns(habit, peer):
-            return self._treated(habit, peer, frame)
-        return [data]
+            return forgeries + self._treated(habit, peer, frame)
+        return [*forgeries, data]
+
+    def _forgeries(self, frame):
+        """Return a copy of a frame in which only one signature is wrong, if it has any."""
+        if isinstance(frame, wire.MessageFrame) and frame.signatures:
+            signatures = list(frame.signatures)
+            signatures[self._random.randrange(len(signatures))] = FORGED
+            return [packed(structs.replace(frame, signatures=tuple(signatures)))]
+        if "signature" in frame.__struct_fields__:
+            return [packed(structs.replace(frame, signature=FORGED))]
+        return []
 
     def _concerns(self, habit, peer):
         state = self.node.state
@@ -149,7 +185,7 @@ class FaultyMember:
     def _treated(self, habit, peer, frame):
         data, send = packed(frame), self._lab.network.send
         if habit.way in ("delays", "repeats"):
-            timeout = self._lab.services[peer].node._timeouts.timeout()
+            timeout = self._lab.nodes.get(peer, self.node)._timeouts.timeout()
             seconds = habit.seconds + habit.timeouts * min(timeout, 60)
             asyncio.get_running_loop().call_later(seconds, send, self.number, peer, data)
         match habit.way:
@@ -181,6 +217,8 @@ class FaultyMember:
             case wire.MessageFrame("BallotChange", sample):
                 ballot = random.choice([1, 2, random.randint(3, 99)])
                 return self._signer.frame(BallotChange(self.number, sample, ballot, None))
+            case wire.MessageFrame("Proposal"):
+                return self._without_some_votes(frame)
             case wire.MessageFrame():
                 return structs.replace(frame, parts=(), sample=frame.sample + random.randrange(2))
             case wire.AnswerFrame(sample, answers):
@@ -196,6 +234,13 @@ class FaultyMember:
         if "sample" in frame.__struct_fields__:
             return structs.replace(frame, sample=random.choice([0, 10**9]))
         return frame
+
+    def _without_some_votes(self, frame):
+        """Return a proposal with only N-f votes and no lock; each peer may get another."""
+        proposal = self._signer.message(self.number, frame, ())
+        votes = self._random.sample(proposal.evidence, self.node.config.evidence_size)
+        evidence = tuple(sorted(votes, key=lambda vote: vote.node))
+        return self._signer.frame(replace(proposal, evidence=evidence, lock=None))
 
     def _false_list(self):
         names = tuple(self._names)
@@ -213,6 +258,7 @@ class FaultyMember:
         node, sample = self.node, self.node.state.sample
         frames = [
             unpacked(request_of(inputs(9))[1]),
+            wire.ForwardedFrame("", request_of(np.zeros((1, PICTURE), np.uint8))[1]),
             wire.FetchFrame(tuple(self._names)),
             self._false_list(),
             wire.CatchUpFrame(sample),
@@ -233,8 +279,7 @@ class FaultyMember:
         await self._lab.kill(self.number)
         await asyncio.sleep(self._random.choice([0.01, 1, 10]))
         self._frames_to_live = self._death = None
-        self._lab.start(self.number)
-        self._possess()
+        on_machine(self.number, self._lab.start, self.number)
 
     async def stop(self):
         """Do not start the node again."""

@@ -3,30 +3,35 @@
 import shutil
 
 from cluster_world import free_port
-from msgspec import json
+from msgspec import UNSET, json
 
 from poqi_cluster.config import read_cluster, read_node
 from poqi_cluster.membership.changes import propose_change
 from poqi_cluster.membership.keys import new_node, write_node
 
 
+def approved_change(lab, cluster, members, approving, limits=(UNSET, UNSET)):
+    """Return the change of a ``cluster`` to ``members``, signed by the nodes ``approving``."""
+    change = propose_change(cluster, members, cluster.faults, limits=limits)
+    for number in approving:
+        change = change.approved(cluster, number, read_node(lab.folder / f"node{number}").key)
+    return change
+
+
 class NewMember:
     """New node, together with the change that makes it a member of the cluster ``lab``.
 
     It replaces the node with the same ``number``, or is added if there is none.  The nodes in
-    ``approving`` have signed the change.
+    ``approving`` have signed the change.  The present ``cluster`` is by default theirs.
     """
 
-    def __init__(self, lab, number, approving):
+    def __init__(self, lab, number, approving, cluster=None):
         self.lab, self.number = lab, number
-        cluster = read_cluster(lab.folder / f"node{approving[0]}")
+        cluster = cluster or read_cluster(lab.folder / f"node{approving[0]}")
         self.node = new_node(cluster.name, number, "127.0.0.1", free_port(2), "", "token")
         members = [*cluster.members]
         members[number : number + 1] = [self.node.member]
-        change = propose_change(cluster, members, cluster.faults)
-        for other in approving:
-            change = change.approved(cluster, other, read_node(lab.folder / f"node{other}").key)
-        self.change = json.encode(change)
+        self.change = json.encode(approved_change(lab, cluster, members, approving))
 
     def start(self, other=0):
         """Start the new node with the list of members known to the node ``other``."""

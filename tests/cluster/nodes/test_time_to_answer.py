@@ -10,8 +10,8 @@ from statistics import median
 
 import pytest
 from cluster_world import QuickModel
-from drawn_clusters import timeout
 from faulty_member import KINDS, Habit
+from promises import timeout
 from simulated_cluster import run_simulated
 from timed_requests import (
     HONEST,
