@@ -253,6 +253,11 @@ class ModelQueue:
         is_overdue = self._call is not None and self._call.seconds > self._patience(self._call)
         return "it does not answer" if is_overdue else ""
 
+    @property
+    def has_recovered(self) -> bool:
+        """Whether the model was last seen to work, and has been idle for a while."""
+        return self._model.has_recovered
+
     def is_too_slow(self, others: float) -> bool:
         """Return whether no leader would wait for the model, if ``others`` need so many seconds."""
         seconds = max(self._seconds, self._call.seconds if self._call else 0.0)

@@ -238,6 +238,10 @@ doubles, and is at least ``_TIMES_LOADING`` times as long as the model takes to 
 
 _TIMES_LOADING = 10
 
+_RECOVERED_AFTER = 90.0
+"""Seconds for which the failure of a model that works again is still reported.  It may fail on all
+new inputs, and only the next ones can show that."""
+
 
 @dataclass
 class _LatestLoad:
@@ -246,10 +250,12 @@ class _LatestLoad:
     Attributes:
         digest: the digest that any of them has loaded last.
         labelled: the latest input that any of them has labelled, as a batch of one.
+        worked_at: the time at which the latest call gave a label; None if it has given none.
     """
 
     digest: str = ""
     labelled: Inputs | None = None
+    worked_at: float | None = None
 
 
 class ModelProcess(FunctionProcess[Inputs, ModelAnswer]):
@@ -314,6 +320,7 @@ class ModelProcess(FunctionProcess[Inputs, ModelAnswer]):
             ProcessEndedError: the process crashed, was killed on timeout, or was broken.
             ClusterError: the model failed; the message says why.
         """
+        self._latest.worked_at = None
         try:
             answer = await super().call(argument, seconds)
         except ProcessEndedError:
@@ -326,6 +333,7 @@ class ModelProcess(FunctionProcess[Inputs, ModelAnswer]):
             if self._failed_calls:  # The outage is over, and the next one may have another cause.
                 self._failed_calls, self._pause, self._paused_until = 0, 0.0, 0.0
             self._latest.labelled = argument[first : first + 1].copy()
+            self._latest.worked_at = monotonic()
         elif answer.problem:
             await self._replace_if_broken(answer.problem)
         return answer
@@ -350,8 +358,19 @@ class ModelProcess(FunctionProcess[Inputs, ModelAnswer]):
         """Return whether the model gives a label for an input that it has labelled before."""
         if self._latest.labelled is not None and self.is_running:
             with suppress(ClusterError):
-                return (await super().call(self._latest.labelled)).labels != (ABSTAINS,)
+                if (await super().call(self._latest.labelled)).labels != (ABSTAINS,):
+                    self._latest.worked_at = monotonic()
+                    return True
         return False
+
+    @property
+    def has_recovered(self) -> bool:
+        """Whether the model's latest call gave a label, and no other has come for a while.
+
+        After a failure, that call is the one with an input that the model has labelled before.
+        """
+        worked_at = self._latest.worked_at
+        return worked_at is not None and monotonic() > worked_at + _RECOVERED_AFTER
 
     async def start_again(self, reason: str) -> None:
         """Load the model in a new process, unless that was tried a short time ago."""

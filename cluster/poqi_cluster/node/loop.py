@@ -607,17 +607,19 @@ class ClusterNode:
 
     @property
     def model_problem(self) -> str | None:
-        """The reason why the model had no labels for the latest batch; None if it had some."""
+        """The reason why the model had no labels for the latest batch; None if it works."""
         after, queue = self._after_decision, self._requests.model_queue
         if after.is_always_late:
             return queue.problem or f"it was too late for the latest {after.missed:,} batches"
-        return None if after.has_voted else queue.last_failure or "it did not answer in time"
+        if after.has_voted or queue.has_recovered:
+            return None
+        return queue.last_failure or "it did not answer in time"
 
     @property
     def labels_problem(self) -> str | None:
         """What shows that the cluster's models give no labels any more; None if nothing does."""
         unlabelled, own = self._after_decision.unlabelled, self._requests.model_queue.problem
-        if not unlabelled.are_many:
+        if not unlabelled.are_many or self._requests.model_queue.has_recovered:
             return None
         told = f"too few models gave a label for any of the latest {unlabelled.inputs:,} inputs"
         return f"{told}; this node's model: {own}" if own else told

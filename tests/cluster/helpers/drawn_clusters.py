@@ -185,7 +185,8 @@ class DrawnRun:
         await asyncio.sleep(_CALM)
         self._lab.raise_errors()
         self._promises.check_ends_of_samples()
-        self._promises.check_problems(lasting=["model"])  # Only a request shows that it has ended.
+        # These models repeat no input after a failure, so only a request can show that they work.
+        self._promises.check_problems(lasting=["model", "labels"])
         for _ in range(2):
             await self._ask(self._new_inputs(1, 2), self._random)
         await asyncio.sleep(_CHORES_EVERY + 5)
@@ -282,6 +283,7 @@ class DrawnRun:
             began = time.monotonic()
             done, _ = await asyncio.wait(futures, timeout=patience, return_when="FIRST_COMPLETED")
             self._lab.raise_errors()
+            self._mishaps.raise_errors()
             if done or not self._mishaps.have_disturbed(began):
                 return
 

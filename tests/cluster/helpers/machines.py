@@ -79,7 +79,11 @@ class Machine:
     def start(self):
         """Start the node after a crash."""
         self.ended = asyncio.get_running_loop().create_future()
-        on_machine(self.number, self._lab.start, self.number)
+        try:
+            on_machine(self.number, self._lab.start, self.number)
+        except BaseException:
+            self.ended.set_result(None)
+            raise
 
 
 def _torn(content, safe, random):

@@ -65,6 +65,12 @@ class Mishaps:
         """Return whether a mishap was going on at any time since a ``moment``."""
         return self._ended >= moment or not all(task.done() for task in self._tasks)
 
+    def raise_errors(self):
+        """Raise the error of a node that could not start again, or of a change that failed."""
+        for task in self._tasks:
+            if task.done():
+                task.result()
+
     def draw(self):
         """Let a mishap strike at one of the next moments."""
         random = self._random

@@ -284,9 +284,11 @@ class Promises:
 
     def check_ends_of_samples(self):
         """Check that all honest nodes decide once one has voted, with or without requests."""
+        if self._mishaps.so_far:
+            return
         for sample, began in self._first_votes.items():
             limit = self.bound * self.timeout_since(began)
-            for number in () if self._mishaps.so_far else self._mishaps.machines:
+            for number in self._mishaps.machines:
                 seconds = self._decisions[sample].get(number, time.monotonic()) - began
                 how = f"sample {sample} stays open at node {number} for {seconds:.1f} s"
                 self.expect(seconds <= limit, "duties", how)

@@ -1,6 +1,7 @@
 """A model that has stopped answering is noticed, and started again."""
 
 import asyncio
+import time
 from pathlib import Path
 
 import pytest
@@ -8,6 +9,7 @@ from cluster_world import QuickModel, inputs
 from simulated_cluster import run_simulated
 
 from poqi_cluster.inputs import inputs_of
+from poqi_cluster.models import worker
 from poqi_cluster.models.worker import ModelProcess
 from poqi_core.messages.prediction import ABSTAINS
 
@@ -88,6 +90,53 @@ def test_a_model_whose_server_is_down_is_not_started_for_every_call(run):
         assert await ask("two") == (1,)
 
     assert run(scenario) == 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("failure", "works"), [("wrong", True), ("down", False)])
+def test_a_model_has_recovered_only_if_it_labels_a_known_input(
+    tmp_path, monkeypatch, failure, works
+):
+    monkeypatch.chdir(tmp_path)
+    Path("fragile.py").write_text(MODEL)
+    model = ModelProcess("fragile:length", seconds=240)
+
+    def has_recovered_after(seconds):
+        with monkeypatch.context() as patch:
+            patch.setattr(worker, "monotonic", lambda: now + seconds)
+            return model.has_recovered
+
+    async def scenario():
+        assert await model.classify(inputs_of(["one"])) == (1,)
+        assert has_recovered_after(91)
+        Path(failure).touch()
+        assert "it fails" in await model.classify(inputs_of([failure]))
+
+    now = time.monotonic()
+    monkeypatch.setattr(worker, "monotonic", lambda: now)
+    try:
+        asyncio.run(scenario())
+    finally:
+        model.stop()
+    assert [has_recovered_after(seconds) for seconds in (90, 90.1)] == [False, works]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("failing", "problem"), [([0], "model"), (range(4), "labels")])
+def test_a_failure_is_not_reported_once_the_model_has_recovered(
+    tmp_path, monkeypatch, failing, problem
+):
+    async def scenario(lab):
+        for number in failing:
+            lab.models[number].answer = "it fails"
+        await lab.nodes[0].classify(inputs(*range(10)))
+        await asyncio.sleep(100)
+        assert lab.services[0].detector.problems.keys() == {problem}
+        monkeypatch.setattr(QuickModel, "has_recovered", True)
+        await asyncio.sleep(3)
+        assert not lab.services[0].detector.problems
+
+    run_simulated(tmp_path, scenario)
 
 
 def test_models_that_hang_are_reported_although_clients_give_up_first(tmp_path):
