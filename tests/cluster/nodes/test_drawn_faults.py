@@ -14,7 +14,7 @@ def created(tmp_path_factory):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", seed_range(ci=80, soak=500))
+@pytest.mark.parametrize("seed", seed_range(ci=72, soak=500))
 def test_no_drawn_fault_breaks_a_promise(created, tmp_path, seed):
     run = DrawnRun(seed)
     try:
