@@ -106,6 +106,8 @@ class Containers(Integers):
             rest = shape.item(x.number, fresh())
             return Items([*slots, ItemSlot(lt(shape.known, length), rest, True, x.number)])
         if isinstance(x, Mutable) and x.cls in _CONTAINERS:
+            if x.hidden_as:
+                raise UnsupportedError(f"reads {x.hidden_as}")
             self.seen.add(x)
             keys = (ItemSlot(one.there, self.fixed(one.item)[0]) for one in x.slots)
             return Items(list(x.slots if x.cls is list else keys))

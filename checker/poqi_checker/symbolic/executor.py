@@ -31,16 +31,18 @@ from enum import Enum
 from functools import cache, cached_property, partial
 from operator import attrgetter
 from types import FunctionType, MemberDescriptorType, ModuleType, NoneType, UnionType
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from poqi_checker.budget import check_budget
 from poqi_checker.symbolic import source
 from poqi_checker.symbolic.containers import DICTIONARIES
 from poqi_checker.symbolic.functions import MISSING, Appended, Functions
+from poqi_checker.symbolic.log_calls import FORMATTED_TEXT
 from poqi_checker.symbolic.source import UnsupportedError, is_of_python, is_record
 from poqi_checker.symbolic.terms import Bool, and_, fresh, ite_bool, not_, or_, term, times
 from poqi_checker.symbolic.values import (
     Binding,
+    Case,
     Either,
     Items,
     ItemSlot,
@@ -83,6 +85,21 @@ class _Spread:
     slots: list[ItemSlot]
 
 
+class StatementsEnd(NamedTuple):
+    """Under which conditions some statements are left before their end, and what they leave.
+
+    Attributes:
+        result: what they return, where they do.
+        variables: the values, at any end, of the variables that they were given.
+    """
+
+    returns: Bool
+    breaks: Bool
+    continues: Bool
+    result: Value
+    variables: dict[str, Value]
+
+
 class Induction(Protocol):
     """An invariant of one mutable object, which the rounds of a loop of any length may change."""
 
@@ -101,11 +118,15 @@ class Executor(Functions):
 
     Attributes:
         induction: while it is set, a ``while`` loop has any number of rounds.
+        witnesses: the item of a block -> a function that makes a further item of that block, given
+            the condition under which it is needed.  A ``for`` loop returns from such a block only
+            if it would for that item.  With any entry, no loop loses track of a single item.
     """
 
     def __init__(self, width: int) -> None:
         super().__init__(width)
         self.induction: Induction | None = None
+        self.witnesses: dict[Value, Callable[[Bool], Value]] = {}
         self._depth, self._identities = 0, itertools.count()
         self._lifted: dict[int, tuple[object, Value]] = {}
         self._fields_of = cache(source.fields_of)
@@ -137,7 +158,7 @@ class Executor(Functions):
         if is_record(cls):
             fields = {name: self.lift(getattr(x, name)) for name in self.fields_of(cls)}
             for name in getattr(x, "__dict__", ()):
-                if name not in fields and not isinstance(getattr(cls, name, 0), cached_property):
+                if name not in fields and not _is_as_computed(x, name):
                     raise UnsupportedError(f"uses a {cls.__name__} with the attribute {name}")
             return Struct(cls, fields, next(self._identities))
         assert isinstance(x, Iterable)
@@ -289,6 +310,26 @@ class Executor(Functions):
         returned = [(and_(*(path - self.path)), x) for path, x in frame.returns]
         return self.choose([*returned, (ends, None)])
 
+    def run_statements(
+        self, function: FunctionType, body: Sequence[ast.stmt], variables: Mapping[str, Value]
+    ) -> StatementsEnd:
+        """Run some statements of ``function``; only the given ``variables`` are bound."""
+        code = function.__code__
+        self.reads.definitions.add(function)
+        frame = _Frame(function, {name: Binding() for name in code.co_varnames + code.co_cellvars})
+        frame.jumps = {ast.Break: [], ast.Continue: []}
+        for name, x in variables.items():
+            self.write(frame.cells[name], x)
+        self._run_body(body, frame)
+        returned = [(and_(*path), x) for path, x in frame.returns]
+        return StatementsEnd(
+            returns=or_(*(condition for condition, _ in returned)),
+            breaks=or_(*frame.jumps[ast.Break]),
+            continues=or_(*frame.jumps[ast.Continue]),
+            result=self.choose(returned) if returned else None,
+            variables={name: self.read(frame.cells[name]) for name in variables},
+        )
+
     def _generate(self, body: Sequence[ast.stmt], frame: _Frame) -> Items:
         self._run_body(body, frame)
         _close(frame)
@@ -391,7 +432,7 @@ class Executor(Functions):
                 is_plain = all(is_number(x) or type(x) in (str, NoneType, Vector) for x in leaves)
                 if part.format_spec is not None or not is_plain:
                     raise UnsupportedError("formats something else than plain data")
-        return Opaque("a formatted text", fresh())
+        return Opaque(FORMATTED_TEXT, fresh())
 
     def _UnaryOp(self, node: ast.UnaryOp, frame: _Frame) -> Value:
         if isinstance(node.op, ast.Not):
@@ -711,14 +752,20 @@ class Executor(Functions):
         return or_(ends_after_else, *breaks)
 
     def _For(self, node: ast.For, frame: _Frame) -> Bool:
+        with self.iterating(self._value(node.iter, frame)) as source:
+            slots = self.slots(source)
+            if self.witnesses and any(slot.many is not False for slot in slots):
+                return self._for_in_any_order(node, slots, frame)
+            if self.has_any_length(slots):
+                return self._for_any_length(node, self.as_block(slots), frame)
+            return self._for_singles(node, self.singles(source), frame)
+
+    def _for_singles(self, node: ast.For, items: Sequence[Case], frame: _Frame) -> Bool:
         def begin(there: Bool, item: Value, goes_on: Bool) -> Bool:
             self.under(and_(goes_on, there), lambda: self._assign(node.target, item, frame))
             return there
 
-        with self.iterating(self._value(node.iter, frame)) as source:
-            if self.has_any_length(slots := self.slots(source)):
-                return self._for_any_length(node, self.as_block(slots), frame)
-            return self._loop(node, [partial(begin, *one) for one in self.singles(source)], frame)
+        return self._loop(node, [partial(begin, *case) for case in items], frame)
 
     def _While(self, node: ast.While, frame: _Frame) -> Bool:
         if self.induction is not None:
@@ -737,12 +784,38 @@ class Executor(Functions):
 
     # Loops of any length.  One round, from any values of the variables, stands for all rounds.
 
+    def _for_in_any_order(self, node: ast.For, slots: Sequence[ItemSlot], frame: _Frame) -> Bool:
+        """Run a loop over blocks and single items, slot by slot.
+
+        No variable lasts from one round to the next.  So a round cannot tell where its item stands.
+        """
+        if node.orelse or any(isinstance(part, ast.Break) for part in ast.walk(node)):
+            raise UnsupportedError("leaves a loop over any number of items with break")
+
+        def run(slot: ItemSlot) -> Bool:
+            if slot.many is not False:
+                return self._for_any_length(node, slot, frame)
+            flags = self._forget_variables(node, frame)
+            ends = self._for_singles(node, [(slot.there, slot.item)], frame)
+            _check_flags(flags)
+            self._forget_variables(node, frame)
+            return ends
+
+        goes_on: Bool = True
+        for slot in slots:
+            goes_on = or_(*(and_(*case) for case in self.under(goes_on, partial(run, slot))))
+        return goes_on
+
     def _for_any_length(self, node: ast.For, block: ItemSlot, frame: _Frame) -> Bool:
         """Run the body on any one item.  It may append to lists, set flags, and return constants.
 
         Nothing that is known after the loop depends on that item, as each of the others may have
-        been the one that set a flag or left the loop.
+        been the one that set a flag or left the loop.  A witness is the exception: it is made for
+        this loop alone, so it can be taken to be the item at which the loop returns.
         """
+        make_witness = self.witnesses.get(block.item)
+        if make_witness is not None:
+            block = block._replace(item=make_witness(and_(*self.path, block.there)))
         flags = self._forget_variables(node, frame)
         inner = _Frame(frame.function, frame.cells, frame.outer)
         inner.jumps = {ast.Break: [], ast.Continue: []}
@@ -756,10 +829,12 @@ class Executor(Functions):
                 there = and_(block.there, fresh(is_bool=True))
                 self.extend(container, Items([self.as_block(slots)._replace(there=there)]))
         goes_on: Bool = True
-        for _, x in inner.returns:
+        for path, x in inner.returns:
             if not (x is None or type(x) in (bool, int, str) or isinstance(x, Enum)):
                 raise UnsupportedError("returns an item of a sequence that can have any length")
             returns = and_(goes_on, block.there, fresh(is_bool=True))
+            if make_witness is not None:
+                returns = and_(returns, *(path - self.path))
             self.under(returns, partial(self._return, x, frame))
             goes_on = and_(goes_on, not_(returns))
         breaks: Bool = False
@@ -915,6 +990,12 @@ def _check_flags(flags: Iterable[Binding]) -> None:
     for cell in flags:
         if not (cell.writes and all(is_truth(x) for _, x in cell.writes)):
             raise UnsupportedError("assigns something else than a truth value to a flag in a loop")
+
+
+def _is_as_computed(record: object, name: str) -> bool:
+    """Return whether an attribute is a cached property, and nobody has stored another value."""
+    member = getattr(type(record), name, None)
+    return isinstance(member, cached_property) and vars(record)[name] == member.func(record)
 
 
 def _is_immutable(x: Value) -> bool:

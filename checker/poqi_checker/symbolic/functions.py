@@ -10,6 +10,7 @@ from types import UnionType
 from typing import NamedTuple
 
 from poqi_checker.symbolic.containers import DICTIONARIES, Containers, unknown_in_block
+from poqi_checker.symbolic.log_calls import LogCalls
 from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import (
     Bool,
@@ -50,8 +51,6 @@ from poqi_checker.symbolic.values import (
 MISSING = object()
 """An argument that was not given."""
 _LONGEST_RANGE = 1_000
-_LOG_CALLS = "critical", "debug", "error", "exception", "info", "log", "warning"
-"""The functions of ``logging``, and the methods of a logger, that write a line."""
 
 
 class Appended(NamedTuple):
@@ -76,6 +75,7 @@ class Functions(Containers):
     def __init__(self, width: int) -> None:
         super().__init__(width)
         self._appended: Appended | None = None
+        self._log_calls = LogCalls(self.check_plain)
         self.natives: dict[object, object] = {
             abs: lambda x: ite_int(lt(n := self.integer(x), 0), times(-1, n), n),
             all: lambda x: not_(self._any(x, is_negated=True)),
@@ -102,8 +102,7 @@ class Functions(Containers):
             itertools.chain: lambda *parts: self._chain(tuple_of(parts)),
             itertools.chain.from_iterable: self._chain,
             itertools.pairwise: lambda x: Lazy(lambda: self._pairwise(x)),
-            logging.getLogger: lambda name=None: logging.root,  # All loggers are alike here.
-            **{getattr(logging, name): _no_effect for name in _LOG_CALLS},
+            **self._log_calls.functions(),
         }
 
     def call(self, function: Value, args: Sequence[Value], named: Mapping[str, Value]) -> Value:
@@ -120,8 +119,8 @@ class Functions(Containers):
                 "bit_length": lambda: self.bit_length(x),
             }
         elif type(x) in (logging.Logger, logging.RootLogger):
-            methods = dict.fromkeys(_LOG_CALLS, _no_effect)
-            methods["isEnabledFor"] = lambda level: fresh(is_bool=True)
+            assert isinstance(x, logging.Logger)
+            methods = self._log_calls.methods(x)
         elif isinstance(x, Mutable) and x.cls in DICTIONARIES:
             methods = {
                 "get": lambda key, default=None: self.choose(
@@ -445,7 +444,3 @@ def _among(x: Value, ranked: Sequence[tuple[Bool, Value, Value]]) -> Value:
     whole = term("+", as_integer(x), 0)  # A sum, so that comparisons are not split by its cases.
     chosen = first_of([*((and_(there, eq(whole, item)), item) for there, item in cases), *cases])
     return term("+", as_integer(chosen), 0)
-
-
-def _no_effect(*args: Value, **named: Value) -> None:
-    """Stand in for a call that writes to a log.  Its arguments have been evaluated."""

@@ -123,6 +123,7 @@ class Mutable:
     """A list, a dictionary, whose items are pairs, or an instance of a class with ``__slots__``.
 
     ``born`` is the path on which it was made; None for a global one, which must not be changed.
+    If a list has a ``hidden_as``, code may only add to it; that is its name in a refusal.
     """
 
     cls: type
@@ -130,6 +131,7 @@ class Mutable:
     slots: list[ItemSlot] = field(default_factory=list)
     cells: dict[str, Binding] = field(default_factory=dict)
     serial: int = field(default_factory=lambda: next(serials))
+    hidden_as: str = ""
 
 
 @dataclass(eq=False)
