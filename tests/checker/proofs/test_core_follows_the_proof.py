@@ -13,7 +13,7 @@ from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.poqi_protocol.conformance.check import forbidden_step, wrong_outcome
 from poqi_checker.poqi_protocol.conformance.explanation import proved_of_the_code, step_in_words
-from poqi_checker.poqi_protocol.conformance.kinds import Proved, StepKind, Way
+from poqi_checker.poqi_protocol.conformance.kinds import Proved, StepKind
 from poqi_checker.poqi_protocol.conformance.refutation import check
 from poqi_checker.poqi_protocol.conformance.start import check_start
 from poqi_checker.poqi_protocol.conformance.votes import in_all_votes
@@ -48,8 +48,8 @@ def _no_verdict_outlasts_an_edit():
     notice_edits()
 
 
-def of_steps(config, form, way=Way.DIRECT, agrees=True):
-    return check(StepKind(config, agrees, form, way), WORK)
+def of_steps(config, form, is_retry=False, agrees=True):
+    return check(StepKind(config, agrees, form, is_retry), WORK)
 
 
 def refutation(found) -> str:
@@ -362,7 +362,7 @@ def test_a_mistake_in_the_retry_of_kept_messages_is_refuted(monkeypatch) -> None
     module, kept = sys.modules[step.__module__], replace(BALLOTS, keep_early=True)
     restores = "state = node.state; reason = _handle(node, kept); node.state = state"
     edit(monkeypatch, module, "_retry_kept", "reason = _handle(node, kept)", restores)
-    assert "as it retries" in refutation(of_steps(kept, DecisionProof, Way.RETRIED))
+    assert "as it retries" in refutation(of_steps(kept, DecisionProof, is_retry=True))
 
 
 def test_an_initial_state_must_have_its_declared_types(monkeypatch) -> None:
@@ -398,7 +398,7 @@ def backwards(config: Config, sample: int, ballot: int) -> int:
 def test_another_order_of_leaders_keeps_the_proof(monkeypatch) -> None:
     """With this remainder z3 would not end, if it knew more than its range."""
     monkeypatch.setattr(Config, "leader", backwards)
-    kind = StepKind(replace(BALLOTS, keep_early=True), True, BallotChange, Way.RETRIED)
+    kind = StepKind(replace(BALLOTS, keep_early=True), True, BallotChange, is_retry=True)
     assert isinstance(check(kind, WORK // 30), Proved)
 
 

@@ -135,7 +135,7 @@ def test_an_edit_of_one_rule_repeats_only_the_kinds_that_reach_it(monkeypatch) -
     config, proved, check = Config(2, 0, SYNCHRONOUS), [], refutation.check
     assert forbidden_step(config) is None
     monkeypatch.setattr(
-        refutation, "check", lambda kind, work: proved.append(kind.form) or check(kind, work)
+        refutation, "check", lambda kind, work: proved.append(kind.event_type) or check(kind, work)
     )
     edit(monkeypatch, broadcast, "on_timer", "log.round + 1", "1 + log.round")
     notice_edits()

@@ -98,7 +98,7 @@ class Premises:
         assert self._types.fits(self._executor.lift(event), Event) is True, event
         kinds = direct_kinds(signatures.config, True)
         form = type(event.message if isinstance(event, Received) else event)
-        assert any(form in alternatives(kind.form) for kind in kinds), event
+        assert any(form in alternatives(kind.event_type) for kind in kinds), event
 
 
 @pytest.mark.parametrize(

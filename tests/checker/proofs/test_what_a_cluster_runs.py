@@ -6,7 +6,7 @@ import pytest
 from edited_functions import edit
 
 from poqi_checker.poqi_protocol.conformance.check import wrong_outcome
-from poqi_checker.poqi_protocol.conformance.kinds import Proved, StepKind, Way
+from poqi_checker.poqi_protocol.conformance.kinds import Proved, StepKind
 from poqi_checker.poqi_protocol.conformance.obligations import STEP_MODULE
 from poqi_checker.poqi_protocol.conformance.refutation import check
 from poqi_checker.poqi_protocol.conformance.start import check_start
@@ -18,6 +18,8 @@ from poqi_core.node import early_messages, state
 from poqi_core.protocols import broadcast, hardened, outcome_from_evidence
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 
+DIRECT = False
+RETRIED = True
 BALLOTS = Config(4, 1, HARDENED, keep_early=True)
 ROUNDS = Config(3, 1, SYNCHRONOUS, keep_early=True)
 """The buffer and its retries are the same in both protocols, and this one has small formulas."""
@@ -39,19 +41,19 @@ def of_rounds(form, way):
 UNSAFE = {
     "a rule counts the kept messages": (
         (broadcast, "on_timer", "log.round + 1", "log.round + 1 + (len(node.state.early) > 8)"),
-        (RoundEnded, Way.DIRECT),
+        (RoundEnded, DIRECT),
     ),
     "a rule reads a kept message": (
         (broadcast, "on_timer", "+ 1", "+ 1 + any(k.sender == 2 for k in node.state.early)"),
-        (RoundEnded, Way.DIRECT),
+        (RoundEnded, DIRECT),
     ),
     "a kept message gets another sender": (
         (*KEEP, "(*others, event)", "(*others, Received(0, event.message))"),
-        (Relay, Way.DIRECT),
+        (Relay, DIRECT),
     ),
     "a full buffer resets the node": (
         (*KEEP, "early=", "prediction=None if len(others) > 8 else node.state.prediction, early="),
-        (Relay, Way.DIRECT),
+        (Relay, DIRECT),
     ),
     "the state of the retries is dropped": (
         (
@@ -60,7 +62,7 @@ UNSAFE = {
             "    _retry_kept(node)\n    return node.state,",
             "    state = node.state\n    _retry_kept(node)\n    return state,",
         ),
-        (RoundEnded, Way.DIRECT),
+        (RoundEnded, DIRECT),
     ),
     "outputs are added after the retries": (
         (
@@ -69,11 +71,11 @@ UNSAFE = {
             "_retry_kept(node)",
             "s = node.outputs; _retry_kept(node); s += s[:]",
         ),
-        (RoundEnded, Way.DIRECT),
+        (RoundEnded, DIRECT),
     ),
     "a rule reads the earlier outputs": (
         (broadcast, "_is_signed", "return by_author", "return len(node.outputs) > 5 or by_author"),
-        (Relay, Way.RETRIED),
+        (Relay, RETRIED),
     ),
     "a retry begins with the state before all retries": (
         (
@@ -82,7 +84,7 @@ UNSAFE = {
             "    tried, first = False, node.state\n    while not tried:\n"
             "        if node.state is not first:\n            node.state = first\n",
         ),
-        (Relay, Way.RETRIED),
+        (Relay, RETRIED),
     ),
     "only a second retry goes wrong": (
         (
@@ -92,15 +94,15 @@ UNSAFE = {
             "                node.state = node.state._replace(sample=0)\n"
             "            tried = False\n            rewards, index",
         ),
-        (Relay, Way.RETRIED),
+        (Relay, RETRIED),
     ),
     "a retry forgets the earlier outputs": (
         (*RETRY, "reason = _handle(", "node.outputs = []; reason = _handle("),
-        (Relay, Way.RETRIED),
+        (Relay, RETRIED),
     ),
     "a retry makes up a message": (
         (*RETRY, "in node.state.early:", "in [Received(0, k.message) for k in node.state.early]:"),
-        (Relay, Way.RETRIED),
+        (Relay, RETRIED),
     ),
 }
 
@@ -135,7 +137,7 @@ SAFE = {
 @pytest.mark.parametrize("name", SAFE)
 def test_the_proof_does_not_depend_on_what_is_kept_or_tried_first(name: str, monkeypatch) -> None:
     edit(monkeypatch, *SAFE[name])
-    assert all(isinstance(of_rounds(Relay, way), Proved) for way in Way)
+    assert all(isinstance(of_rounds(Relay, way), Proved) for way in (DIRECT, RETRIED))
 
 
 @pytest.mark.parametrize(

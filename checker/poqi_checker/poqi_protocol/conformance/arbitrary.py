@@ -109,12 +109,12 @@ class Arbitrary:
         """Return any value of a type, but the same one for the same function and arguments."""
         return self._of(hint, "", _Unknowns(function, arguments))
 
-    def event(self, form: object) -> Struct:
+    def event(self, event_type: object) -> Struct:
         """Return any event of a type, or else the arrival of any message of that type."""
-        if form in alternatives(Event):
-            assert isinstance(form, type)
-            return self._record(form, _Unknowns())
-        return self._record(Received, _Unknowns(), message=self.of(form))
+        if event_type in alternatives(Event):
+            assert isinstance(event_type, type)
+            return self._record(event_type, _Unknowns())
+        return self._record(Received, _Unknowns(), message=self.of(event_type))
 
     def _of(self, hint: object, name: str, unknowns: _Unknowns) -> Value:
         value = self._make(hint, name, unknowns)

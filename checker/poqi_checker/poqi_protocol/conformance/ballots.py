@@ -211,7 +211,7 @@ def in_ballots(
     """Yield the obligations of a step that sends ``sent``, and decides the evidence ``settled``."""
     old, new = before.ballots, after.ballots
     for message in each_of(sent):
-        yield from _of_message(signatures, before, message)
+        yield from of_message(signatures, before.node, before.sample, message)
     for evidence in each_of(settled):
         is_good = is_valid(signatures.config, before.sample, signatures.signed, evidence)
         yield "decides invalid evidence", is_good
@@ -242,8 +242,8 @@ def in_ballots(
             yield "keeps no lock of its commit", ballot_of(new.lock) >= one.ballot
 
 
-def _of_message(signatures: Signatures, before: NodeState, message: Message) -> Obligations:
-    me, sample = before.node, before.sample
+def of_message(signatures: Signatures, me: int, sample: int, message: Message) -> Obligations:
+    """Yield what must be true of a message that the node ``me`` sends while it is in ``sample``."""
     if isinstance(message, DecisionProof):
         yield "sends a proof with signatures that it has not seen", signatures.is_proof(message)
     elif isinstance(message, SignedPrediction):

@@ -11,7 +11,7 @@ obligations:
    (:class:`AnyRetry`).
 
 So a step is a sequence of such transitions, whatever the buffer holds, and in whatever order it is
-tried.  It is not shown that the sequence ends.
+tried.  That the sequence ends is a duty (:mod:`.retry_duties`).
 """
 
 from collections.abc import Callable
@@ -86,6 +86,11 @@ class BeforeRetries:
         if any(one is self._later_outputs for _, one in cases_of(x)):
             return self._executor.each(x, of_one)
         return of_one(x)
+
+    @property
+    def is_reached(self) -> Bool:
+        """The condition under which ``step`` retries its kept messages."""
+        return False if self._cut is None else self._cut.reached
 
     def cut(self, state: Value, outputs: Value) -> tuple[Value, Value]:
         """Return the result of ``step`` without what its retries would add."""

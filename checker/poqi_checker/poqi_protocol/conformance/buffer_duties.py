@@ -1,23 +1,14 @@
-"""Prove that ``step`` keeps early messages and retries them, whatever the rules do.
+"""Prove that ``step`` passes on what the rules do, and keeps early messages, in any buffer.
 
-The rules are replaced by a stand-in that can do anything that :mod:`.duty_check` allows: it says
-that an event waits, or ignores it, or gives the node a new state and an output.  The code can read
-only the node's number, sample and buffer; each other field just says how many effects there were.
-
-Two formulas cover ``step``:
-
-- without the retries, for a buffer with any messages, up to one of each type and sender and two
-  proofs.  They stand in a fixed order, which sorting leaves as it is;
-- with the retries, for a buffer of up to two messages and one that arrives.
-
-That the retries also work through a full buffer is only tested, by :mod:`.duty_tests`.
+The formula follows ``step`` with the :mod:`.rule_stand_in`, up to the call of the function that
+retries kept messages.  ``step`` must return what that call leaves; :mod:`.retry_duties` is about
+the call itself.
 """
 
-from collections.abc import Iterator
-from typing import NamedTuple
+from collections.abc import Callable
 
-from poqi_checker.poqi_protocol.conformance import duties
-from poqi_checker.poqi_protocol.conformance.arbitrary import Arbitrary
+from poqi_checker.poqi_protocol.conformance.buffer import BeforeRetries
+from poqi_checker.poqi_protocol.conformance.duties import missed
 from poqi_checker.poqi_protocol.conformance.formulas import (
     Formulas,
     cannot_be_followed,
@@ -25,245 +16,119 @@ from poqi_checker.poqi_protocol.conformance.formulas import (
 )
 from poqi_checker.poqi_protocol.conformance.kinds import BufferKind, Proved
 from poqi_checker.poqi_protocol.conformance.obligations import RETRY, STEP_MODULE
-from poqi_checker.poqi_protocol.conformance.summaries import HANDLE, content_of
+from poqi_checker.poqi_protocol.conformance.rule_stand_in import StandInFormula
+from poqi_checker.poqi_protocol.conformance.summaries import message_summary
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_checker.symbolic.solver import Solver
 from poqi_checker.symbolic.source import UnsupportedError
-from poqi_checker.symbolic.terms import (
-    Bool,
-    Int,
-    add,
-    and_,
-    eq,
-    fresh,
-    implies,
-    ite_int,
-    lt,
-    not_,
-    or_,
-    term,
-)
-from poqi_checker.symbolic.values import (
-    Items,
-    ItemSlot,
-    Mutable,
-    Opaque,
-    Struct,
-    Value,
-    cases_of,
-    merge,
-)
+from poqi_checker.symbolic.terms import Bool, and_, count, eq, implies, not_, or_
+from poqi_checker.symbolic.values import Struct, Value, sources_of
 from poqi_common.garbage import collector_paused
 from poqi_core.config import Config
-from poqi_core.messages.events import BallotCollectionClosed, BallotTimeOut, Received, Sample
-from poqi_core.messages.message_types import (
-    EVIDENCE_MESSAGES,
-    DecisionProof,
-    EvidenceCommit,
-    EvidenceMessage,
-    EvidencePrepare,
-    Proposal,
-    SignedPrediction,
-)
-from poqi_core.node.reasons_to_ignore import Reason
-from poqi_core.node.state import NodeState, initial
+from poqi_core.messages.events import Received
+from poqi_core.messages.message_types import EVIDENCE_MESSAGES
+from poqi_core.node.state import initial
 from poqi_core.step import step
 
-_NEEDED = SignedPrediction, Proposal, EvidencePrepare, EvidenceCommit
-"""The types of messages that the proof of termination needs the buffer for."""
-_RETRIED = 2
-"""How many messages the buffer holds in the formula with retries."""
+Part = tuple[Formulas, dict[str, Bool], Bool]
+"""A formula, its duties by name, and the condition under which the code cannot be followed."""
+
+_GIVES_EVENT = "give the rules its event once, and nothing else"
 
 
-class _Call(NamedTuple):
-    """A call of the rules, which takes place under the condition ``happens``."""
+def _of_step(kind: BufferKind) -> Part:
+    formula = StandInFormula(kind.config)
+    executor = formula.executor
+    event = formula.inputs.event(kind.event_type)
+    retries = BeforeRetries(executor, formula.config, executor.attribute(STEP_MODULE, RETRY))
 
-    happens: Bool
-    event: Value
-    effects_before: Int
-    waits: Bool
+    def until_retries() -> Value:
+        returned = executor.call(step, [formula.config, formula.state, event], {})
+        return retries.cut(*executor.fixed(returned))
 
-
-class _BufferFormula(Formulas):
-    """All steps with the stand-in for the rules, on a message or else on any other event."""
-
-    def __init__(self, config: Config, *, retries: bool, on_message: bool) -> None:
-        super().__init__(config.nodes)
-        executor = self.executor
-        self._inputs, self._retries = Arbitrary(executor), retries
-        self._config = self.any_config(config)
-        self._config.fields["keep_early"] = True
-        self._node, self._effects = fresh(), add(0)
-        self._calls: list[_Call] = []
-        self._outputs: list[tuple[Bool, Opaque]] = []
-        self._are_states_right: Bool = True
-        self._followed = fresh(), fresh(), fresh(), fresh()
-        """The sender, the place in ``_NEEDED``, the sample and the ballot of any message."""
-        self._event = self._inputs.of(Sample | BallotTimeOut | BallotCollectionClosed)
-        if on_message:
-            self._event = self._inputs.event(EvidenceMessage)
-        self._early = Items([ItemSlot(fresh(is_bool=True), one) for one in self._kept(config)])
-        executor.natives[executor.attribute(STEP_MODULE, HANDLE)] = self._handle
-        executor.natives[sorted] = lambda items, **_: executor.call(list, [items], {})
-        if not retries:
-            executor.natives[executor.attribute(STEP_MODULE, RETRY)] = lambda node: None
-
-    def _kept(self, config: Config) -> Iterator[Value]:
-        if self._retries:
-            yield from (self._inputs.event(EvidenceMessage) for _ in range(_RETRIED))
-            return
-        yield from (self._inputs.event(DecisionProof) for _ in range(2))
-        for form in (form for form in EVIDENCE_MESSAGES if form is not DecisionProof):
-            for sender in range(config.nodes):
-                kept = self._inputs.event(form)
-                kept.fields["sender"] = sender
-                yield kept
-
-    def _state(self, early: Value) -> Struct:
-        """Return the node's state after the effects so far."""
-        fields: dict[str, Value] = {
-            name: Opaque(f"the field {name} outside the rules", self._effects)
-            for name in NodeState._fields
-        }
-        fields["rewards"] = Opaque("the rewards", term("?rewards", self._effects))
-        fields |= {"node": self._node, "sample": term("?sample", self._effects), "early": early}
-        return Struct(NodeState, fields, fresh())
-
-    def _is_present(self, state: Value) -> Bool:
-        """Return whether ``state`` is what the rules have left, apart from the buffer."""
-        present = self._state(None).fields
-        names = [name for name in present if name != "early"]
-        executor = self.executor
-        return and_(*(executor.equal(executor.attribute(state, x), present[x]) for x in names))
-
-    def _handle(self, node: Value, event: Value) -> Value:
-        executor, happens = self.executor, and_(*self.executor.path)
-        assert isinstance(node, Mutable)
-        state = executor.attribute(node, "state")
-        is_right = and_(self._is_present(state), executor.attribute(node, "config") is self._config)
-        self._are_states_right = and_(self._are_states_right, implies(happens, is_right))
-        reason = self._inputs.of(Reason | None)
-        waits = or_(*(case for case, one in cases_of(reason) if getattr(one, "waits", False)))
-        self._calls.append(_Call(happens, event, self._effects, waits))
-        has_effect = and_(fresh(is_bool=True), not_(waits))
-        self._effects = add(self._effects, ite_int(and_(happens, has_effect), 1, 0))
-        changed = self._state(executor.attribute(state, "early"))
-        executor.write(node.cells["state"], merge(has_effect, changed, state))
-        output = Opaque("an output of the rules", len(self._outputs))
-        self._outputs.append((and_(happens, has_effect), output))
-        outputs = executor.attribute(node, "outputs")
-        assert isinstance(outputs, Mutable)
-        executor.extend(outputs, Items([ItemSlot(has_effect, output)]))
-        return reason
-
-    def _compared(self, event: Value) -> tuple[Bool, Bool]:
-        """Return whether ``event`` is the followed message, and whether it supersedes that."""
-        sender, place, sample, ballot = self._followed
-        same, later = [], []
-        for is_event, one in cases_of(event):
-            if not (isinstance(one, Struct) and one.cls is Received):
-                continue
-            is_from = and_(is_event, eq(self.executor.integer(one.fields["sender"]), sender))
-            for is_case, message in cases_of(one.fields["message"]):
-                if isinstance(message, Struct) and message.cls in _NEEDED:
-                    is_alike = and_(is_from, is_case, eq(place, _NEEDED.index(message.cls)))
-                    its_sample = self.executor.integer(message.fields["sample"])
-                    its_ballot = self.executor.integer(message.fields.get("ballot", 0))
-                    same.append(and_(is_alike, eq(its_sample, sample), eq(its_ballot, ballot)))
-                    is_next = and_(eq(its_sample, sample), lt(ballot, its_ballot))
-                    later.append(and_(is_alike, or_(lt(sample, its_sample), is_next)))
-        return or_(*same), or_(*later)
-
-    def _holds(self, buffer: Value) -> tuple[Bool, Bool]:
-        """Return :meth:`_compared` for any message in ``buffer``."""
-        each = [(there, *self._compared(one)) for there, one in self.executor.singles(buffer)]
-        return (
-            or_(*(and_(there, is_same) for there, is_same, _ in each)),
-            or_(*(and_(there, is_later) for there, _, is_later in each)),
-        )
-
-    def _is_valid(self) -> Bool:
-        if not isinstance(self._event, Struct):
-            return False
-        parts = self._event.fields["sender"], self._event.fields["message"]
-        content, is_unclear = self.run(content_of, self._config, *parts)
-        return or_(is_unclear, self.executor.truth(self.executor.attribute(content, "is_valid")))
-
-    def missed(self) -> tuple[dict[str, Bool], Bool]:
-        """Return when a step misses each duty, by its words, and when it cannot be followed."""
-        executor = self.executor
-        result, is_stuck = self.run(step, self._config, self._state(self._early), self._event)
-        if result is None or not self._calls:
-            return {"does not give its event to the rules": not_(is_stuck)}, is_stuck
-        after, outputs = executor.fixed(result)
-        named, has_problem = self.obligations(duties.of_buffer, self._kept_message(after))
-        first = self._calls[0]
-        named["does not give its event to the rules"] = and_(
-            first.happens, first.event is self._event
-        )
-        returned = [(there, one) for there, one in executor.singles(outputs)]
-        are_returned = [
-            implies(is_made, or_(*(and_(there, _is(one, output)) for there, one in returned)))
-            for is_made, output in self._outputs
-        ]
-        named["loses a state or an output of its rules"] = and_(
-            self._are_states_right, self._is_present(after), *are_returned
-        )
-        is_stuck = or_(is_stuck, has_problem)
-        return {words: and_(not_(is_stuck), not_(one)) for words, one in named.items()}, is_stuck
-
-    def _kept_message(self, after: Value) -> Struct:
-        """Return the :class:`.KeptMessage` for the followed message."""
-        was_kept, was_superseded = self._holds(self._early)
-        is_kept, _ = self._holds(self.executor.attribute(after, "early"))
-        calls = [(and_(call.happens, self._compared(call.event)[0]), call) for call in self._calls]
-        arrives, first = calls[0]
-        # Without an effect, what was tried before the step is still tried.
-        tries = [and_(was_kept, eq(self._effects, 0))]
-        tries += [and_(on, one.waits, eq(one.effects_before, self._effects)) for on, one in calls]
-        is_ahead = lt(term("?sample", self._effects), self._followed[2])
-        fields: dict[str, Value] = {
-            "arrives_early": and_(arrives, first.waits, self._is_valid()),
-            "was_kept": was_kept,
-            "is_kept": is_kept,
-            "is_handled": or_(*(and_(on, not_(call.waits)) for on, call in calls)),
-            "is_superseded": or_(was_superseded, self._compared(self._event)[1]),
-            "is_tried": or_(is_ahead, *tries),
-            "ends_step": self._retries,
-        }
-        return Struct(duties.KeptMessage, fields, fresh())
+    result, is_stuck = formula.run_native(until_retries)
+    if not isinstance(result, tuple):
+        return formula, {}, is_stuck
+    after, outputs = result
+    # The model has a timer expire only when the caller says so.
+    is_once = eq(count(call.happens for call in formula.calls), 1)
+    named = {_GIVES_EVENT: and_(is_once, all(call.event is event for call in formula.calls))}
+    named |= formula.of_passing_on(after, outputs)
+    of_buffer, has_problem = _of_buffer(formula, event, after, retries.is_reached)
+    named |= of_buffer
+    # So the buffer has only such messages as the formula begins with.
+    if event.cls is not Received or kind.event_type not in EVIDENCE_MESSAGES:
+        named["buffer only messages of its protocol"] = not_(_holds(formula, after, event))
+    return formula, named, or_(is_stuck, has_problem)
 
 
-def _is(value: Value, output: Opaque) -> Bool:
-    """Return whether ``value`` is that output of the rules."""
-    return or_(
-        *(
-            and_(is_case, eq(one.number, output.number))
-            for is_case, one in cases_of(value)
-            if isinstance(one, Opaque) and one.name == output.name
-        )
+def _of_buffer(
+    formula: StandInFormula, event: Struct, after: Value, retries: Bool
+) -> tuple[dict[str, Bool], Bool]:
+    arrival = formula.relation_of(event)
+    waits = or_(*(and_(call.happens, call.waits) for call in formula.calls))
+    arrives_early = and_(arrival.is_same, waits, _is_valid(formula, event))
+    # A witness is a message of the buffer.  If it is the followed one, then that was kept before,
+    # and the duty to keep it holds with the witness as the tracked message.
+    witnessed = formula.relation_among(formula.witnesses)
+    tracked = formula.relation_among(formula.tracked_in(formula.state.fields["early"]))
+    return formula.of_buffer(
+        after,
+        arrives_early=and_(arrives_early, not_(witnessed.is_same)),
+        is_superseded=or_(arrival.is_later, tracked.is_later, witnessed.is_later),
+        # Without an effect, what was tried is still tried, and a new message has just been tried.
+        is_tried=and_(
+            implies(arrival.is_same, or_(waits, tracked.is_same)), eq(formula.effects, 0)
+        ),
+        ends=not_(retries),
     )
 
 
+def _is_valid(formula: StandInFormula, event: Struct) -> Bool:
+    if event.cls is not Received:
+        return False
+    parts = event.fields["sender"], event.fields["message"]
+    summary, is_unclear = formula.run(message_summary, formula.config, *parts)
+    if summary is None:
+        return True
+    return or_(is_unclear, formula.executor.truth(formula.executor.attribute(summary, "is_valid")))
+
+
+def _holds(formula: StandInFormula, state: Value, event: Struct) -> Bool:
+    """Return whether the buffer of ``state`` may hold ``event``."""
+    holds = []
+    for slot in formula.executor.slots(formula.executor.attribute(state, "early")):
+        sources = sources_of(slot.item)
+        holds += [and_(slot.there, applies) for applies, source in sources if source is event]
+    return or_(*holds)
+
+
 @collector_paused()
-def check_buffer(kind: BufferKind, work: int) -> Proved | ForbiddenStep:
-    """Prove the duties of the buffer in one formula, or say which one the code may miss.
+def check_part(config: Config, build: Callable[[], Part], work: int) -> Proved | ForbiddenStep:
+    """Prove the duties of a formula with the stand-in, or say which one the code may miss.
 
     Raises:
         OutOfWorkError: z3 needs more than ``work`` for a question.
     """
-    config = kind.config
     try:
-        formula = _BufferFormula(config, retries=kind.retries, on_message=kind.on_message)
-    except UnsupportedError as error:  # A class of an event is outside the subset.
+        formula, named, is_stuck = build()
+    except UnsupportedError as error:  # Such as a class of an event that is outside the subset.
         return ForbiddenStep(config, initial(config, 0), (), cannot_be_followed(str(error)), False)
-    missed, is_stuck = formula.missed()
-    model = Solver(formula.given, work).model(or_(is_stuck, *missed.values()))
-    if model is None:
-        return Proved(formula.executor.reads.names())
-    words = next((words for words, condition in missed.items() if model[condition]), None)
-    if words is None:
+    solver = Solver(formula.given, work)
+    if (model := solver.model(is_stuck)) is not None:
         reason = problem_in_words(formula.executor.problems, model)
-    else:
-        reason = f"{words}, if the rules answer as z3 supposes"
-    return ForbiddenStep(config, initial(config, 0), (), reason, is_confirmed=False)
+        return ForbiddenStep(config, initial(config, 0), (), reason, is_confirmed=False)
+    for name, holds in named.items():
+        if solver.model(not_(holds)) is not None:
+            reason = f"{missed(name)}, if the rules and the buffer are as z3 supposes"
+            return ForbiddenStep(config, initial(config, 0), (), reason, is_confirmed=False)
+    return Proved(formula.executor.reads.names())
+
+
+def check_buffer(kind: BufferKind, work: int) -> Proved | ForbiddenStep:
+    """Prove the duties of ``step`` on one type of event, or say which one it may miss.
+
+    Raises:
+        OutOfWorkError: z3 needs more than ``work`` for a question.
+    """
+    return check_part(kind.config, lambda: _of_step(kind), work)

@@ -1,21 +1,24 @@
 """Prove that the rules do their duties on each kind of event, or find a move that misses one.
 
-A *move* is one call of the function that gives an event to the rules.  :mod:`.buffer_duties` is
-about the rest of ``step``.
+A *move* is one call of the function that gives an event to the rules.  :mod:`.buffer_duties` and
+:mod:`.retry_duties` are about the rest of ``step``.
 """
 
+from poqi_checker.poqi_protocol.conformance.duties import first_missed
 from poqi_checker.poqi_protocol.conformance.formulas import (
     Formulas,
     cannot_be_followed,
     problem_in_words,
 )
 from poqi_checker.poqi_protocol.conformance.kinds import Proved, StepKind
-from poqi_checker.poqi_protocol.conformance.obligations import first_failure
+from poqi_checker.poqi_protocol.conformance.obligations import STEP_MODULE, first_failure
 from poqi_checker.poqi_protocol.conformance.refutation import Refutation
 from poqi_checker.poqi_protocol.conformance.steps import StepFormula
 from poqi_checker.poqi_protocol.conformance.summaries import (
     ASSUMED,
+    HANDLE,
     assumed_of,
+    call_rules,
     duties_of,
     handled,
     is_covered,
@@ -26,28 +29,54 @@ from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_checker.symbolic.solver import Solver
 from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import Bool, and_, fresh, not_, or_
-from poqi_checker.symbolic.values import Native, Struct, Value, Vector
+from poqi_checker.symbolic.values import Mutable, Native, Opaque, Struct, Value, Vector
 from poqi_common.garbage import collector_paused
 from poqi_core.config import Config
 from poqi_core.messages.events import Event
 from poqi_core.node.state import NodeState, initial
 
 
-class _MoveFormula(StepFormula):
+class MoveFormula(StepFormula):
     """All moves on one kind of event."""
 
     def __init__(self, kind: StepKind) -> None:
         super().__init__(kind)
         self.signed = Native(is_signed)
         self.config.fields["proofs"] = kind.config.proofs
+        self.executor.natives[call_rules] = self._call_rules
+
+    def _call_rules(self, node: Value, event: Value) -> Value:
+        """Let the rules read nothing of the node but its configuration and its state.
+
+        On a retry, the node has the outputs of the step so far, and whatever else was stored in it.
+        """
+        executor = self.executor
+        assert isinstance(node, Mutable)
+        outputs = executor.attribute(node, "outputs")
+        if not (isinstance(outputs, Mutable) and outputs.cls is list and not outputs.slots):
+            raise UnsupportedError(
+                "begins a step with something else than an empty list of outputs"
+            )
+        for name in node.cells.keys() - {"config", "state", "outputs"}:
+            executor.write(node.cells[name], Opaque(f"node.{name} from before the event", fresh()))
+        outputs.hidden_as = "node.outputs"
+        try:
+            reason = executor.call(executor.attribute(STEP_MODULE, HANDLE), [node, event], {})
+        finally:
+            outputs.hidden_as = ""
+        for name, given in ("outputs", outputs), ("config", self.config):
+            if executor.attribute(node, name) is not given:
+                raise UnsupportedError(f"replaces node.{name}")
+        return reason
 
     def premises(self) -> Bool:
+        """Return what is true before a move; a premise that cannot be followed is not assumed."""
         premises = [self.given]
         for part in ASSUMED:
             assumed, is_unclear = self.obligations(part, self.config, self.state)
             premises.append(or_(is_unclear, and_(*assumed.values())))
-        covered, has_problem = self.run(is_covered, self.config, self.state, self.event)
-        premises.append(or_(has_problem, self.executor.truth(covered)))
+        covered, is_unclear = self.run(is_covered, self.config, self.state, self.event)
+        premises.append(or_(is_unclear, self.executor.truth(covered)))
         # The code tests evidence before it uses it, so z3 must know what makes it valid.
         for _, proof in self.executor.singles(self.state.fields["proofs"]):
             fields = self.record(proof).fields
@@ -61,14 +90,21 @@ class _MoveFormula(StepFormula):
         return and_(*premises)
 
     def transition(self) -> tuple[Value, Bool]:
+        """Return the result of :func:`.handled`, and the condition for a problem on the way."""
         return self.run(handled, self.config, self.state, self.event)
 
     def goals(self, taken: Value, is_stuck: Bool) -> list[Bool]:
+        """Return the conditions of :meth:`goals_by_duty`; the last is that of a problem."""
+        goals, is_stuck = self.goals_by_duty(taken, is_stuck)
+        return [*goals.values(), is_stuck]
+
+    def goals_by_duty(self, taken: Value, is_stuck: Bool) -> tuple[dict[str, Bool], Bool]:
+        """Return when a move misses each duty, by its name, and when it cannot be followed."""
         if taken is None:
-            return [is_stuck]
+            return {}, is_stuck
         named, has_problem = self.obligations(duties_of, self.config, *self.executor.fixed(taken))
         is_stuck = or_(is_stuck, has_problem)
-        return [*(and_(not_(is_stuck), not_(holds)) for holds in named.values()), is_stuck]
+        return {name: and_(not_(is_stuck), not_(holds)) for name, holds in named.items()}, is_stuck
 
 
 def missed_duty_in(config: Config, state: NodeState, event: Event) -> str | None:
@@ -82,7 +118,7 @@ def missed_duty_in(config: Config, state: NodeState, event: Event) -> str | None
     except (ValueError, IndexError):  # Such as a negative node in a mask.
         return None
     try:
-        return first_failure(duties_of(config, *handled(config, state, event)))
+        return first_missed(duties_of(config, *handled(config, state, event)))
     except Exception as error:
         return f"raises {type(error).__name__} ({error})"
 
@@ -95,7 +131,7 @@ def check_moves(kind: StepKind, work: int) -> Proved | ForbiddenStep:
         OutOfWorkError: z3 needs more than ``work`` for a question.
     """
     try:
-        formula = _MoveFormula(kind)
+        formula = MoveFormula(kind)
     except UnsupportedError as error:  # A class of the state or event is outside the subset.
         reason = cannot_be_followed(str(error))
         return ForbiddenStep(kind.config, initial(kind.config, 0), (), reason, is_confirmed=False)
@@ -114,11 +150,13 @@ def check_leaders(config: Config, work: int) -> Proved | ForbiddenStep:
     Raises:
         OutOfWorkError: z3 needs more than ``work``.
     """
-    formulas, sample, ballot = Formulas(config.nodes), fresh(), fresh()
+    formulas = Formulas(config.nodes)
+    sample = fresh()
+    ballot = fresh()
     named, is_stuck = formulas.obligations(of_leaders, formulas.any_config(config), sample, ballot)
     model = Solver(formulas.given, work).model(or_(is_stuck, not_(and_(*named.values()))))
     if model is None:
         return Proved(formulas.executor.reads.names())
-    failure = first_failure(of_leaders(config, model[sample], model[ballot]))
+    failure = first_missed(of_leaders(config, model[sample], model[ballot]))
     reason = failure or problem_in_words(formulas.executor.problems, model)
     return ForbiddenStep(config, initial(config, 0), (), reason, failure is not None)

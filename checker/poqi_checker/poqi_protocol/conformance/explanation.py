@@ -4,6 +4,7 @@ from poqi_checker.poqi_protocol.conformance.check import (
     LONGEST_BATCH,
     outcome_config,
     proved_config,
+    retry_config,
     smallest_config,
 )
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
@@ -44,7 +45,7 @@ def proved_of_the_code(config: Config) -> str:
     if outcome is not None and not is_same:
         proved += f"; every outcome at N={outcome.nodes}"
     small, at_small = smallest_config(steps), []
-    if small.nodes < steps.nodes:
+    if retry_config(steps).nodes < steps.nodes:
         at_small.append("the retries from the buffer")
     if outcome is not None:
         at_small.append(f"the outcome of a batch of up to {LONGEST_BATCH} inputs")
@@ -63,7 +64,7 @@ def only_tested_of_the_code(config: Config) -> str:
     outcome, parts = outcome_config(config), []
     if not is_proved_at_its_size(config):
         parts += ["the steps", "the thresholds"]
-    elif smallest_config(config).nodes < config.nodes:
+    elif retry_config(config).nodes < config.nodes:
         parts.append("the retries")
     if outcome is None or outcome.nodes < config.nodes:
         parts.append("the outcome")

@@ -62,6 +62,11 @@ def of_first_state(
     is_there = (state.node, state.view, state.sample) == (given.node, given.view, given.sample)
     yield "has another number, view or sample than it was given", is_there
     yield "has other rewards than it was given", rewards is None or state.rewards == rewards
+    # Rewards break ties, so nodes that are given none must begin with the same.
+    config = signatures.config
+    of_node_0 = initial(config, 0, given.view, given.sample, rewards).rewards
+    yield "has other rewards than node 0", state.rewards == of_node_0
+    yield "lacks the reward of a node", len(state.rewards) == config.nodes
     # The guards take the ballot and the lock as bounds on all that the node has ever signed.
     yield "has another ballot than it was given", state.ballots.ballot == given.ballot
     yield "gives up its lock", state.ballots.lock == given.lock

@@ -1,6 +1,6 @@
 """Turn obligations on the protocol's code into formulas, and the executor's problems into words."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from poqi_checker.symbolic.executor import Executor
 from poqi_checker.symbolic.paths import Problem
@@ -10,14 +10,18 @@ from poqi_checker.symbolic.terms import (
     Bool,
     Int,
     and_,
+    eq,
     forget_terms,
     fresh,
     implies,
+    le,
     lt,
+    natural,
     or_,
     predicate,
+    term,
 )
-from poqi_checker.symbolic.values import Either, Native, Struct, Value, is_number, merge
+from poqi_checker.symbolic.values import Either, Native, Opaque, Struct, Value, is_number, merge
 from poqi_core.config import Config
 
 
@@ -37,11 +41,20 @@ class Formulas:
         self.signed = Native(self._is_signed)
 
     def any_config(self, config: Config) -> Struct:
-        """Return ``config`` with any number of samples, and with or without a buffer."""
+        """Return ``config`` with any samples, as many proofs or fewer, and a buffer or none."""
         fields = dict(self.record(self.executor.lift(config)).fields)
         fields["samples"] = merge(fresh(is_bool=True), self._samples, None)
         fields["keep_early"] = fresh(is_bool=True)
+        if config.proofs:
+            fields["proofs"] = proofs = natural(fresh())
+            self.given = and_(self.given, le(proofs, config.proofs))
         return Struct(Config, fields, fresh())
+
+    def fraction(self, numerator: Value = 0, denominator: Value = 1) -> Opaque:
+        """Stand in for ``Fraction``: some function of two integers, which raises as that does."""
+        terms = self.executor.integer(numerator), self.executor.integer(denominator)
+        self.executor.problem(eq(terms[1], 0), "makes a fraction with the denominator 0")
+        return reward(term("?fraction", *terms))
 
     def _is_signed(self, *left: Value, name: str = "?signed", args: tuple[Int, ...] = ()) -> Value:
         """Return an unknown predicate for each form of statement, of the numbers in it.
@@ -71,6 +84,10 @@ class Formulas:
             return None, True
         return found[0][1], or_(*(one.condition for one in executor.problems[known:]))
 
+    def run_native(self, function: Callable[[], Value]) -> tuple[Value, Bool]:
+        """Return :meth:`run` for a function that drives the executor itself."""
+        return self.run(Native(function))
+
     def obligations(self, function: object, *args: Value) -> tuple[dict[str, Bool], Bool]:
         """Return :meth:`run` for a generator of ``Obligations``, each under its words."""
         executor, named = self.executor, dict[str, Bool]()
@@ -82,13 +99,18 @@ class Formulas:
                     earlier = named.get(str(words), True)
                     named[str(words)] = and_(earlier, implies(is_due, truth))
 
-        return named, self.run(Native(collect))[1]
+        return named, self.run_native(collect)[1]
 
     @staticmethod
     def record(x: Value) -> Struct:
         """Return ``x``, which is known to be a record."""
         assert isinstance(x, Struct)
         return x
+
+
+def reward(number: Int) -> Opaque:
+    """Return the fraction with this number; code can read its numerator and its denominator."""
+    return Opaque("a reward", number, ("numerator", "denominator"))
 
 
 def problem_in_words(problems: Iterable[Problem], model: Assignment) -> str:

@@ -2,7 +2,6 @@
 
 import typing
 from collections.abc import Iterator
-from enum import Enum
 from functools import reduce
 from operator import or_ as union
 from types import UnionType
@@ -28,31 +27,29 @@ from poqi_core.messages.message_types import (
 )
 
 
-class Way(Enum):
-    """How an event reaches the protocol's rules; the value ends the sentence of a refutation."""
-
-    DIRECT = ""
-    RETRIED = " as it retries a kept message"
-
-
 class StepKind(NamedTuple):
     """All steps on one type of event.
 
     Attributes:
         config: N, f and the readings.  With ``keep_early``, a node may have any buffer, or none.
         agrees: that of :class:`.Signatures`.
-        form: the type of the event or, for ``Received``, of its message.
+        event_type: the type of the event or, for ``Received``, of its message.
+        is_retry: True if the message comes from the buffer.
     """
 
     config: Config
     agrees: bool
-    form: object
-    way: Way = Way.DIRECT
+    event_type: object
+    is_retry: bool = False
 
     @property
     def is_slow(self) -> bool:
         """True if a leader can propose after such an event, which makes the hardest formulas."""
-        return self.config.has_ballots and self.form in (SignedPrediction, BallotChange, Sample)
+        return self.config.has_ballots and self.event_type in (
+            SignedPrediction,
+            BallotChange,
+            Sample,
+        )
 
 
 class MoveKind(NamedTuple):
@@ -67,17 +64,32 @@ class MoveKind(NamedTuple):
 
 
 class BufferKind(NamedTuple):
-    """The duties of the buffer: with or without its retries, on a message or on another event."""
+    """The duties of ``step`` around its rules, on one type of event, up to the retries."""
 
     config: Config
-    retries: bool
-    on_message: bool
+    event_type: object
+
+
+class RetryKind(NamedTuple):
+    """The duties of the function that retries kept messages."""
+
+    config: Config
+
+
+class QuoteKind(NamedTuple):
+    """The signatures that are quoted in the messages of one type."""
+
+    config: Config
+    message_type: type
 
 
 class LeaderKind(NamedTuple):
     """The duty of the leaders to take turns."""
 
     config: Config
+
+
+DutyKind: typing.TypeAlias = LeaderKind | QuoteKind | RetryKind | BufferKind | MoveKind
 
 
 class Proved(NamedTuple):
@@ -109,25 +121,42 @@ def direct_kinds(config: Config, agrees: bool) -> Iterator[StepKind]:
 
     ``NextSample`` is left out: it gives up a sample on purpose, and only simulations have it.
     """
-    others = [form for form in alternatives(Event) if form not in (Received, NextSample)]
-    for form in (*_message_forms(config), *others):
-        yield StepKind(config, agrees, form)
+    others = [
+        event_type for event_type in alternatives(Event) if event_type not in (Received, NextSample)
+    ]
+    for event_type in (*_message_types(config), *others):
+        yield StepKind(config, agrees, event_type)
 
 
-def move_kinds(config: Config) -> Iterator[MoveKind]:
-    """Yield a kind for each message, for the input, and for the two timers of a ballot."""
-    for form in (BallotTimeOut, BallotCollectionClosed, *_message_forms(config), Sample):
-        yield MoveKind(StepKind(config, True, form))
+def quote_kinds(config: Config) -> list[QuoteKind]:
+    """Return a kind for each message that an honest node sends."""
+    return [QuoteKind(config, message_type) for message_type in _own_messages(config)]
+
+
+def duty_kinds(config: Config) -> list[DutyKind]:
+    """Return all that the proof of termination needs of the code, the quickest formulas first."""
+    event_types = BallotTimeOut, BallotCollectionClosed, *_message_types(config), Sample
+    return [
+        LeaderKind(config),
+        *quote_kinds(config),
+        RetryKind(config),
+        *(BufferKind(config, event_type) for event_type in event_types),
+        *(MoveKind(StepKind(config, True, event_type)) for event_type in event_types),
+    ]
 
 
 def retried_kinds(config: Config, agrees: bool) -> Iterator[StepKind]:
     """Yield a kind for each message that a buffer can hold."""
-    for form in _message_forms(config):
-        yield StepKind(config, agrees, form, Way.RETRIED)
+    for event_type in _message_types(config):
+        yield StepKind(config, agrees, event_type, is_retry=True)
 
 
-def _message_forms(config: Config) -> tuple[object, ...]:
+def _own_messages(config: Config) -> tuple[type, ...]:
+    return EVIDENCE_MESSAGES if config.has_ballots else (Relay,)
+
+
+def _message_types(config: Config) -> tuple[object, ...]:
     """Return each message of the protocol, and the union of all that it has to ignore."""
-    own = EVIDENCE_MESSAGES if config.has_ballots else (Relay,)
-    foreign = [form for form in alternatives(Message) if form not in own]
+    own = _own_messages(config)
+    foreign = [event_type for event_type in alternatives(Message) if event_type not in own]
     return *own, reduce(union, foreign)

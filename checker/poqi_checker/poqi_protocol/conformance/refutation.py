@@ -12,7 +12,7 @@ from typing import cast
 
 from poqi_checker.poqi_protocol.conformance.examples import Examples, NoExampleError
 from poqi_checker.poqi_protocol.conformance.formulas import cannot_be_followed, problem_in_words
-from poqi_checker.poqi_protocol.conformance.kinds import Proved, StepKind, Way
+from poqi_checker.poqi_protocol.conformance.kinds import Proved, StepKind
 from poqi_checker.poqi_protocol.conformance.obligations import actions_avoided, failure_of
 from poqi_checker.poqi_protocol.conformance.reach_step import as_run, usual
 from poqi_checker.poqi_protocol.conformance.steps import StepFormula
@@ -52,7 +52,7 @@ def check(kind: StepKind, work: int) -> Proved | ForbiddenStep:
         return as_run(Refutation(formula, solver, confirm).best(goals, model), kind.agrees)
     actions = []
     # Each action is also taken in a kind whose questions are easy.
-    if kind.way is Way.DIRECT and not kind.is_slow:
+    if not kind.is_retry and not kind.is_slow:
         avoided = formula.obligations(actions_avoided, formula.signatures, taken)[0]
         actions = [action for action, never in avoided.items() if solver.model(not_(never))]
     return Proved(formula.executor.reads.names(), frozenset(actions))
@@ -61,7 +61,7 @@ def check(kind: StepKind, work: int) -> Proved | ForbiddenStep:
 def _missed_obligation(
     kind: StepKind, config: Config, state: NodeState, event: Event
 ) -> str | None:
-    return failure_of(config, state, event, kind.agrees, is_retried=kind.way is Way.RETRIED)
+    return failure_of(config, state, event, kind.agrees, is_retried=kind.is_retry)
 
 
 class Refutation:
@@ -142,4 +142,5 @@ class Refutation:
         failure = self._confirm(config, state, event)
         if failure is None:
             return ForbiddenStep(config, state, (event,), doubt, is_confirmed=False)
-        return ForbiddenStep(config, state, (event,), failure + kind.way.value)
+        when = " as it retries a kept message" if kind.is_retry else ""
+        return ForbiddenStep(config, state, (event,), failure + when)

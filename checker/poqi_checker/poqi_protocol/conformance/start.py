@@ -15,6 +15,7 @@ from poqi_checker.poqi_protocol.conformance.formulas import (
     Formulas,
     cannot_be_followed,
     problem_in_words,
+    reward,
 )
 from poqi_checker.poqi_protocol.conformance.invariant import Signatures
 from poqi_checker.poqi_protocol.conformance.kinds import Proved
@@ -23,7 +24,7 @@ from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_checker.symbolic.solver import Solver
 from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import and_, fresh, not_, or_
-from poqi_checker.symbolic.values import Opaque, merge, tuple_of
+from poqi_checker.symbolic.values import merge, tuple_of
 from poqi_core.config import Config
 from poqi_core.node.state import NodeState, initial
 
@@ -44,9 +45,9 @@ def _check(config: Config, agrees: bool, work: int) -> Proved | ForbiddenStep:
     formulas = Formulas(config.nodes)
     executor = formulas.executor
     inputs = Arbitrary(executor)
-    executor.natives[Fraction] = lambda *_: Opaque("a reward", fresh())
+    executor.natives[Fraction] = formulas.fraction
     any_config, given = formulas.any_config(config), inputs.of(StartValues)
-    any_rewards = tuple_of(Opaque("a reward", fresh()) for _ in range(config.nodes))
+    any_rewards = tuple_of(reward(fresh()) for _ in range(config.nodes))
     rewards = merge(fresh(is_bool=True), any_rewards, None)
     signatures = executor.call(Signatures, [any_config, formulas.signed, agrees], {})
 
@@ -60,7 +61,8 @@ def _check(config: Config, agrees: bool, work: int) -> Proved | ForbiddenStep:
         return Proved(executor.reads.names())
 
     examples = Examples(executor, inputs)
-    model = examples.small_model(solver, goal, [], lambda _: True) or model
+    is_initial = executor.equal(executor.attribute(given, "ballot"), 0)
+    model = examples.small_model(solver, goal, [is_initial], lambda _: True) or model
     real = cast("StartValues", examples.real(given, model))
     doubt = _doubt(config, problem_in_words(executor.problems, model))
     return _tried(Signatures(config, lambda _: True, agrees), real, inputs, formulas) or doubt
@@ -71,9 +73,12 @@ def _tried(
 ) -> ForbiddenStep | None:
     """Let the real code make the first state."""
     config = signatures.config
-    rewards = tuple(Fraction(2 + node) for node in range(config.nodes))
-    state = first_state(config, given, rewards)
-    failure = first_failure(of_first_state(signatures, given, rewards, state))
+    for rewards in tuple(Fraction(2 + node) for node in range(config.nodes)), None:
+        state = first_state(config, given, rewards)
+        if (
+            failure := first_failure(of_first_state(signatures, given, rewards, state))
+        ) is not None:
+            break
     if failure is None and inputs.fits(formulas.executor.lift(state), NodeState) is not True:
         failure = "has a field that can change, or is not of its declared type,"
     if failure is None or not is_possible(signatures, given):

@@ -18,7 +18,7 @@ from poqi_checker.poqi_protocol.conformance.invariant import (
     is_valid_in_full,
     is_verified,
 )
-from poqi_checker.poqi_protocol.conformance.kinds import StepKind, Way
+from poqi_checker.poqi_protocol.conformance.kinds import StepKind
 from poqi_checker.poqi_protocol.conformance.obligations import (
     RETRY,
     STEP_MODULE,
@@ -26,11 +26,10 @@ from poqi_checker.poqi_protocol.conformance.obligations import (
     obligations,
 )
 from poqi_checker.symbolic.source import UnsupportedError
-from poqi_checker.symbolic.terms import Bool, and_, fresh, le, natural, not_, or_, predicate
+from poqi_checker.symbolic.terms import Bool, and_, fresh, natural, not_, or_, predicate
 from poqi_checker.symbolic.values import (
     Items,
     ItemSlot,
-    Native,
     Opaque,
     Value,
     Vector,
@@ -61,10 +60,7 @@ class StepFormula(Formulas):
         self.config = self.any_config(kind.config)
         if not kind.config.keep_early:
             self.config.fields["keep_early"] = False
-        if kind.config.proofs:
-            self.config.fields["proofs"] = proofs = fresh()
-            self.given = and_(self.given, le(0, proofs), le(proofs, kind.config.proofs))
-        self.event = self.inputs.event(kind.form)
+        self.event = self.inputs.event(kind.event_type)
         self._evidence_in_event = self.inputs.evidence
         self.state = self.inputs.state(kind.config)
         self.signatures = executor.call(Signatures, [self.config, self.signed, kind.agrees], {})
@@ -93,7 +89,7 @@ class StepFormula(Formulas):
 
     def transition(self) -> tuple[Value, Bool]:
         """Return the :class:`.Transition`, if any, and the condition for a problem on the way."""
-        return self.run(Native(self._retried if self.kind.way is Way.RETRIED else self._direct))
+        return self.run_native(self._retried if self.kind.is_retry else self._direct)
 
     def _direct(self) -> Value:
         executor, retries = self.executor, None

@@ -10,10 +10,12 @@ from itertools import pairwise
 from poqi_checker.poqi_protocol.conformance import duties
 from poqi_checker.poqi_protocol.conformance.duties import (
     NONE,
-    Content,
-    Held,
+    Duties,
+    Duty,
     LeaderTurn,
+    MessageSummary,
     Peer,
+    PeerKnowledge,
     ProofAge,
     Rotation,
     RuleMove,
@@ -36,6 +38,7 @@ from poqi_checker.poqi_protocol.conformance.obligations import STEP_MODULE, Tran
 from poqi_core.config import Config
 from poqi_core.messages.events import BallotCollectionClosed, BallotTimeOut, Event, Received, Sample
 from poqi_core.messages.message_types import (
+    EVIDENCE_MESSAGES,
     BallotChange,
     DecisionProof,
     Evidence,
@@ -48,6 +51,7 @@ from poqi_core.messages.message_types import (
 )
 from poqi_core.messages.prediction import LabelOrBatch
 from poqi_core.node.node_in_step import Node
+from poqi_core.node.reasons_to_ignore import Reason
 from poqi_core.node.state import NodeState, awaited_sample
 from poqi_core.protocols.running_timers import collection_timer, time_out
 
@@ -57,11 +61,11 @@ HANDLE = "_handle"
 SAMPLES, BALLOTS = 1 << 63, 1 << 31
 """Termination is promised for the samples and ballots below these numbers."""
 
-_NOTHING = Content(duties.NO_MESSAGE, NONE, NONE, NONE, (), False)
+_NOTHING = MessageSummary(duties.NO_MESSAGE, NONE, NONE, NONE, (), False)
 
 
 def is_signed(statement: object) -> bool:
-    """Take every signature to exist.  That honest nodes quote only true ones is part of safety."""
+    """Take every signature to exist.  By :mod:`.quotes`, all that honest nodes quote do."""
     return True
 
 
@@ -85,12 +89,12 @@ def _is_lock(config: Config, lock: PreparedCertificate | None, sample: int, ball
     return is_true and _fits(config, sample, lock.evidence[0].label)
 
 
-def content_of(config: Config, sender: int, message: Message) -> Content:
+def message_summary(config: Config, sender: int, message: Message) -> MessageSummary:
     """Return the summary of a message, without regard to the inputs of any node."""
     if isinstance(message, SignedPrediction):
         is_good = message.node == sender and is_answer(config, message.label)
         is_good = is_good and 0 <= message.sample < SAMPLES
-        return Content(duties.PREDICTION, message.sample, 0, NONE, (), is_good)
+        return MessageSummary(duties.PREDICTION, message.sample, 0, NONE, (), is_good)
     if isinstance(message, BallotChange):
         is_good = message.node == sender and _is_lock(
             config, message.lock, message.sample, message.ballot
@@ -122,24 +126,24 @@ def _about_ballot(
     lock: int,
     evidence: Evidence,
     is_good: bool,
-) -> Content:
+) -> MessageSummary:
     exists = 0 <= message.sample < SAMPLES and 0 <= message.ballot < BALLOTS
-    return Content(kind, message.sample, message.ballot, lock, evidence, is_good and exists)
+    return MessageSummary(kind, message.sample, message.ballot, lock, evidence, is_good and exists)
 
 
-def _content_at(config: Config, state: NodeState, sender: int, message: Message) -> Content:
+def _summary_at(config: Config, state: NodeState, sender: int, message: Message) -> MessageSummary:
     """Return the summary of a message that a node in ``state`` gets or sends."""
-    content = content_of(config, sender, message)
+    summary = message_summary(config, sender, message)
     if isinstance(message, SignedPrediction):
         own = state.prediction
         is_same = own is not None and inputs_of(message.label) == inputs_of(answer_of(own))
-        return content._replace(is_valid=content.is_valid and is_same)
-    return content
+        return summary._replace(is_valid=summary.is_valid and is_same)
+    return summary
 
 
-def _known(state: NodeState, node: int) -> Held:
+def _known(state: NodeState, node: int) -> PeerKnowledge:
     log = state.ballots
-    known = Held(node, NONE, NONE, False, False, False, NONE, NONE)
+    known = PeerKnowledge(node, NONE, NONE, False, False, False, NONE, NONE)
     for change in log.changes:
         if change.node == node:
             known = known._replace(ballot=change.ballot, lock=ballot_of(change.lock))
@@ -154,9 +158,10 @@ def _known(state: NodeState, node: int) -> Held:
     return known._replace(prediction=any(signed.node == node for signed in log.collected))
 
 
-def status_of(config: Config, state: NodeState) -> StateSummary:
+def state_summary(config: Config, state: NodeState) -> StateSummary:
     """Return the summary of a state."""
-    log, votes = state.ballots, state.ballots.candidate
+    log = state.ballots
+    votes = log.candidate
     known = tuple([_known(state, node) for node in range(config.nodes)])
     return StateSummary(
         node=state.node,
@@ -175,46 +180,53 @@ def status_of(config: Config, state: NodeState) -> StateSummary:
     )
 
 
-def _of_state(config: Config, state: NodeState) -> Obligations:
+def _of_details(config: Config, state: NodeState) -> Duties:
     """Yield what the summary of a state leaves out, but the code needs for its duties."""
-    log, sample = state.ballots, state.sample
-    timers = collection_timer(config, state), time_out(config, state)
-    are_right = isinstance(timers[0], BallotCollectionClosed) and isinstance(
-        timers[1], BallotTimeOut
-    )
-    yield "does not run a ballot's collection and timeout", are_right
+    log = state.ballots
+    sample = state.sample
+    runs_collection = isinstance(collection_timer(config, state), BallotCollectionClosed)
+    runs_time_out = isinstance(time_out(config, state), BallotTimeOut)
+    yield Duty("run a ballot's collection and timeout", runs_collection and runs_time_out)
+    # The summary has NONE for a peer without an answer.
     for answered in state.answered:
-        yield "notes an answer about no sample", answered.sample >= 0
+        yield Duty("note answers only about samples that exist", answered.sample >= 0)
+    # A caller gives a node the input that it asks for.
     if state.prediction is None:
-        yield "does not ask for its input", awaited_sample(state) == sample
+        yield Duty("ask for its input", awaited_sample(state) == sample)
     else:
-        yield "asks for a second input", awaited_sample(state) is None
+        yield Duty("ask for no second input", awaited_sample(state) is None)
         fits = _fits(config, sample, answer_of(state.prediction))
-        yield "holds a prediction beyond the last sample", fits
+        yield Duty("hold no prediction beyond the last sample", fits)
     for change in log.changes:
-        yield "keeps a ballot change that is over", log.ballot <= change.ballot < BALLOTS
+        yield Duty("drop the ballot changes that are over", log.ballot <= change.ballot < BALLOTS)
+    # What a node holds, it may send, and that must be valid.
     locks = [log.lock, *[change.lock for change in log.changes]]
     held = [lock.evidence for lock in locks if lock is not None]
     if log.candidate is not None:
         held.append(log.candidate.evidence)
     for evidence in held:
         fits = not evidence or _fits(config, sample, evidence[0].label)
-        yield "holds evidence beyond the last sample", fits
+        yield Duty("hold no evidence beyond the last sample", fits)
     samples = [*[proof.sample for proof in state.proofs], sample]
-    yield "keeps proofs out of order", all(one < other for one, other in pairwise(samples))
+    yield Duty("keep its proofs in order", all(older < newer for older, newer in pairwise(samples)))
     for proof in state.proofs:
-        yield "keeps a proof that is invalid", content_of(config, state.node, proof).is_valid
+        yield Duty("keep only valid proofs", message_summary(config, state.node, proof).is_valid)
 
 
 def _of_safety(config: Config, state: NodeState) -> Obligations:
     yield from invariant(Signatures(config, is_signed, True), state)
 
 
-def _of_summary(config: Config, state: NodeState) -> Obligations:
-    yield from duties.of_status(status_of(config, state))
+def _keeps_invariant(config: Config, state: NodeState) -> Duty:
+    holds = all(holds for _, holds in _of_safety(config, state))
+    return Duty("keep the invariant of the proof of agreement", holds)
 
 
-ASSUMED = _of_safety, _of_state, _of_summary
+def _of_summary(config: Config, state: NodeState) -> Duties:
+    yield from duties.of_state(state_summary(config, state))
+
+
+ASSUMED = _of_safety, _of_details, _of_summary
 """What is assumed of the state before a move.  Each part can be evaluated if the earlier hold."""
 
 
@@ -238,25 +250,31 @@ def is_covered(config: Config, state: NodeState, event: Event) -> bool:
     return is_within and (not isinstance(event, Sample) or _is_input(config, state, event))
 
 
-def handled(config: Config, state: NodeState, event: Event) -> tuple[Transition, bool]:
-    """Give ``event`` to the real rules; return what they do, and whether they say that it waits."""
+def call_rules(node: Node, event: Event) -> object:
+    """Give ``event`` to the real rules.  For z3, they can read only the node's config and state."""
+    return getattr(STEP_MODULE, HANDLE)(node, event)
+
+
+def handled(config: Config, state: NodeState, event: Event) -> tuple[Transition, object]:
+    """Return what the real rules do on ``event``, and what they answer."""
     node = Node(config, state)
-    reason = getattr(STEP_MODULE, HANDLE)(node, event)
-    taken = Transition(state, event, node.state, tuple(node.outputs))
-    return taken, reason is not None and reason.waits
+    reason = call_rules(node, event)
+    return Transition(state, event, node.state, tuple(node.outputs)), reason
 
 
 def _move_of(config: Config, taken: Transition, waits: bool) -> RuleMove:
     before, event, after, _ = taken
-    sender, got = NONE, _NOTHING
+    sender = NONE
+    got = _NOTHING
     if isinstance(event, Received):
         if 0 <= event.sender < config.nodes and event.sender != before.node:
-            sender, got = event.sender, _content_at(config, before, event.sender, event.message)
+            sender = event.sender
+            got = _summary_at(config, before, sender, event.message)
     timers = collection_timer(config, before), time_out(config, before)
     has_input = before.prediction is not None
     return RuleMove(
-        old=status_of(config, before),
-        new=status_of(config, after),
+        old=state_summary(config, before),
+        new=state_summary(config, after),
         sender=sender,
         got=got,
         is_input=_is_input(config, before, event),
@@ -271,17 +289,18 @@ def _move_of(config: Config, taken: Transition, waits: bool) -> RuleMove:
 
 
 def _peer_of(move: RuleMove, taken: Transition, node: int) -> Peer:
-    sent = [one.message for one in taken.sends if node in one.recipients]
+    sent = [send.message for send in taken.sends if node in send.recipients]
     return Peer(
         old=move.old.known[node],
         new=move.new.known[node],
-        gets_prediction=any(isinstance(one, SignedPrediction) for one in sent),
-        gets_proposal=any(isinstance(one, Proposal) for one in sent),
-        gets_prepare=any(isinstance(one, EvidencePrepare) for one in sent),
-        gets_commit=any(isinstance(one, EvidenceCommit) for one in sent),
-        gets_change=any(isinstance(one, BallotChange) for one in sent),
+        gets_prediction=any(isinstance(message, SignedPrediction) for message in sent),
+        gets_proposal=any(isinstance(message, Proposal) for message in sent),
+        gets_prepare=any(isinstance(message, EvidencePrepare) for message in sent),
+        gets_commit=any(isinstance(message, EvidenceCommit) for message in sent),
+        gets_change=any(isinstance(message, BallotChange) for message in sent),
         gets_proof=any(
-            isinstance(one, DecisionProof) and one.sample == move.got.sample for one in sent
+            isinstance(message, DecisionProof) and message.sample == move.got.sample
+            for message in sent
         ),
     )
 
@@ -292,9 +311,10 @@ def _age(proofs: Sequence[DecisionProof], sample: int) -> int:
     return len([proof for proof in proofs if proof.sample > sample])
 
 
-def duties_of(config: Config, taken: Transition, waits: bool) -> Obligations:
+def duties_of(config: Config, taken: Transition, reason: object) -> Duties:
     """Yield the duties of a move, and what the proof of the next move and of the buffer assumes."""
-    before, _, after, outputs = taken
+    before, _, after, _ = taken
+    waits = isinstance(reason, Reason) and reason.waits
     move = _move_of(config, taken, waits)
     yield from duties.of_move(move)
     peers = [_peer_of(move, taken, node) for node in range(config.nodes) if node != before.node]
@@ -302,20 +322,30 @@ def duties_of(config: Config, taken: Transition, waits: bool) -> Obligations:
         yield from duties.towards(move, peer)
     for message in each_of(taken.sent):
         holder = before if move.decides else after
-        yield from duties.of_message(move, _content_at(config, holder, before.node, message))
+        yield from duties.of_message(move, _summary_at(config, holder, before.node, message))
     for sample in (before.sample, *[proof.sample for proof in before.proofs]):
         ages = _age(before.proofs, sample), _age(after.proofs, sample)
         yield from duties.of_proof(move, ProofAge(sample, *ages, config.proofs))
-    yield from duties.of_status(move.new)
-    yield from _of_state(config, after)
-    if config.proofs > MOST_PROOFS:  # The proof of agreement shows this only for fewer proofs.
-        yield from _of_safety(config, after)
-    yield "changes its state without an output", after is before or len(outputs) > 0
-    yield "acts on an event that it says is too early", not (waits and outputs)
-    yield "changes the buffer in its rules", move.decides or after.early == before.early
+    yield from duties.of_state(move.new)
+    yield from _of_details(config, after)
+    if config.proofs > MOST_PROOFS:  # The proof of agreement may show this only for fewer proofs.
+        yield _keeps_invariant(config, after)
+    yield Duty("answer with a reason or with None", reason is None or isinstance(reason, Reason))
+    yield from _of_stand_in(taken, waits)
 
 
-def of_leaders(config: Config, sample: int, ballot: int) -> Obligations:
+def _of_stand_in(taken: Transition, waits: bool) -> Duties:
+    """Yield the limits of the rules, within which :mod:`.rule_stand_in` can do anything."""
+    before, event, after, outputs = taken
+    yield Duty("change its state only with an output", after is before or len(outputs) > 0)
+    yield Duty("leave alone an event that waits", not (waits and outputs))
+    is_buffer_same = after.early == before.early
+    yield Duty("leave the buffer to step until it decides", bool(taken.settled) or is_buffer_same)
+    if isinstance(event, Received) and not isinstance(event.message, EVIDENCE_MESSAGES):
+        yield Duty("let no message of another protocol wait", is_buffer_same and not waits)
+
+
+def of_leaders(config: Config, sample: int, ballot: int) -> Duties:
     """Yield the duty of the leaders of the f+1 ballots from ``ballot`` on."""
     if 0 <= sample < SAMPLES and 0 <= ballot < BALLOTS:
         leaders = [config.leader(sample, ballot + more) for more in range(config.faults + 1)]
@@ -323,8 +353,10 @@ def of_leaders(config: Config, sample: int, ballot: int) -> Obligations:
         yield from duties.of_turns(Rotation(turns, config.faults))
 
 
-def of_first_state(config: Config, state: NodeState) -> Obligations:
+def of_first_state(config: Config, state: NodeState) -> Duties:
     """Yield what the model assumes of an initial state."""
-    yield from assumed_of(config, state)
+    yield _keeps_invariant(config, state)
+    yield from _of_details(config, state)
+    yield from _of_summary(config, state)
     is_blank = state.ballots.ballot == 0 and not (state.ballots.changes or state.answered)
-    yield "does not begin in ballot 0, with nothing heard", is_blank and not state.early
+    yield Duty("begin in ballot 0, with nothing heard", is_blank and not state.early)

@@ -6,14 +6,14 @@ from itertools import pairwise
 from random import Random
 
 from poqi_checker.budget import check_budget
-from poqi_checker.poqi_protocol.conformance.formulas import Formulas, problem_in_words
+from poqi_checker.poqi_protocol.conformance.formulas import Formulas, problem_in_words, reward
 from poqi_checker.poqi_protocol.conformance.kinds import Proved
 from poqi_checker.poqi_protocol.conformance.obligations import first_failure
 from poqi_checker.poqi_protocol.conformance.outcome import outcome_obligations
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_checker.symbolic.solver import Solver
-from poqi_checker.symbolic.terms import Int, and_, eq, fresh, le, lt, not_, or_
-from poqi_checker.symbolic.values import Opaque, Struct, Value, tuple_of
+from poqi_checker.symbolic.terms import Int, and_, eq, fresh, le, lt, natural, not_, or_
+from poqi_checker.symbolic.values import Struct, Value, tuple_of
 from poqi_common.garbage import collector_paused
 from poqi_core.config import Config
 from poqi_core.messages.message_types import SignedPrediction
@@ -87,13 +87,10 @@ def in_all_votes(config: Config, size: int, batch: int, work: int) -> Proved | F
     formulas = Formulas(config.nodes)
     executor = formulas.executor
     any_config = formulas.any_config(config)
-
-    def any_fraction(*_: object) -> Opaque:
-        return Opaque("a reward", fresh(), ("numerator", "denominator"))
-
-    executor.natives[Fraction] = any_fraction
+    any_config.fields["proofs"] = natural(fresh())  # One outcome serves nodes that keep any number.
+    executor.natives[Fraction] = formulas.fraction
     view, sample, digest = fresh(), fresh(), fresh()
-    rewards = [any_fraction() for _ in range(config.nodes)]
+    rewards = [reward(fresh()) for _ in range(config.nodes)]
     numerators = [executor.integer(executor.attribute(one, "numerator")) for one in rewards]
     denominators = [executor.integer(executor.attribute(one, "denominator")) for one in rewards]
     nodes: list[Int] = [fresh() if size < config.nodes else node for node in range(size)]

@@ -99,8 +99,8 @@ def _terms(function: Function) -> dict[str, Bool]:
     formulas, lists = Formulas(1), dict[int, tuple[str, type]]()
     executor = formulas.executor
 
-    def threshold(name: str, status: Struct, test: Value) -> Bool:
-        path, item = lists[id(status.fields["known"])]
+    def threshold(name: str, summary: Struct, test: Value) -> Bool:
+        path, item = lists[id(summary.fields["known"])]
         body = executor.truth(executor.call(test, [_unknown(item, "each", lists)], {}))
         return term(f"{name} {path}", body, is_bool=True)
 
@@ -116,7 +116,7 @@ def _terms(function: Function) -> dict[str, Bool]:
 
 def all_duties() -> list[str]:
     """Return the words of every duty."""
-    functions = duties.of_status, duties.of_move, duties.towards, duties.of_message
+    functions = duties.of_state, duties.of_move, duties.towards, duties.of_message
     more = duties.of_proof, duties.of_buffer, duties.of_turns
     return [words for function in (*functions, *more) for words in _terms(function)]
 

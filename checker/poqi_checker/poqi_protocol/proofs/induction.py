@@ -127,12 +127,12 @@ class TimedInvariant:
             yield QuantifiedLemma(name, premises, conclusions)
 
     def _known(self, formulas: DutyFormulas, *nodes: z3.ExprRef) -> Iterator[z3.BoolRef]:
-        """Yield what is true of each state, with the status of ``nodes``."""
+        """Yield what is true of each state, with the summary of ``nodes``."""
         yield z3.And(LENGTHS, honest(_N), honest(_M), honest(_AUTHOR), in_focus(_N))
         yield from self.during(_STATE)
         for node in nodes:
-            status = formulas.stated(duties.of_status, node=_STATE.status(node))
-            yield z3.And(in_focus(node), z3.Implies(honest(node), status))
+            summary = formulas.stated(duties.of_state, node=_STATE.summary(node))
+            yield z3.And(in_focus(node), z3.Implies(honest(node), summary))
         for lemma in self.given:
             yield lemma.for_all_pairs(_STATE)
             yield from lemma.of_sent(_STATE, _AUTHOR, _MESSAGE)
@@ -188,8 +188,8 @@ class TimedInvariant:
         for lemma in self.given:
             premises += lemma.of_pairs(move.after, move.node, _M)
         goal = self._goal(move.after)
-        if not self.given:  # Every query assumes the status of nodes, so it must last.
-            goal.append(formulas.stated(duties.of_status, node=move.summary["new"]))
+        if not self.given:  # Every query assumes the summary of nodes, so it must last.
+            goal.append(formulas.stated(duties.of_state, node=move.summary["new"]))
         return premises, goal
 
     def _sends(self, formulas: DutyFormulas) -> _Part:

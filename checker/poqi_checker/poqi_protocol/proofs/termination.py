@@ -1,4 +1,4 @@
-"""Lemmas: nodes that do their duties decide, once the network is timely.
+"""Lemmas: nodes that do their duties decide, once the network is timely (from GST on).
 
 Each lemma is an induction over the runs of :mod:`.timed_model`, for every N > 3f.  Let s be the
 lowest sample of an honest node, and B the highest ballot of an honest node in it.  T is the longest
@@ -100,9 +100,11 @@ def _nothing_has_happened(s: State) -> Clauses:
 
 def _always_of_pairs(s: State, n: z3.ExprRef, m: z3.ExprRef) -> Clauses:
     yield s.ballot(n) >= 0
+    # What n holds of an honest m, m has sent.  So it is not ahead of where m is.
     held = s.known_ballot(n, m)
     yield Implies(And(n != m, held != NONE), _at_most((s.sample(n), held), _place(s, m)))
     yield Implies(n != m, _at_most(_answered(s, n, m), _place(s, m)))
+    # A node that has decided the sample keeps its proof, until later proofs push that out.
     yield s.decided_since(n) >= 0
     has_proof = And(s.age(n) >= 0, s.age(n) <= s.decided_since(n))
     yield Implies(And(s.sample(n) > SAMPLE, s.decided_since(n) < PROOFS), has_proof)
@@ -124,6 +126,7 @@ def _nobody_runs_ahead(s: State) -> Clauses:
 
 def _always_of_sent(s: State, m: z3.ExprRef, sent: Message) -> Clauses:
     yield sent["is_valid"]
+    # No node sends a message about a ballot that it has not reached.
     yield Implies(sent["kind"] != PROOF, _at_most((sent["sample"], sent["ballot"]), _place(s, m)))
 
 
@@ -170,6 +173,7 @@ def _has_prepared(s: State, n: z3.ExprRef) -> z3.BoolRef:
 
 def _changes_arrive(s: State, n: z3.ExprRef, m: z3.ExprRef) -> Clauses:
     yield s.now() >= 0
+    # A node remembers a ballot change that has arrived, and none takes longer than D.
     yield Implies(s.arrived_change(m, n), And(n != m, _knows(s, n, m)))
     yield arrives_by(s, "change", m, n, s.now())
 
@@ -203,6 +207,7 @@ def _some_are_ahead(s: State) -> Clauses:
 
 def _follow_of_pairs(s: State, n: z3.ExprRef, m: z3.ExprRef) -> Clauses:
     yield from _changes_arrive(s, n, m)
+    # By 2T + D, n has the ballot changes of f+1 nodes that are ahead, and so has followed them.
     yield Implies(_is_ahead(m), _announces(s, m, n))
     yield Implies(s.now() > _FOLLOWED_BY, s.ballot(n) >= BALLOT)
 
@@ -232,8 +237,11 @@ def _advance_of_pairs(s: State, n: z3.ExprRef, m: z3.ExprRef) -> Clauses:
     yield from _changes_arrive(s, n, m)
     yield _announces(s, m, n)
     is_there = s.ballot(n) == BALLOT
+    # By 2T + D, n has the ballot change of every honest node.  These are a quorum, so its timer
+    # runs.
     yield Implies(And(is_there, s.now() > _FOLLOWED_BY), s.begun(n))
     yield Implies(And(is_there, s.begun(n)), s.started(n) <= _FOLLOWED_BY)
+    # That timer expires within T, and n leaves the ballot.
     yield Implies(is_there, s.now() <= _ADVANCED_BY)
 
 
@@ -247,7 +255,8 @@ ADVANCE = TimedInvariant(
 )
 
 
-# Nodes meet in each ballot that is new after time 0
+# Nodes meet in each ballot that is new after time 0.  Its *opening* is when an honest node first
+# runs its timer.
 
 
 def _nobody_has_entered(s: State) -> Clauses:
@@ -270,12 +279,16 @@ def _is_sent_by(s: State, kind: str, m: z3.ExprRef, n: z3.ExprRef, time: z3.Expr
 
 def _meet_of_pairs(s: State, n: z3.ExprRef, m: z3.ExprRef) -> Clauses:
     yield from _changes_arrive(s, n, m)
+    # A node announces the ballot as it enters, which is at most D after the opening.
     yield Implies(s.sent_change(m, n), s.ballot(m) >= BALLOT)
     yield Implies(And(s.ballot(m) >= BALLOT, n != m), _is_sent_by(s, "change", m, n, DELAY))
+    # No timer of the ballot starts before the opening, so nobody leaves for a whole timeout.
     is_running = And(s.ballot(n) == BALLOT, s.begun(n))
     yield Implies(is_running, And(s.opened(), s.started(n) >= s.opened_at()))
     is_over = And(s.opened(), s.now() >= s.opened_at() + SHORTEST_TIMEOUT)
     yield Implies(s.ballot(n) > BALLOT, is_over)
+    # The quorum that opens the ballot has f+1 honest nodes.  They have announced it, so within D
+    # all others follow.
     yield Implies(_after_opening(s, DELAY), s.ballot(n) >= BALLOT)
     yield Implies(s.opened(), And(s.opened_at() >= 0, s.opened_at() <= s.now()))
     has_announced = And(s.ballot(m) >= BALLOT, Or(n == m, s.at_change(m, n) <= s.opened_at()))
@@ -353,6 +366,7 @@ def _decide_of_pairs(s: State, n: z3.ExprRef, m: z3.ExprRef) -> Clauses:
         yield Implies(s[f"arrived_{kind}"](m, n), And(n != m, is_sent))
         yield arrives_by(s, kind, m, n, s.now())
         yield Implies(And(s.rests(n), s[f"kept_{kind}"](m, n)), s[f"tried_{kind}"](m, n))
+    # A message that has arrived is counted, or is in the buffer only until it can be.
     is_collected = And(is_there, Or(s.prepared(n), s.known_prediction(n, m)))
     yield Implies(n == LEADER, _is_used_or_kept(s, "prediction", m, n, is_collected, is_there))
     is_counted = And(_has_prepared(s, n), Or(s.committed(n), s.known_prepare(n, m)))
@@ -365,17 +379,21 @@ def _decide_of_pairs(s: State, n: z3.ExprRef, m: z3.ExprRef) -> Clauses:
 
 
 def _decide_of_node(s: State, n: z3.ExprRef) -> Clauses:
+    # The honest nodes' ballot changes justify the proposal, as it has the latest of their locks.
     has_all_changes = each_honest(lambda m: Or(m == n, s.known_ballot(n, m) == BALLOT))
     yield _is_used_or_kept(s, "proposal", LEADER, n, _has_prepared(s, n), has_all_changes)
 
 
 def _decide_of_all(s: State) -> Clauses:
+    # The leader has all honest ballot changes 2D after the opening, and then collects.
     collects = And(s.ballot(LEADER) == BALLOT, Not(s.prepared(LEADER)))
     yield Implies(collects, s.known_prediction(LEADER, LEADER))
     is_running = And(s.started(LEADER) <= s.opened_at() + 2 * DELAY, Not(s.closed(LEADER)))
     yield Implies(And(collects, s.begun(LEADER)), is_running)
     yield Implies(_after_opening(s, 2 * DELAY), _has_begun(s, LEADER))
+    # At the end of its collection it has N-f predictions, and proposes.
     yield Implies(_after_opening(s, _SENT_BY["proposal"]), _has_prepared(s, LEADER))
+    # All commits have arrived by then, before any timeout.  So a node has decided, and time ends.
     yield Not(_after_opening(s, _SENT_BY["commit"] + DELAY))
 
 
@@ -384,6 +402,7 @@ def _decide_of_sent(s: State, m: z3.ExprRef, sent: Message) -> Clauses:
         is_here = And(sent["sample"] == SAMPLE, sent["ballot"] == BALLOT)
         return And(is_here, Or([sent["kind"] == kind for kind in kinds]))
 
+    # All messages of honest nodes in the ballot fit together, so no node refuses one.
     yield Implies(is_of(CHANGE), sent["lock"] == s.report(m))
     is_proposed = And(_has_prepared(s, LEADER), sent["evidence"] == s.evidence(LEADER))
     yield Implies(is_of(PROPOSAL, PREPARE, COMMIT), is_proposed)
@@ -423,10 +442,13 @@ def _late_at_the_start(s: State) -> Clauses:
 
 def _late_of_all(s: State) -> Clauses:
     yield s.now() >= 0
+    # The late node sends a ballot change within 2T.  It takes D, and so does the answer.
     yield _announces(s, _LATE, _HELPER)
     yield arrives_by(s, "change", _LATE, _HELPER, s.now())
     yield arrives_by(s, "proof", _HELPER, _LATE, s.now())
+    # With the proof, the late node would have decided.
     yield Not(s.arrived_proof(_HELPER, _LATE))
+    # The helper has noted no later question, so it answers this one at once.
     can_answer = _at_most(_answered(s, _HELPER, _LATE), (SAMPLE, BALLOT))
     is_not_asked = And(can_answer, Not(s.arrived_change(_LATE, _HELPER)))
     is_in_time = s.at_proof(_HELPER, _LATE) <= _FOLLOWED_BY

@@ -3,7 +3,7 @@
 The model has any number of nodes.  Its state is the :class:`.StateSummary` of each honest node, the
 time, the timers, and the messages on their way.  Two things can happen:
 
-- a *move*: an honest node handles an event, and its status changes in any way that the duties
+- a *move*: an honest node handles an event, and its summary changes in any way that the duties
   allow.  Nothing else is assumed of the node.  A liar's message can be anything;
 - a *tick*: time passes, but not beyond the latest arrival of a message or the end of a timer.
 
@@ -57,7 +57,7 @@ LEADER = leader(SAMPLE, BALLOT)
 
 in_focus = z3.Function("in_focus", Node, z3.BoolSort())
 _INT, _BOOL, _REAL = z3.IntSort(), z3.BoolSort(), z3.RealSort()
-_OF_STATUS = {
+_OF_SUMMARY = {
     **dict.fromkeys(("sample", "ballot", "evidence", "lock"), _INT),
     **dict.fromkeys(("has_input", "begun", "prepared", "committed"), _BOOL),
 }
@@ -81,7 +81,7 @@ BUFFERED = "prediction", "proposal", "prepare", "commit"
 class State:
     """A state of the model: functions of no, one or two nodes, as attributes.
 
-    ``state.ballot(n)`` and the like are the fields of n's status, and ``state.known_ballot(n, m)``
+    ``state.ballot(n)`` and the like are the fields of n's summary, and ``state.known_ballot(n, m)``
     and the like are what n holds of m.  ``age(n)`` is that of n's proof of the followed sample, and
     ``decided_since(n)`` counts n's decisions after that sample.
 
@@ -111,25 +111,25 @@ class State:
         """Return this state with other values for some functions."""
         return State({**self._functions, **functions})
 
-    def status(self, node: z3.ExprRef) -> Summary:
+    def summary(self, node: z3.ExprRef) -> Summary:
         """Return the :class:`.StateSummary` of ``node``."""
 
         def known(peer: z3.ExprRef) -> Summary:
             return self.known(node, peer)
 
-        fields = {name: self[name](node) for name in _OF_STATUS}
+        fields = {name: self[name](node) for name in _OF_SUMMARY}
         leads = leader(fields["sample"], fields["ballot"])
         return {**fields, "node": node, "leader": leads, "own": known(node), "known": known}
 
     def known(self, node: z3.ExprRef, peer: z3.ExprRef) -> Summary:
-        """Return what ``node`` holds of ``peer``, a :class:`.Held`."""
+        """Return what ``node`` holds of ``peer``, a :class:`.PeerKnowledge`."""
         return {"node": peer, **{name: self[f"known_{name}"](node, peer) for name in _OF_KNOWN}}
 
 
 def any_state() -> State:
     """Return a state about which nothing is known."""
     sorts: dict[str, tuple[z3.SortRef, ...]] = {}
-    sorts |= {name: (Node, sort) for name, sort in _OF_STATUS.items()}
+    sorts |= {name: (Node, sort) for name, sort in _OF_SUMMARY.items()}
     sorts |= {f"known_{name}": (Node, Node, sort) for name, sort in _OF_KNOWN.items()}
     sorts |= dict.fromkeys(("age", "decided_since", "report"), (Node, _INT))
     sorts |= {"started": (Node, _REAL), "closed": (Node, _BOOL), "rests": (Node, _BOOL)}
@@ -143,7 +143,7 @@ def any_state() -> State:
 
 
 def any_message(name: str) -> dict[str, z3.ExprRef]:
-    """Return any :class:`.Content`."""
+    """Return any :class:`.MessageSummary`."""
     fields = {one: z3.Int(f"{name}_{one}") for one in ("kind", "sample", "ballot", "lock")}
     return {**fields, "evidence": z3.Int(f"{name}_evidence"), "is_valid": z3.Bool(f"{name}_valid")}
 
@@ -174,13 +174,13 @@ class AnyMove:
         self.flags = {name: z3.Bool(name) for name in (*names, "has_proof")}
         self._has_effect, self._is_retry = z3.Bools("has_effect is_retry")
         self._gets = {kind: z3.Function(f"gets_{kind}", Node, _BOOL) for kind in KINDS}
-        self._moved = before.changed(self._new_status())
+        self._moved = before.changed(self._new_summary())
         self.after = self._moved.changed({**self._new_history(), **self._new_messages()})
         sample, ballot = before.sample(self.node), before.ballot(self.node)
         self.summary = {
             **self.flags,
-            "old": before.status(self.node),
-            "new": self._moved.status(self.node),
+            "old": before.summary(self.node),
+            "new": self._moved.summary(self.node),
             "sender": self.sender,
             "got": self.got,
             "leads_next": leader(sample, ballot + 1) == self.node,
@@ -189,8 +189,8 @@ class AnyMove:
     def _at_actor(self, name: str, value: z3.ExprRef) -> Function:
         return lambda node: z3.If(node == self.node, value, self.before[name](node))
 
-    def _new_status(self) -> dict[str, Function]:
-        """Let the node's status be anything, unless the event has no effect."""
+    def _new_summary(self) -> dict[str, Function]:
+        """Let the node's summary be anything, unless the event has no effect."""
 
         def of_pair(name: str, sort: z3.SortRef) -> Function:
             new, old = z3.Function(f"new_{name}", Node, sort), self.before[name]
@@ -200,7 +200,7 @@ class AnyMove:
             new, old = z3.Const(f"new_{name}", sort), self.before[name]
             return lambda node: z3.If(self._changes(node), new, old(node))
 
-        functions = {name: of_node(name, sort) for name, sort in _OF_STATUS.items()}
+        functions = {name: of_node(name, sort) for name, sort in _OF_SUMMARY.items()}
         for name, sort in _OF_KNOWN.items():
             functions[f"known_{name}"] = of_pair(f"known_{name}", sort)
         return {**functions, "age": of_node("age", _INT)}
@@ -302,7 +302,7 @@ class AnyMove:
     def does_duties(self, formulas: DutyFormulas) -> Iterator[z3.BoolRef]:
         """Yield the duties, but for those about sent messages.  This is all that code must do."""
         before, after, node, move = self.before, self.after, self.node, self.summary
-        yield formulas.shown(duties.of_status, node=move["new"])
+        yield formulas.shown(duties.of_state, node=move["new"])
         yield formulas.shown(duties.of_move, move=move)
         proof = {
             "sample": SAMPLE,

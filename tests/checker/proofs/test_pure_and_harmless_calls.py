@@ -1,0 +1,213 @@
+"""What a proof takes to be harmless or pure is checked to be so, and so is what nodes quote."""
+
+import logging
+import math
+import os
+import random
+from dataclasses import replace
+from functools import cache
+
+import pytest
+from edited_functions import edit, run_source
+
+from poqi_checker.poqi_protocol.conformance.check import forbidden_step, missed_duty, wrong_outcome
+from poqi_checker.poqi_protocol.conformance.concrete_checks import impure_function
+from poqi_checker.poqi_protocol.conformance.start import check_start
+from poqi_checker.poqi_protocol.conformance.votes import in_all_votes
+from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.symbolic.executor import Executor
+from poqi_checker.symbolic.purity import impurity_of
+from poqi_checker.symbolic.source import UnsupportedError
+from poqi_checker.symbolic.terms import forget_terms, fresh
+from poqi_core import Config
+from poqi_core.messages import quoted_signatures
+from poqi_core.node import state
+from poqi_core.protocols import outcome_from_evidence, plurality, rules
+from poqi_core.readings import HARDENED, SYNCHRONOUS
+
+BALLOTS = Config(4, 1, HARDENED)
+VIEWS = Config(4, 1, replace(HARDENED, outcome="vote"))
+WORK = 10**9
+
+
+@pytest.fixture(autouse=True)
+def _no_verdict_outlasts_an_edit():
+    yield
+    notice_edits()
+
+
+class Talker:
+    def __repr__(self):
+        raise SystemExit
+
+
+def function_of(body, before=""):
+    names = {"__name__": "program", "LOG": logging.getLogger("program"), "talker": Talker()}
+    names |= {"logging": logging, "math": math, "os": os, "random": random, "cache": cache}
+    inner = body.replace("\n", "\n    ")
+    run_source(f"{before}\ndef f(x):\n    {inner}\n", names)
+    return names["f"]
+
+
+LOG_CALLS = [
+    "LOG.warning('%d', x)",
+    "LOG.warning('%d and %d', x)",
+    "LOG.debug(f'{x}', exc_info=False, stack_info=False, stacklevel=2)",
+    "LOG.info(msg='a', extra={'ballot': x})",
+    "LOG.log(logging.INFO, 'a', [x, (None, 1.5)])",
+    "logging.getLogger('a').isEnabledFor(10)",
+    "LOG.warning('a', ballot=x)",
+    "logging.error('a', ballot=x)",
+    "LOG.debug()",
+    "LOG.debug('a', msg='b')",
+    "LOG.log('INFO', 'a')",
+    "LOG.log(20)",
+    "LOG.isEnabledFor('DEBUG')",
+    "LOG.info('a', extra={'name': x})",
+    "LOG.info('a', extra={'message': x})",
+    "LOG.info('a', extra=x)",
+    "LOG.info('a', stacklevel=None)",
+    "LOG.info('%s', (x, [talker]))",
+    "logging.getLogger(x)",
+]
+
+
+@pytest.mark.parametrize("call", LOG_CALLS)
+def test_a_log_call_is_refused_exactly_if_python_raises(call, caplog, monkeypatch):
+    function = function_of(call)
+    # As outside of tests, a line that cannot be formatted is no error.
+    monkeypatch.setattr(caplog.handler.__class__, "handleError", lambda *_: None)
+    caplog.set_level(logging.DEBUG)
+    try:
+        function(1)
+        raises = False
+    except (TypeError, KeyError, SystemExit):
+        raises = True
+    forget_terms()
+    executor = Executor(4)
+    executor.under(True, lambda: executor.call(function, [fresh()], {}))
+    assert bool(executor.problems) == raises
+
+
+def test_a_logger_with_a_replaced_method_is_refused(monkeypatch):
+    monkeypatch.setitem(vars(logging.getLogger("program")), "info", print)
+    assert "replaced" in impurity_of([function_of("LOG.info('a')")]).what
+
+
+PURE = {
+    "a sorted set": ("return sorted({x, 1}), len(set(x)), x in {'a', 'b'}", ""),
+    "a set in a variable": ("s = set(x)\ns.add(1)\nreturn any(k for k in s)", ""),
+    "a table": ("return T[x], T.get(x), [k for k in T]", "T = {1: (2, 'a')}"),
+    "a pure module": ("return math.floor(x)", ""),
+    "a log call": ("LOG.info('%d', x)\nlogging.getLogger('a').info('b')\nlogging.info('c')", ""),
+    "a guarded log call": ("if x and LOG.isEnabledFor(10):\n    LOG.debug('%d', len(x))", ""),
+    "an object": ("return K(x).x", "class K:\n    def __init__(self, x): self.x = x"),
+}
+IMPURE = {
+    "a hash": ("return hash('a') % 2", ""),
+    "a hash by its method": ("return 'a'.__hash__()", ""),
+    "a hash under another name": ("return g(x)", "h = hash\ndef g(x): return h(x)"),
+    "a hash beside a variable of its name": ("return [hash for hash in x], hash(x)", ""),
+    "an address": ("return id(x)", ""),
+    "the log level": ("return LOG.isEnabledFor(10)", ""),
+    "the level as a field": ("return logging.getLogger().level", ""),
+    "a guarded result": ("if LOG.isEnabledFor(10):\n    return 1", ""),
+    "a guarded change": ("if LOG.isEnabledFor(10):\n    LOG.debug('%d', x.pop())", ""),
+    "a wrong keyword": ("LOG.info('a', ballot=x)", ""),
+    "the environment": ("return os.environ.get('A')", ""),
+    "chance": ("return random.random()", ""),
+    "chance by name": ("return choice(x)", "from random import choice"),
+    "an import": ("import time", ""),
+    "the order of a set": ("return [k for k in {'a', 'b'}]", ""),
+    "a key over a set": ("s = set(x)\nreturn max(s, key=len)", ""),
+    "common keys": ("return list(x.keys() & x)", ""),
+    "a set that is passed on": ("return list(map(set, x))", ""),
+    "a global list": ("S.append(x)", "S = []"),
+    "a global table": ("T[x] = 1", "T = {}"),
+    "a list in a table": ("T[0].append(x)", "T = {0: []}"),
+    "a global number": ("global N\nN += 1", "N = 0"),
+    "a default": ("return g()", "def g(seen=[]): return seen"),
+    "an attribute of a function": ("f.calls = 1", ""),
+    "a list in a class": ("K().seen.append(x)", "class K:\n    seen = []"),
+    "a special method": ("return K()[x]", "class K:\n    def __getitem__(self, x): return id(x)"),
+    "a property": ("return K().a", "class K:\n    @property\n    def a(self): return id(self)"),
+    "a cache": ("return g(x)", "@cache\ndef g(x): return [x]"),
+    "a computed attribute": ("return getattr(x, x)", ""),
+}
+
+
+@pytest.mark.parametrize("name", PURE | IMPURE)
+def test_a_function_is_pure_only_if_it_reads_nothing_but_arguments_and_constants(name):
+    assert (impurity_of([function_of(*(PURE | IMPURE)[name])]) is None) == (name in PURE)
+
+
+def test_the_shipped_functions_are_pure():
+    assert impure_function(BALLOTS) is None
+
+
+def test_a_tie_must_not_depend_on_the_log_level(monkeypatch):
+    monkeypatch.setattr(plurality, "logging", logging, raising=False)
+    edit(
+        monkeypatch, plurality, "plurality", "-one)", "one * logging.getLogger().isEnabledFor(10))"
+    )
+    notice_edits()
+    assert "where it depends on the log level" in wrong_outcome(BALLOTS).reason
+
+
+def test_an_outcome_that_the_executor_does_not_read_must_be_pure_too(monkeypatch):
+    edit(monkeypatch, rules, "most_honest", "-node)", "hash(str(node)))")
+    notice_edits()
+    assert "line 6, where it uses hash" in forbidden_step(VIEWS).reason
+
+
+def leader_by_hash(config, sample, ballot):
+    return (ballot + hash("leader")) % config.nodes
+
+
+def test_all_nodes_must_have_the_same_leader(monkeypatch):
+    monkeypatch.setattr(Config, "leader", leader_by_hash)
+    assert "uses hash" in impure_function(BALLOTS).reason
+
+
+def test_a_reward_must_not_divide_by_zero(monkeypatch):
+    function = "compute_outcome"
+    edit(monkeypatch, outcome_from_evidence, function, "(part, PARTS)", "(part, 1 * (view != 999))")
+    assert "ZeroDivisionError" in in_all_votes(BALLOTS, 3, 0, WORK).reason
+
+
+def test_an_outcome_is_proved_however_many_proofs_a_node_keeps(monkeypatch):
+    function = "_decide_by_plurality"
+    edit(monkeypatch, outcome_from_evidence, function, "view += 1", "view += 1 + config.proofs")
+    assert in_all_votes(BALLOTS, 3, 0, WORK).reason
+
+
+def test_all_nodes_must_begin_with_the_same_rewards(monkeypatch):
+    edit(monkeypatch, state, "initial", "Fraction(EARNED)", "Fraction(EARNED + node)")
+    assert "other rewards than node 0" in check_start(BALLOTS, True, WORK).reason
+
+
+def test_a_stored_threshold_must_be_the_computed_one():
+    config = Config(4, 1, HARDENED)
+    vars(config)["nodes_to_follow"] = 1
+    with pytest.raises(UnsupportedError, match="nodes_to_follow"):
+        Executor(4).lift(config)
+
+
+@pytest.mark.parametrize(
+    ("function", "old", "new", "words"),
+    [
+        ("_of_lock", "yield EvidencePrepare", "yield EvidenceCommit", "not exist"),
+        ("statements", "isinstance(message, Statement)", "False", "does not sign what it sends"),
+    ],
+)
+def test_termination_needs_messages_that_peers_can_verify(function, old, new, words, monkeypatch):
+    edit(monkeypatch, quoted_signatures, function, old, new)
+    notice_edits()
+    assert words in missed_duty(Config(2, 0, HARDENED)).reason
+
+
+@pytest.mark.slow
+def test_a_broadcast_needs_relays_that_peers_can_verify(monkeypatch):
+    edit(monkeypatch, quoted_signatures, "quoted", "nodes_of(signers)", "nodes_of(signers | 1)")
+    notice_edits()
+    assert "need not exist" in forbidden_step(Config(2, 0, SYNCHRONOUS)).reason
