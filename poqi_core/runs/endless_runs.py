@@ -3,39 +3,47 @@
 Only such a run violates a property about the end of runs, such as termination.  A run that has
 merely reached a bound on views or ballots does not.
 
-A *moment* is all that decides how a partially synchronous run can go on: the nodes' states, the
-messages on their way, and the timers.  A loop leads from a moment to the same one, in which all
-ballots from some ballot on may be higher by the same number.  If no ballot is higher, the loop
-repeats forever.  Otherwise that is true only if the rules treat high ballots like low ones, so a
-replay tries the next repetitions, and some far ones.
+The *global state* is all that decides how a partially synchronous run can go on: the nodes' states,
+the messages on their way, and the timers.  A loop leads from a global state to the same one, in
+which all ballots from some ballot on may be higher by the same number.  If no ballot is higher, the
+loop repeats forever.  Otherwise that is true only if the rules treat high ballots like low ones.
+That is tested, on each of the first :data:`TESTED_REPETITIONS` and on a far one.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import fields, is_dataclass
+from functools import lru_cache
 from typing import NamedTuple, TypeVar, cast
 
+from poqi_core.config import Config
+from poqi_core.messages.events import Event
 from poqi_core.node.state import NodeState, finished
+from poqi_core.node.step_outputs import Send
 from poqi_core.properties import Property, Violation, is_termination
-from poqi_core.runs.partial_synchrony import Letter, RunningTimers
+from poqi_core.protocols.running_timers import collection_timer, time_out
+from poqi_core.runs.partial_synchrony import MessageInFlight, RunningTimers
 from poqi_core.runs.possible_events import DepartureError, Execution
 from poqi_core.runs.run import Delivery, Loop, Run
 from poqi_core.step import step
 
 Value = TypeVar("Value")
 
+TESTED_REPETITIONS = 1_000
+"""The number of repetitions, from the first, whose every step is compared with that of the loop."""
+ONLY_TESTED = f" (tested on the first {TESTED_REPETITIONS:,} repetitions)"
+"""The end of the words for a loop with rising ballots."""
+_FAR_REPETITION = 100_000
 _NEXT_REPETITIONS = 1, 2
-"""The repetitions of a loop that are replayed with their timers, messages and signatures."""
-_FAR_REPETITIONS = 10, 1_000, 100_000
-"""The repetitions whose steps are compared with those of the loop."""
+"""The repetitions of a loop that are also replayed with their clock and their signatures."""
 _BALLOTS_WITH_SAME_LEADERS = 1_000
 """For how many ballots the leaders must repeat with the loop."""
 
 
-class RunMoment(NamedTuple):
+class GlobalState(NamedTuple):
     """A run between two times.  Deadlines and the starts of timers count from now."""
 
     states: tuple[NodeState, ...]
-    letters: tuple[Letter, ...]
+    in_flight: tuple[MessageInFlight, ...]
     timers: tuple[tuple[int, RunningTimers], ...]
 
 
@@ -47,53 +55,76 @@ class Shift(NamedTuple):
 
     def of(self, value: Value, times: int) -> Value:
         """Return ``value`` as it is that many repetitions later."""
+        return self.later(value)(times)
 
-        def raised(ballot: int) -> int:
-            return ballot + times * self.ballots if ballot >= self.lowest else ballot
+    def later(self, value: Value) -> Callable[[int], Value]:
+        """Return :meth:`of` as a quick function of the repetition; it rebuilds only what rises."""
+        return cast("Callable[[int], Value]", self._rising(value, "") or (lambda times: value))
 
-        return _with_ballots(value, raised)
+    def _rising(self, value: object, name: str) -> Callable[[int], object] | None:
+        if name == "ballot":
+            ballot = cast("int", value)
+            return None if ballot < self.lowest else lambda times: ballot + times * self.ballots
+        named = _parts_of(value)
+        each = [(place, self._rising(part, name)) for place, (name, part) in enumerate(named)]
+        rising = [(place, later) for place, later in each if later is not None]
+        constants = [part for _, part in named]
+
+        def rebuilt(times: int) -> object:
+            parts = constants.copy()
+            for place, later in rising:
+                parts[place] = later(times)
+            return _of_parts(value, parts)
+
+        return rebuilt if rising else None
+
+
+def _parts_of(value: object) -> list[tuple[str, object]]:
+    """Return the items of a tuple, or the fields of a record with their names."""
+    if type(value) is tuple:
+        return [("", item) for item in value]
+    names = getattr(value, "_fields", ())
+    if is_dataclass(value):
+        names = [field.name for field in fields(value)]
+    return [(name, getattr(value, name)) for name in names]
+
+
+def _of_parts(like: Value, parts: Sequence[object]) -> Value:
+    return cast("Value", tuple(parts)) if type(like) is tuple else type(like)(*parts)
 
 
 def _with_ballots(value: Value, change: Callable[[int], int]) -> Value:
     """Return ``value`` with ``change`` applied to each field called ``ballot``, at any depth."""
-    if isinstance(value, int) or value is None:
+    if isinstance(value, int) or not (named := _parts_of(value)):
         return value
-    if type(value) is tuple:
-        items = cast("tuple[object, ...]", value)
-        return cast("Value", tuple(_with_ballots(item, change) for item in items))
-    names = getattr(value, "_fields", None)
-    if is_dataclass(value):
-        names = [field.name for field in fields(value)]
-    if names is None:
-        return value
-    parts = []
-    for name in names:
-        part = getattr(value, name)
-        parts.append(change(part) if name == "ballot" else _with_ballots(part, change))
-    return type(value)(*parts)
+    parts = [
+        change(cast("int", part)) if name == "ballot" else _with_ballots(part, change)
+        for name, part in named
+    ]
+    return _of_parts(value, parts)
 
 
-def moment_of(execution: Execution) -> RunMoment:
-    """Return the present moment of a partially synchronous run."""
+def global_state_of(execution: Execution) -> GlobalState:
+    """Return the global state of a partially synchronous run."""
     clock = execution.clock
     assert clock is not None
-    letters = (one._replace(deadline=one.deadline - clock.time) for one in clock.letters)
+    in_flight = (one._replace(deadline=one.deadline - clock.time) for one in clock.in_flight)
     timers = (
         (node, one._replace(started=one.started - clock.time))
         for node, one in sorted(clock.timers.items())
     )
-    return RunMoment(tuple(execution.states.values()), tuple(letters), tuple(timers))
+    return GlobalState(tuple(execution.states.values()), tuple(in_flight), tuple(timers))
 
 
-def split_ballots(moment: RunMoment) -> tuple[RunMoment, list[int]]:
-    """Return ``moment`` with 0 in place of each ballot, and these ballots."""
+def split_ballots(state: GlobalState) -> tuple[GlobalState, list[int]]:
+    """Return ``state`` with 0 in place of each ballot, and these ballots."""
     ballots: list[int] = []
 
     def take(ballot: int) -> int:
         ballots.append(ballot)
         return 0
 
-    return _with_ballots(moment, take), ballots
+    return _with_ballots(state, take), ballots
 
 
 def shift_between(earlier: list[int], later: list[int]) -> Shift | None:
@@ -107,13 +138,13 @@ def shift_between(earlier: list[int], later: list[int]) -> Shift | None:
     return shift if shift.ballots > 0 and later == expected else None
 
 
-def keeps_leaders(run: Run, moment: RunMoment, shift: Shift) -> bool:
+def keeps_leaders(run: Run, state: GlobalState, shift: Shift) -> bool:
     """Return whether the leaders of later ballots repeat with ``shift``."""
     config = run.config
     ballots = range(shift.lowest, shift.lowest + _BALLOTS_WITH_SAME_LEADERS)
     return all(
         config.leader(sample, ballot) == config.leader(sample, ballot + shift.ballots)
-        for sample in {state.sample for state in moment.states}
+        for sample in {node.sample for node in state.states}
         for ballot in ballots
     )
 
@@ -125,29 +156,46 @@ def steps_of_loop(run: Run) -> list[Delivery]:
     return [delivery for delivery in run.deliveries if delivery.round >= run.loop.start]
 
 
-def confirmed_shift(run: Run) -> Shift | None:
-    """Replay ``run``, and return how its loop repeats; None if it has none that does."""
+class _Effect(NamedTuple):
+    """All of a step that the clock and the other nodes can see."""
+
+    changes_state: bool
+    sends: tuple[Send, ...]
+    timers: tuple[Event, Event]
+
+
+class _LoopStep(NamedTuple):
+    """An event of a loop, which the run need not list if it has no effect."""
+
+    node: int
+    event: Event
+
+
+def confirmed_shift(run: Run, repetitions: int = TESTED_REPETITIONS) -> Shift | None:
+    """Replay ``run``, and return how its loop repeats; None if it has none that does.
+
+    Fewer ``repetitions`` are enough to choose among runs, but not for a verdict.
+    """
     if run.loop is None or run.has_rounds or not 0 < run.loop.start < run.loop.end:
         return None
     try:
-        return _confirmed_shift(run, run.loop)
+        return _confirmed_shift(run, run.loop, repetitions)
     except DepartureError:
         return None
 
 
-def _confirmed_shift(run: Run, loop: Loop) -> Shift | None:
-    execution, repeated = Execution(run), steps_of_loop(run)
+def _confirmed_shift(run: Run, loop: Loop, repetitions: int) -> Shift | None:
+    execution = Execution(run)
+    repeated = steps_of_loop(run)
     if execution.clock is None:
         return None
     for delivery in run.deliveries[: len(run.deliveries) - len(repeated)]:
         execution.perform(delivery)
     execution.advance_to(loop.start)
-    first = moment_of(execution)
-    for delivery in repeated:
-        execution.perform(delivery)
-    execution.advance_to(loop.end)
+    first = global_state_of(execution)
+    steps = tuple(_play_until(execution, repeated, loop.end))
     shape, earlier = split_ballots(first)
-    later_shape, later = split_ballots(moment_of(execution))
+    later_shape, later = split_ballots(global_state_of(execution))
     shift = shift_between(earlier, later) if shape == later_shape else None
     if shift is None or not keeps_leaders(run, first, shift):
         return None
@@ -156,15 +204,66 @@ def _confirmed_shift(run: Run, loop: Loop) -> Shift | None:
         for node, event, time in repeated:
             execution.perform(Delivery(node, shift.of(event, times), time + times * length))
         execution.advance_to(loop.end + times * length)
-        if moment_of(execution) != shift.of(first, times + 1):
+        if global_state_of(execution) != shift.of(first, times + 1):
             return None
-    for times in _FAR_REPETITIONS:
-        states = {state.node: state for state in shift.of(first.states, times)}
-        for node, event, _ in repeated:
-            states[node] = step(run.config, states[node], shift.of(event, times))[0]
-        if tuple(states.values()) != shift.of(first.states, times + 1):
-            return None
+    if shift.ballots and not repeats(run.config, first.states, steps, shift, repetitions):
+        return None
     return shift
+
+
+def _play_until(execution: Execution, listed: Sequence[Delivery], end: int) -> Iterator[_LoopStep]:
+    """Perform the ``listed`` steps, and yield them with the events that are due in between.
+
+    These have no effect in the loop, but may have one in a higher ballot.
+    """
+    clock = execution.clock
+    assert clock is not None
+    for delivery in *listed, None:
+        time = end if delivery is None else delivery.round
+        while clock.time < time:
+            yield from (_LoopStep(*due) for due in list(clock.due(execution.states)))
+            execution.advance_to(clock.time + 1)
+        if delivery is not None:
+            execution.perform(delivery)
+            yield _LoopStep(delivery.node, delivery.event)
+    execution.advance_to(end)
+
+
+@lru_cache(maxsize=4)  # A counterexample is confirmed several times, and this takes seconds.
+def repeats(
+    config: Config,
+    start: tuple[NodeState, ...],
+    steps: tuple[_LoopStep, ...],
+    shift: Shift,
+    repetitions: int,
+) -> bool:
+    """Return whether the steps of a loop do the same in that many repetitions, and in a far one.
+
+    The same messages and timers make the same events due, so this needs no clock.
+    """
+    states = {state.node: state for state in start}
+    script = []
+    for node, event in steps:
+        effect = _take(config, states, node, event)
+        script.append((node, shift.later(event), shift.later(effect)))
+    states_at = shift.later(start)
+    for times in *range(1, repetitions + 1), _FAR_REPETITION:
+        states = {state.node: state for state in states_at(times)}
+        for node, event_at, effect_at in script:
+            if _take(config, states, node, event_at(times)) != effect_at(times):
+                return False
+        if tuple(states.values()) != states_at(times + 1):
+            return False
+    return True
+
+
+def _take(config: Config, states: dict[int, NodeState], node: int, event: Event) -> _Effect:
+    before = states[node]
+    after, outputs = step(config, before, event)
+    states[node] = after
+    sends = tuple([output for output in outputs if isinstance(output, Send)])
+    timers = collection_timer(config, after), time_out(config, after)
+    return _Effect(after != before, sends, timers)
 
 
 def _is_cut_off(execution: Execution) -> bool:

@@ -1,15 +1,17 @@
 """Partial synchrony: a network that is timely from some point on (Dwork, Lynch, Stockmeyer, 1988).
 
 A run has a clock.  At time 0 anything can happen that can in the asynchronous network: messages are
-late or lost, and timers expire at any moment.  From time 1 on:
+late or lost, and timers expire at any moment.  Time 1 is the global stabilization time
+(GST).  From then on:
 
 - a message between honest nodes arrives within :data:`DELAY`, in any order;
 - a node gets the input that it waits for at once;
 - timers keep their lengths, and are started as ``poqi_core/step.py`` tells a caller to.  A timer
   from time 0 may still expire early.
 
-Faulty nodes can lie at any time.  A run need not list an event that has no effect.  Such an event
-counts as happening at the last possible moment.
+Faulty nodes can lie at any time.  A message that quotes a signature which does not exist never
+arrives, as its recipient would drop it.  A run need not list an event that has no effect.  Such an
+event counts as happening at the last possible moment.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -31,7 +33,7 @@ TIMEOUT = COLLECTION + 5 * DELAY + 1
 """The length of a timeout."""
 
 
-class Letter(NamedTuple):
+class MessageInFlight(NamedTuple):
     """A message on its way to ``node``, which must arrive by the time ``deadline``."""
 
     node: int
@@ -57,20 +59,20 @@ class Clock:
     """The time of a run, its timers, and the messages that must still arrive.
 
     Attributes:
-        letters: the messages on their way, oldest first; those from time 0 are left out.
+        in_flight: the messages on their way, oldest first; those from time 0 are left out.
         timers: the timers of each node that has its input; none at time 0.
     """
 
     def __init__(self, run: Run) -> None:
         self._run = run
         self.time = 0
-        self.letters: list[Letter] = []
+        self.in_flight: list[MessageInFlight] = []
         self.timers: dict[int, RunningTimers] = {}
 
     def fork(self) -> Self:
         """Return a copy, which can continue with other events."""
         other = copy(self)
-        other.letters, other.timers = list(self.letters), dict(self.timers)
+        other.in_flight, other.timers = list(self.in_flight), dict(self.timers)
         return other
 
     def why_impossible(self, node: int, event: Event) -> str | None:
@@ -90,16 +92,18 @@ class Clock:
         if self.time == 0:
             return
         node = after.node
-        for letter in self.letters:
-            if letter.node == node and letter.event == event:
-                self.letters.remove(letter)
+        for message in self.in_flight:
+            if message.node == node and message.event == event:
+                self.in_flight.remove(message)
                 break
         for output in outputs:
             if isinstance(output, Send):
                 received = Received(node, output.message)
                 for recipient in output.recipients:
                     if recipient in self._run.honest:
-                        self.letters.append(Letter(recipient, received, self.time + DELAY))
+                        self.in_flight.append(
+                            MessageInFlight(recipient, received, self.time + DELAY)
+                        )
         self._set_timers(after, event)
 
     def _set_timers(self, state: NodeState, event: Event | None) -> None:
@@ -123,9 +127,9 @@ class Clock:
             sample = awaited_sample(state)
             if sample is not None and sample < len(predicted):
                 yield node, Sample(sample, predicted[sample][node])
-        for letter in self.letters:
-            if letter.deadline <= self.time:
-                yield letter.node, letter.event
+        for message in self.in_flight:
+            if message.deadline <= self.time:
+                yield message.node, message.event
         for node, timers in self.timers.items():
             if not timers.is_closed and self.time >= timers.started + COLLECTION:
                 yield node, timers.collection

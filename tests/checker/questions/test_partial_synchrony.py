@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from changed_cores import run_with
+from edited_functions import edit
 
 import poqi_core
 import poqi_traces
@@ -16,15 +17,22 @@ from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
-from poqi_core.messages.events import BallotTimeOut, Received
+from poqi_core.messages import quoted_signatures
+from poqi_core.messages.events import BallotTimeOut, Received, Sample
+from poqi_core.messages.message_types import SignedPrediction
+from poqi_core.protocols import hardened
 from poqi_core.readings import HARDENED, PAPER
+from poqi_core.runs.endless_runs import TESTED_REPETITIONS, confirmed_shift, repeats, steps_of_loop
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS, SILENCE
+from poqi_core.runs.partial_synchrony import DELAY
 from poqi_core.runs.possible_events import DepartureError, Execution
-from poqi_core.runs.run import Delivery, Loop
+from poqi_core.runs.run import Delivery, Loop, Run
 
 TERMINATION = properties_named(["termination"])
 QUESTION = Question(4, 1, HARDENED, PARTIALLY_SYNCHRONOUS, properties=TERMINATION)
 DRAWN = replace(QUESTION, drawn=True)
+ZEROS = dict.fromkeys(range(4), 0)
+WITHOUT_LIARS = Run(DRAWN.config, PARTIALLY_SYNCHRONOUS, 0, tuple(ZEROS), (ZEROS,), ())
 ASKED = f"-n 4 -f 1 --profile hardened --network {PARTIALLY_SYNCHRONOUS} --property termination"
 
 
@@ -83,6 +91,72 @@ def test_no_message_is_lost_once_the_network_is_timely():
         play(run, timers)
 
 
+def test_a_message_arrives_by_the_next_time():
+    execution = Execution(WITHOUT_LIARS)
+    for node in range(4):
+        execution.perform(Delivery(node, Sample(0, 0), 0))
+    execution.perform(Delivery(2, BallotTimeOut(0, 0), 1))
+    execution.advance_to(2)
+    with pytest.raises(DepartureError, match="time 2 cannot end"):
+        execution.advance_to(3)
+
+
+def test_a_message_that_quotes_a_missing_signature_never_arrives(monkeypatch):
+    def arrives():
+        execution = Execution(WITHOUT_LIARS)
+        execution.perform(Delivery(1, Sample(0, 0), 0))
+        sent = Received(1, SignedPrediction(1, 0, 0))
+        return execution.why_impossible(Delivery(0, sent, 0)) is None
+
+    assert arrives()
+    quotes = (
+        "case SignedPrediction(1):\n            yield SignedPrediction(2, 0, 0)\n        case _:"
+    )
+    edit(monkeypatch, quoted_signatures, "quoted", "case _:", quotes)
+    assert not arrives()
+
+
+def test_timely_runs_vary_the_delays_and_fill_buffers():
+    delays = set()
+    most_kept = 0
+    for number in range(30):
+        run = random_run(DRAWN, 0, number).run
+        execution = Execution(run)
+        for delivery in run.deliveries:
+            execution.advance_to(delivery.round)
+            for node, event, deadline in execution.clock.in_flight:
+                if (node, event) == delivery[:2]:
+                    delays.add(delivery.round - deadline + DELAY)
+            kept = execution.perform(delivery).after.early
+            lies = {type(lie.message) for lie in kept if lie.sender not in run.honest}
+            most_kept = max(most_kept, len(lies) if delivery.round else 0)
+    assert (delays, most_kept) == ({0, DELAY}, 5)
+
+
+@pytest.mark.slow
+def test_a_loop_is_tested_on_each_of_its_first_thousand_repetitions(monkeypatch):
+    """The leader waits for all predictions, except in one ballot; its timer is not in the run."""
+    old = "    if not is_valid_evidence("
+    waits = (
+        "    if len(log.collected) < config.nodes and log.ballot != HEALS:\n        return False\n"
+    )
+    edit(monkeypatch, hardened, "_propose_if_enough", old, waits + old)
+    monkeypatch.setattr(hardened, "HEALS", -1, raising=False)
+    runs = (random_run(replace(DRAWN, fault=SILENCE), 0, number).run for number in range(9))
+    run = next(run for run in runs if run.loop is not None)
+    shift = confirmed_shift(run)
+    named = (getattr(delivery.event, "ballot", 0) for delivery in steps_of_loop(run))
+    ballot = min(
+        ballot for ballot in named if ballot and run.config.leader(0, ballot) in run.honest
+    )
+    for repetition, repetitions in (7, 7), (999, TESTED_REPETITIONS):
+        repeats.cache_clear()
+        monkeypatch.setattr(hardened, "HEALS", ballot + repetition * shift.ballots)
+        assert confirmed_shift(run, repetitions) is None
+    assert confirmed_shift(run, 7) == shift
+    repeats.cache_clear()
+
+
 def test_steps_that_do_not_repeat_are_no_loop():
     run = timely_run()
     begun = tuple(one for one in run.deliveries if one.round < 10)
@@ -134,4 +208,4 @@ def test_an_edit_that_stalls_beyond_all_runs_names_its_duty(tmp_path):
     core = with_edit(tmp_path, "protocols/hardened.py", "    if begun:\n", new)
     found = json.loads(run_with(core, "poqi", "check", *ASKED.split(), "--json").out)
     assert found["verdict"] == "undetermined"
-    assert "stays in a ballot after its timeout" in found["notes"][0]
+    assert "misses its duty to leave a ballot on its timeout" in found["notes"][0]

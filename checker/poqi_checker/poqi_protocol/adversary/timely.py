@@ -2,10 +2,10 @@
 
 The run begins as any asynchronous random run, up to a step that is drawn.  All messages that are on
 their way then are lost.  After that, network and liars keep to habits that are drawn once, so that
-a run which does not end soon comes back to an earlier moment (:mod:`poqi_core.runs.endless_runs`).
+a run which does not end soon comes back to an earlier state (:mod:`poqi_core.runs.endless_runs`).
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from random import Random
 from typing import NamedTuple
@@ -14,27 +14,40 @@ from poqi_checker.budget import count_work
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.adversary.player import Player
+from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.messages.events import Event, Received
 from poqi_core.messages.message_types import (
     EVIDENCE_MESSAGES,
     BallotChange,
     Evidence,
+    EvidenceCommit,
+    EvidencePrepare,
+    Message,
     PreparedCertificate,
+    Proposal,
     SignedPrediction,
 )
 from poqi_core.node.state import NodeState, finished
 from poqi_core.runs.endless_runs import (
-    RunMoment,
+    GlobalState,
     confirmed_shift,
+    global_state_of,
     keeps_leaders,
-    moment_of,
+    repeats,
     shift_between,
     split_ballots,
 )
-from poqi_core.runs.partial_synchrony import TIMEOUT, has_effect
+from poqi_core.runs.partial_synchrony import TIMEOUT, MessageInFlight, has_effect
 from poqi_core.runs.run import Delivery, Loop, Run
 
 _WORK_OF_A_TICK = 100
+_REPETITIONS_OF_A_CANDIDATE = 30
+"""How far a loop is tested as it is found; only the one that is reported is tested in full."""
+
+_MOST_WAVES = 8
+"""How many messages, each caused by the one before, can arrive within one unit of time."""
+
+until_edited(repeats)
 
 
 class Habits(NamedTuple):
@@ -47,6 +60,10 @@ class Habits(NamedTuple):
         tells_leader: True if they also send one to the leader of each ballot.
         lead: by how many ballots these changes are ahead of their recipient.
         forges_lock: True if these changes have a lock that only the liars have signed.
+        quick: the types of messages that arrive at once, and not at the last moment.
+        quick_nodes: the nodes at which all messages arrive at once.
+        is_leader_quick: True if they also do at a node that leads its ballot or the next.
+        fills_buffers: True if the liars send each node a message of each type that it must keep.
     """
 
     order: Sequence[object]
@@ -55,9 +72,27 @@ class Habits(NamedTuple):
     tells_leader: bool = False
     lead: int = 0
     forges_lock: bool = False
+    quick: Collection[type] = ()
+    quick_nodes: Collection[int] = ()
+    is_leader_quick: bool = False
+    fills_buffers: bool = False
 
 
 def _draw_habits(run: Run, random: Random) -> Habits:
+    habits = _draw_order_and_lies(run, random)
+    if run.faulty and run.fault.forges and random.random() < 0.3:
+        habits = habits._replace(fills_buffers=True)
+    if random.random() < 0.4:
+        return habits
+    # A message can overtake one that it builds on only if that is slow on its own link alone.
+    return habits._replace(
+        quick=[kind for kind in EVIDENCE_MESSAGES if random.random() < 0.6],
+        quick_nodes=[node for node in run.honest if random.random() < 0.2],
+        is_leader_quick=random.random() < 0.5,
+    )
+
+
+def _draw_order_and_lies(run: Run, random: Random) -> Habits:
     order: list[object] = [*range(run.config.nodes), *EVIDENCE_MESSAGES]
     random.shuffle(order)
     habits = Habits(order, {node: random.randint(1, TIMEOUT) for node in run.honest})
@@ -95,12 +130,17 @@ def with_timely_end(run: Run, length: int | None, random: Random, aim: Aim | Non
         length = _length_near(run, aim, random)
     habits = _draw_habits(run, random)
     played = _TimelyRun(run, length, habits).play()
-    if played.execution.run.loop is not None:
-        # A shorter beginning often stalls too, and is easier to read.
-        for shorter in sorted({0, length // 8, length // 4, length // 2} - {length}):
-            other = _TimelyRun(run, shorter, habits).play()
-            if other.execution.run.loop is not None:
-                return other
+    if played.execution.run.loop is None:
+        return played
+    # A shorter beginning often stalls too, and is easier to read.
+    for shorter in sorted({0, length // 8, length // 4, length // 2} - {length}):
+        other = _TimelyRun(run, shorter, habits).play()
+        if other.execution.run.loop is not None:
+            played = other
+            break
+    execution = played.execution
+    if confirmed_shift(replace(execution.run, deliveries=tuple(played.deliveries))) is None:
+        execution.run = replace(execution.run, loop=None)
     return played
 
 
@@ -111,8 +151,8 @@ class _TimelyRun:
         self._run, self._states = self._execution.run, self._execution.states
         assert self._execution.clock is not None
         self._clock = self._execution.clock
-        self._seen: dict[RunMoment, list[tuple[int, list[int]]]] = {}
-        """Each moment so far without its ballots -> its times, each with these ballots."""
+        self._seen: dict[GlobalState, list[tuple[int, list[int]]]] = {}
+        """Each global state so far without its ballots -> its times, each with these ballots."""
         for delivery in run.deliveries[:length]:
             self._perform(delivery)
 
@@ -132,18 +172,19 @@ class _TimelyRun:
         return self._player
 
     def _closes_loop(self, node: int) -> bool:
-        """Return whether the run is at an earlier moment again; if so, give it that loop."""
+        """Return whether the run is at an earlier state again; if so, give it that loop."""
         timers, now = self._clock.timers.get(node), self._clock.time
         is_new = now % TIMEOUT == 0 if timers is None else timers.started == now - 1
         if now <= TIMEOUT or not is_new:
             return False
-        moment = moment_of(self._execution)
-        shape, ballots = split_ballots(moment)
+        present = global_state_of(self._execution)
+        shape, ballots = split_ballots(present)
         for time, earlier in reversed(self._seen.setdefault(shape, [])):
             shift = shift_between(earlier, ballots)
-            if shift is not None and keeps_leaders(self._run, moment, shift):
+            if shift is not None and keeps_leaders(self._run, present, shift):
                 run = replace(self._run, loop=Loop(time, now))
-                if confirmed_shift(replace(run, deliveries=tuple(self._player.deliveries))):
+                whole = replace(run, deliveries=tuple(self._player.deliveries))
+                if confirmed_shift(whole, _REPETITIONS_OF_A_CANDIDATE):
                     self._execution.run = run
                     return True
         self._seen[shape].append((now, ballots))
@@ -152,11 +193,12 @@ class _TimelyRun:
     def _tick(self) -> None:
         count_work(_WORK_OF_A_TICK)
         for node in self._run.honest:
-            for lie in self._lies(self._states[node]):
+            state = self._states[node]
+            for lie in *self._ballot_changes(state), *self._messages_to_keep(state):
                 self._deliver(node, lie)
         ignored: list[tuple[int, Delivery]] = []
-        due = self._clock.due(self._states)
-        for node, event in sorted((one for one in due if _is_message(one[1])), key=self._place):
+        due = [pair for pair in self._clock.due(self._states) if _is_message(pair[1])]
+        for node, event in sorted(due, key=self._place):
             if not self._deliver(node, event):
                 self._clock.note(event, self._states[node], ())
                 ignored.append((len(self._player.deliveries), self._now(node, event)))
@@ -164,6 +206,7 @@ class _TimelyRun:
             if timers.started == 0 and self._clock.time == self._habits.first_timeouts[node]:
                 self._deliver(node, timers.time_out)
         for _ in range(4 * len(self._states) * len(self._run.predicted)):
+            self._deliver_quick_messages()
             others = list(self._clock.due(self._states))
             if not any(self._deliver(node, event) for node, event in others):
                 break
@@ -172,13 +215,32 @@ class _TimelyRun:
             if self._has_effect(delivery.node, delivery.event):
                 self._player.deliveries.insert(place, delivery)
 
+    def _deliver_quick_messages(self) -> None:
+        """Deliver the quick messages that have an effect now; the others arrive when they must."""
+        for _ in range(_MOST_WAVES):
+            quick = [
+                (sent.node, sent.event) for sent in self._clock.in_flight if self._is_quick(sent)
+            ]
+            delivered = [self._deliver(*pair) for pair in sorted(quick, key=self._place)]
+            if not any(delivered):
+                return
+
+    def _is_quick(self, sent: MessageInFlight) -> bool:
+        habits = self._habits
+        if type(sent.event.message) in habits.quick or sent.node in habits.quick_nodes:
+            return True
+        state = self._states[sent.node]
+        ballots = state.ballots.ballot, state.ballots.ballot + 1
+        leaders = (self._run.config.leader(state.sample, ballot) for ballot in ballots)
+        return habits.is_leader_quick and sent.node in leaders
+
     def _place(self, due: tuple[int, Event]) -> tuple[int, int]:
         event, order = due[1], self._habits.order
         assert isinstance(event, Received)
         places = order.index(event.sender), order.index(type(event.message))
         return places if isinstance(order[0], int) else places[::-1]
 
-    def _lies(self, state: NodeState) -> Iterator[Received]:
+    def _ballot_changes(self, state: NodeState) -> Iterator[Received]:
         habits, config, sample = self._habits, self._run.config, state.sample
         ballot = state.ballots.ballot + habits.lead
         is_leader = habits.tells_leader and config.leader(sample, ballot) == state.node
@@ -190,6 +252,26 @@ class _TimelyRun:
             lock = PreparedCertificate(ballot - 1, self._evidence(sample), signers)
         for liar in self._run.faulty:
             yield Received(liar, BallotChange(liar, sample, ballot, lock))
+
+    def _messages_to_keep(self, state: NodeState) -> Iterator[Received]:
+        """Yield a lie of each type that stays too early, since it moves ahead with the node."""
+        if not self._habits.fills_buffers or state.prediction is None:
+            return
+        config = self._run.config
+        sample = state.sample
+        evidence = self._evidence(sample)
+        for liar in self._run.faulty:
+            far = state.ballots.ballot + 2 * config.nodes
+            turns = range(far, far + config.nodes)
+            ballot = next((turn for turn in turns if config.leader(sample, turn) == liar), far)
+            lies: list[Message] = [
+                Proposal(liar, sample, ballot, evidence, None),
+                EvidencePrepare(liar, sample, ballot, evidence),
+                EvidenceCommit(liar, sample, ballot, evidence),
+                SignedPrediction(liar, sample + 1, 0),
+                BallotChange(liar, sample + 1, ballot, None),
+            ]
+            yield from (Received(liar, lie) for lie in lies)
 
     def _evidence(self, sample: int) -> Evidence:
         predicted = self._run.predicted_by_sample[sample]
