@@ -69,6 +69,7 @@ def run(arguments: argparse.Namespace) -> int:
                 {
                     **format_fields(3, "schema"),
                     "answer": answer.sentence,
+                    **({"undetermined": answer.undetermined} if answer.undetermined else {}),
                     "nodes": answer.names,
                     "samples": answer.samples,
                     "assumed_faults": answer.faults,
@@ -85,4 +86,4 @@ def run(arguments: argparse.Namespace) -> int:
     if arguments.html is not None:
         vote = with_class_names(honest_vote(reading, answer.faults), arguments)
         write_html(arguments.html, replace(answer, vote=vote).report, warnings)
-    return Exit.OK
+    return Exit.OK if answer.undetermined is None else Exit.UNDETERMINED

@@ -14,7 +14,12 @@ from poqi.evaluating.certificates import (
     certification_request,
     of_profile,
 )
-from poqi.evaluating.certification import CertificationRequest, about_other_f, certified_answer
+from poqi.evaluating.certification import (
+    CertificationRequest,
+    about_other_f,
+    as_estimate,
+    certified_answer,
+)
 from poqi.evaluating.inputs import labelled_answers
 from poqi.evaluating.measurement import add_robustness_options, measured_robustness
 from poqi.evaluating.report import class_names as bundled_classes
@@ -82,6 +87,8 @@ class Certification:
         samples_in_step: for the published protocol, for how many samples from the first the nodes
             are sure to stay in step; otherwise None.
         is_crowd: true if a vote without ``faults`` would take f from the votes of each sample.
+        undetermined: why all figures are only estimates, which happens only with edited rules;
+            None if they are certified.
     """
 
     certified: NDArray[np.bool_]
@@ -97,6 +104,7 @@ class Certification:
     quorum: int | None = None
     samples_in_step: int | None = None
     is_crowd: bool = False
+    undetermined: str | None = None
 
     def save(self, path: str | Path) -> None:
         """Write the report to an ``.html`` file.
@@ -124,7 +132,8 @@ class Certification:
                 f" If messages named their sample, {percent(share)}% would be certified; one run "
                 f"over all samples is known to break {known:,} of these.{remark}"
             )
-        return certified_answer(liars, who, self.profile, self.certified, self.breakable, remark)
+        answer = certified_answer(liars, who, self.profile, self.certified, self.breakable, remark)
+        return as_estimate(answer, self.undetermined)
 
     def _repr_html_(self) -> str | None:
         return None if self.vote is None else self.report().fragment()
@@ -199,6 +208,7 @@ def certify(
         right_without_liars=request.right_without_liars,
         quorum=figures.quorum,
         samples_in_step=figures.in_step,
+        undetermined=figures.undetermined,
         is_crowd=reading.is_crowd,
     )
 

@@ -10,6 +10,7 @@ from poqi.evaluating.certification import (
     Method,
     certify_protocol,
     certify_published,
+    why_estimated,
 )
 from poqi.evaluating.harm import Flags, Harm, Liars
 from poqi.evaluating.inputs import add_outputs_options
@@ -39,6 +40,7 @@ class Certified(NamedTuple):
         known_to_break: the samples that are certified only then, as ``run`` has shown.
         in_step: for how many samples from the first its nodes are sure to stay in step.
         run: the attack on it over all samples; None if there is none.
+        undetermined: why the figures are only estimates; None if they are certified.
     """
 
     harm: Harm
@@ -48,6 +50,7 @@ class Certified(NamedTuple):
     known_to_break: Flags | None = None
     in_step: int | None = None
     run: WholeRun | None = None
+    undetermined: str | None = None
 
 
 def add_certification_options(parser: argparse.ArgumentParser) -> None:
@@ -108,7 +111,10 @@ def of_profile(request: CertificationRequest, profile: str) -> Certified:
     config = Config(request.outputs.nodes, request.faults, readings)
     if config.uses_evidence:
         figures = figures_of(request, certify_protocol(request, readings, request.placements))
-        return figures._replace(quorum=None if config.has_broadcast else config.quorum)
+        return figures._replace(
+            quorum=None if config.has_broadcast else config.quorum,
+            undetermined=why_estimated(request, readings),
+        )
     published = certify_published(request, readings, request.placements)
     as_read = figures_of(request, published.as_read)
     if_named = figures_of(request, published.if_named)
@@ -123,6 +129,7 @@ def of_profile(request: CertificationRequest, profile: str) -> Certified:
         known_to_break=only_if_named & (False if run is None else run.broken),
         in_step=in_step,
         run=run,
+        undetermined=why_estimated(request, readings),
     )
 
 

@@ -25,6 +25,8 @@ from poqi_checker.poqi_protocol.analyses.worst_case import (
     WorstCase,
     by_frequency,
 )
+from poqi_checker.poqi_protocol.conformance.check import gap_in_certificate
+from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress, TaskProgress
 from poqi_common.words import percent
@@ -162,8 +164,36 @@ def certify_protocol(
     if (faulty := max(map(len, placements), default=0)) > faults:
         raise QuestionError(f"{faulty} nodes are faulty, more than f = {faults}")
     # In a broadcast, an absent liar lowers the support by the one vote that it could have given.
-    late = 0 if config.has_broadcast else nodes - config.evidence_size
+    # In ballots the proof lets f answers be late, whatever the rules say of the size of evidence.
+    late = 0 if config.has_broadcast else faults
     return partial(request.margins.harm_between_nodes, support=config.support(nodes), late=late)
+
+
+def why_estimated(request: CertificationRequest, readings: Readings) -> str | None:
+    """Say why the result of :func:`certify_protocol` is an estimate; None if it is a certificate.
+
+    Only edited rules get estimates.  They may have to be proved to decide, which takes a while.
+    """
+    config = Config(request.outputs.nodes, request.faults, readings)
+    if not is_edited(config):
+        return None
+    with TaskProgress("proving the edited rules"):
+        gap = gap_in_certificate(config, request.workers)
+    if gap is None and not RepairedProtocol(config.nodes, config.faults, readings).takes_most_votes:
+        return "the outcomes of these edited rules are searched with only some rewards"
+    return gap
+
+
+def as_estimate(answer: ShortAnswer, reason: str | None) -> ShortAnswer:
+    """Return ``answer``, marked as no promise if there is a ``reason`` for that."""
+    if reason is None:
+        return answer
+    return ShortAnswer("Undetermined", estimated(answer.sentence, reason), question=answer.question)
+
+
+def estimated(sentence: str, reason: str | None) -> str:
+    """Return ``sentence``, marked as no promise if there is a ``reason`` for that."""
+    return sentence if reason is None else f"Undetermined, as {reason}. An estimate: {sentence}"
 
 
 def certify_published(

@@ -20,7 +20,14 @@ def remarks(
         f"{counted(len(wrong), 'sample')} ({percent(float(wrong.mean()), 2)} %). The column "
         "spoiled leaves these samples out."
     )
-    if isinstance(paper := methods.get("PoQI, paper"), Certified):
+    certified = {}
+    for name, figures in methods.items():
+        if isinstance(figures, Certified) and figures.undetermined is not None:
+            profile = name.removeprefix("PoQI, ")
+            yield f"{profile}: its figures are only estimates, as {figures.undetermined}."
+        elif isinstance(figures, Certified):
+            certified[name] = figures
+    if (paper := certified.get("PoQI, paper")) is not None:
         of_all = (
             f"of {nodes} nodes" if (paper.quorum or 0) <= nodes else "nodes, more than there are"
         )
@@ -28,16 +35,16 @@ def remarks(
             f"paper: -f {faults} also sets the quorum, 2f+1 = {paper.quorum} {of_all}. "
             + " ".join(_about_steps(request, reading, paper))
         )
-    if isinstance(hardened := methods.get("PoQI, hardened"), Certified):
+    if (hardened := certified.get("PoQI, hardened")) is not None:
         yield (
             f"hardened: the quorum is {hardened.quorum} of {nodes} nodes. It is never blocked, but "
             f"liars can keep the answers of {counted(faults, 'honest node')} out of the vote."
         )
-    if isinstance(methods.get("PoQI, synchronous"), Certified):
+    if "PoQI, synchronous" in certified:
         cost = " The difference to hardened is the cost of an asynchronous network."
         yield (
             "synchronous: it assumes lock-step rounds, so every honest answer counts."
-            + (cost if isinstance(hardened, Certified) else "")
+            + ("" if hardened is None else cost)
         )
 
 

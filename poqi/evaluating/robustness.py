@@ -9,7 +9,12 @@ from typing import NamedTuple
 import numpy as np
 
 from poqi.checking.scope_table import scope_table
-from poqi.evaluating.certification import CertificationRequest, certify_protocol
+from poqi.evaluating.certification import (
+    CertificationRequest,
+    certify_protocol,
+    estimated,
+    why_estimated,
+)
 from poqi.evaluating.harm import Placement
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.analyses.worst_case import RepairedProtocol
@@ -67,6 +72,8 @@ class Robustness:
         rows: one row without liars, one for each model as the only liar, and one for the worst
             pair.
         vote: the vote without liars, for the report; None in results of earlier releases.
+        undetermined: why ``guaranteed`` is only an estimate, which happens only with edited rules;
+            None if it is certified.
     """
 
     names: tuple[str, ...]
@@ -75,6 +82,7 @@ class Robustness:
     readings: Readings
     rows: tuple[RobustnessRow, ...]
     vote: VoteFindings | None = field(default=None, compare=False)
+    undetermined: str | None = None
 
     @property
     def _with_one_liar(self) -> float:
@@ -82,7 +90,11 @@ class Robustness:
 
     @property
     def sentence(self) -> str:
-        """The result in one sentence."""
+        """The result in one sentence; an estimate comes after its reason."""
+        return estimated(self._promise, self.undetermined)
+
+    @property
+    def _promise(self) -> str:
         one, pair = self._with_one_liar, self.rows[-1]
         begin = f"If one of your {len(self.names)} models lies, "
         if not one:
@@ -116,6 +128,8 @@ class Robustness:
             raise ValueError("this result has no votes for a report; call poqi.robustness again")
         one = self._with_one_liar
         headline = f"{percent(one)} %" if one else "No guarantee"
+        if self.undetermined is not None:
+            headline = "Undetermined"
         figures = figure_table(_HEADER, _titled_rows(self), percent)
         return vote_report(self.vote).with_analysis(
             ShortAnswer(headline, self.sentence, is_alarming=not one),
@@ -213,7 +227,10 @@ def robustness(outputs: LabelledScores, readings: Readings = HARDENED) -> Robust
             measured[liars] = share
             progress(len(measured))
     rows = (RobustnessRow(who, measured[who], guaranteed.get(who), voted[who]) for who in chosen)
-    return Robustness(outputs.names, outputs.samples, faults, readings, tuple(rows))
+    reason = why_estimated(request, readings)
+    return Robustness(
+        outputs.names, outputs.samples, faults, readings, tuple(rows), undetermined=reason
+    )
 
 
 def _titled_rows(answer: Robustness) -> Iterator[tuple[str, tuple[float | None, ...]]]:

@@ -56,5 +56,8 @@ def _harm(request: CertificationRequest, method: AnyMethod) -> Harm | None:
         return certify_aggregations(request)[_BASELINES[method.name]](request.liars)
     for profile in PROFILES_TO_CERTIFY:
         if isinstance(method, ProtocolMethod) and method.readings == profile_named(profile):
-            return of_profile(request, profile).harm
+            figures = of_profile(request, profile)
+            if figures.undetermined is not None:
+                raise QuestionError(figures.undetermined)
+            return figures.harm
     return None

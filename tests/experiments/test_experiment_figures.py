@@ -129,6 +129,12 @@ def test_without_a_promise_the_column_is_empty_and_says_why(experiment, monkeypa
         assert experiment(methods="hardened").rows[0].certified is None
 
 
+def test_an_estimate_is_not_certified(experiment, monkeypatch) -> None:
+    monkeypatch.setattr("poqi.evaluating.certificates.why_estimated", lambda *_: "it is untested")
+    with pytest.warns(UserWarning, match="hardened is not certified: it is untested"):
+        assert experiment(methods="hardened").rows[0].certified is None
+
+
 @pytest.mark.parametrize(("size", "has_bound"), [(1, True), (1.01, False), (-1.01, False)])
 def test_the_average_is_certified_only_against_probabilities(size, has_bound, experiment) -> None:
     def loud(scores, liars):

@@ -321,7 +321,8 @@ class RepairedProtocol:
         # One label that no honest node predicts stands for all such labels.
         anything = ABSTAINS, *predicted, 1 + max(predicted)
         may_lack = faulty_in(pattern) if self._config.has_broadcast else range(len(pattern))
-        for number in range(len(pattern) - self._config.evidence_size + 1):
+        # The proof lets f predictions be absent, whatever the rules say of the size of evidence.
+        for number in range(self._config.faults + 1):
             for absent in combinations(may_lack, number):
                 choices = (
                     (None,) if node in absent else anything if label is None else (label,)

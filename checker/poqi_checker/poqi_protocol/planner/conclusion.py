@@ -5,13 +5,23 @@ from dataclasses import replace
 
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.adversary.simulation import run_without_faults
+from poqi_checker.poqi_protocol.conformance.check import MOST_NODES
+from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_of_a_holds
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.searches import with_true_symmetry
 from poqi_checker.poqi_protocol.planner.shortest import shortened
-from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
+
+_WITH_PREMISES = (
+    CheckMethod.ONE_NODE,
+    CheckMethod.SINGLE_VIEWS,
+    CheckMethod.COMPOSED,
+    CheckMethod.EVIDENCE,
+)
+"""The methods whose premises are checked with fewer nodes, if a question has over ten."""
 
 
 def conclude(answer: PartialAnswer) -> QuestionResult:
@@ -22,6 +32,7 @@ def conclude(answer: PartialAnswer) -> QuestionResult:
         _take_fallbacks(answer)
         _count_cases_without_a_search(answer, question)
         _test_what_holds(answer, question)
+        _doubt_large_edits(answer, question)
         _shorten(answer, question)
     return answer.whole()
 
@@ -89,6 +100,18 @@ def _vacuous_without_decisions(
         return []
     reason = "a run without faults decides nothing"
     return [replace(result, vacuous=True, reason=reason) for result in holding]
+
+
+def _doubt_large_edits(answer: PartialAnswer, question: Question) -> None:
+    """Withdraw a ``holds`` of edited rules whose premises were checked only at a smaller N."""
+    if question.nodes <= MOST_NODES or not is_edited(question.config):
+        return
+    reason = f"no violation, but the premises of edited rules are checked only up to N={MOST_NODES}"
+    answer.take(
+        PropertyResult(result.name, Verdict.UNDETERMINED, reason=reason)
+        for result in _results(answer, question)
+        if result.verdict is Verdict.HOLDS and result.method in _WITH_PREMISES
+    )
 
 
 def _shorten(answer: PartialAnswer, question: Question) -> None:

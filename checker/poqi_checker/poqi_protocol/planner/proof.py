@@ -10,6 +10,7 @@ from poqi_checker.budget import ExhaustedError, Resource
 from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.conformance.check import (
     forbidden_step,
+    gap_in_size,
     proved_config,
     smallest_config,
 )
@@ -66,13 +67,12 @@ def by_proof(answer: PartialAnswer, question: Question) -> str | None:
         with answer.working_on("computing all outcomes"):
             if searches_broadcast(question) and not broadcast_holds(question, answer.budget):
                 return "the search of the broadcast has found a run that breaks its promises"
-    proved_nodes = proved_config(question.config).nodes
-    if proved_nodes < question.nodes and not are_rules_shipped():
-        reason = f"these edited rules are proved only at N={proved_nodes}"
+    proved = proved_config(question.config)
+    if not are_rules_shipped() and (reason := gap_in_size(question.config, proved)) is not None:
         return _by_runs_alone(answer, question, runs, reason)
     method = CheckMethod.BROADCAST if searches_broadcast(question) else CheckMethod.PROOF
     _by_counts(answer, question, method)
-    is_unproved = answer.open(question.properties) or proved_nodes < question.nodes
+    is_unproved = answer.open(question.properties) or proved.nodes < question.nodes
     if is_unproved and question.instances_count > MOST_INSTANCES:
         answer.play(question, runs, EXTRA_RUNS_FACTOR * runs_for(question))
     if left := answer.open(question.properties):

@@ -11,7 +11,12 @@ from dataclasses import replace
 
 from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
 from poqi_checker.poqi_protocol.adversary.aim import Aim
-from poqi_checker.poqi_protocol.conformance.check import forbidden_step, missed_duty, proved_config
+from poqi_checker.poqi_protocol.conformance.check import (
+    forbidden_step,
+    gap_in_size,
+    missed_duty,
+    proved_config,
+)
 from poqi_checker.poqi_protocol.evidence.counts import holding_by_counts
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_for
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
@@ -130,8 +135,12 @@ class _Termination:
         if self._missed is not None:
             self._lack = NOT_COVERED
             return False
-        self._lack = "z3 does not decide these rules at this N within its limit of work"
-        return proved_config(config).nodes == config.nodes
+        proved = proved_config(config)
+        if proved.nodes != config.nodes:
+            self._lack = "z3 does not decide these rules at this N within its limit of work"
+            return False
+        self._lack = gap_in_size(config, proved) or ""
+        return not self._lack
 
     def _play(self, runs: int) -> bool:
         """Go on up to that many runs; return whether every property is violated."""
