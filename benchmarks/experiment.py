@@ -45,7 +45,7 @@ METHODS: dict[str, str | Callable[[Scores], Labels]] = {
 def plain_loop() -> dict[tuple[str, str, int], float]:
     """Return the accuracy of each rule, attack and number of liars, without any check."""
     real, truth = OUTPUTS.vectors.astype(np.float64), OUTPUTS.labels
-    accuracies = {}
+    accuracies: dict[tuple[str, str, int], float] = {}
     for name, rule in RULES.items():
         honest_accuracy = float((rule(real) == truth).mean())
         accuracies |= {(name, attack, 0): honest_accuracy for attack in ATTACKS}

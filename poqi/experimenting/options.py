@@ -19,6 +19,7 @@ from poqi_core import ConfigError
 from poqi_core.protocols.rules import most_faults
 from poqi_runner.experiments.design import (
     Design,
+    Titled,
     as_list,
     attackers_of,
     methods_of,
@@ -110,9 +111,9 @@ def design_without_liars(arguments: argparse.Namespace) -> Design:
 
 
 def _with_files(given: object, load: Callable[[Path], Mapping[str, object]]) -> object:
-    """Replace each ``FILE.py:NAME`` by what it names."""
+    """Replace each ``FILE.py:NAME`` by what it names, with NAME as its title unless it has one."""
 
-    def loaded(item: object) -> object:
+    def loaded(item: object, *, needs_title: bool) -> object:
         parts = _IN_A_FILE.fullmatch(item) if isinstance(item, str) else None
         if parts is None:
             return item
@@ -122,11 +123,11 @@ def _with_files(given: object, load: Callable[[Path], Mapping[str, object]]) -> 
         found = load(Path(file)).get(name)
         if not callable(found):
             raise CommandError(f"{file} has no function or class {name}")
-        return found
+        return Titled(name, found) if needs_title else found
 
     if isinstance(given, Mapping):
-        return {title: loaded(item) for title, item in given.items()}
-    return [*map(loaded, as_list(given))]
+        return {title: loaded(item, needs_title=False) for title, item in given.items()}
+    return [loaded(item, needs_title=True) for item in as_list(given)]
 
 
 def experiment_of(

@@ -235,6 +235,14 @@ def test_a_users_attack_sees_the_rewards(experiment) -> None:
         experiment(attacks=Undeclared)
 
 
+def test_methods_of_one_name_keep_their_own_rows(experiment) -> None:
+    found = experiment(
+        methods=[lambda scores, model=model: scores[model].argmax(-1) for model in (0, 3)]
+    )
+    assert [row.method for row in found.rows] == ["<lambda>", "<lambda> (2)"]
+    assert found.rows[0].accuracy > found.rows[1].accuracy == 0
+
+
 def test_there_is_a_row_for_each_method_attack_and_number_of_liars(drawn, experiment) -> None:
     scores, truth = drawn()
     named = dict(zip(["ann", "bob", "eve", "eva"], scores, strict=True))

@@ -25,8 +25,7 @@ def surest(scores):
     print("deciding")
     return scores.max(axis=0).argmax(axis=-1)
 
-def contrary(scores, liars):
-    return -scores[liars]
+contrary = lambda scores, liars: -scores[liars]
 
 def broken(scores):
     return scores.top
@@ -109,7 +108,7 @@ def test_the_command_has_the_rows_of_the_function(asked: list[str], capsys) -> N
     assert printed.err.count("loading") == 1
     found = poqi.experiment(
         methods=["mean", "hardened,support=1", "median", "my,rules.py:surest"],
-        attacks="my,rules.py:contrary",
+        attacks={"contrary": "my,rules.py:contrary"},
         liars=[0, 1, [0, 2], [1, 2]],
         samples=30,
         store="other",

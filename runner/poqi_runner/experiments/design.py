@@ -34,6 +34,13 @@ class Design(NamedTuple):
     seeds: int
 
 
+class Titled(NamedTuple):
+    """A method or an attack in a list, with a title in place of its own name."""
+
+    title: str
+    item: object
+
+
 def methods_of(given: object) -> list[AnyMethod]:
     """Return the methods for a name or a function, a list of them, or a dict by title.
 
@@ -102,7 +109,8 @@ def _titled(given: object, noun: str) -> Iterator[tuple[str, object]]:
     if isinstance(given, Mapping):
         items = [(str(title), item) for title, item in given.items()]
     else:
-        items = [(_name_of(item), item) for item in as_list(given)]
+        listed = as_list(given)
+        items = [item if isinstance(item, Titled) else (_name_of(item), item) for item in listed]
     if not items:
         raise ExperimentError(f"an experiment needs at least one {noun}")
     taken = set()

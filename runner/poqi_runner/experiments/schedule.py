@@ -46,7 +46,8 @@ def run_all(ensemble: Ensemble, design: Design, store: RunStore | None, workers:
     for setting in _all_settings(design):
         missing = []
         for method in design.methods:
-            if (stored := store and store.load(method, setting)) is None:
+            stored = None if store is None else store.load(method, setting)
+            if stored is None:
                 missing.append(method)
             else:
                 finished[_key(method, setting)] = stored
