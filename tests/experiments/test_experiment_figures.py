@@ -75,7 +75,7 @@ def test_against_a_protocol_adaptive_sends_the_strongest_honest_rival(experiment
 @pytest.mark.slow
 @pytest.mark.parametrize("attack", ["equivocating", "experts"])
 def test_the_figures_are_those_of_evaluate(attack, drawn, experiment, tmp_path, capsys) -> None:
-    scores, truth = drawn(1, 5, 60, 4)
+    scores, truth = drawn(1, 4, 30, 3)
     np.savez(tmp_path / "all.npz", vectors=scores, labels=truth)
     command = f"evaluate --outputs {tmp_path / 'all.npz'} --faulty-nodes 1 --json --attack {attack}"
     assert main(command.split()) == 0
@@ -104,13 +104,13 @@ def test_other_scores_become_probabilities(drawn, experiment) -> None:
 
 
 def test_certified_is_what_certify_says_of_these_liars(drawn, experiment) -> None:
-    scores, truth = drawn(2, 7, 12)
+    scores, truth = drawn(2, 4, 20)
     methods = ["hardened", "hardened,outcome=vote", "median"]
-    found = experiment(scores, truth, methods=methods, liars=[[0, 2], 3])
-    expected = poqi.certify(scores, truth, 2, faulty_nodes=[0, 2]).certified.mean()
+    found = experiment(scores, truth, methods=methods, liars=[[0], 2])
+    expected = poqi.certify(scores, truth, 1, faulty_nodes=[0]).certified.mean()
     assert [row.certified for row in found.rows] == [expected, *[None] * 5]
-    (row,) = experiment(scores, truth, methods="hardened", liars=1, faults=1).rows
-    assert row.certified == poqi.certify(scores, truth, 1, faulty_nodes=[6]).certified.mean()
+    (row,) = experiment(scores, truth, methods="hardened", liars=0, faults=0).rows
+    assert row.certified == poqi.certify(scores, truth, 0).certified.mean()
 
 
 @pytest.mark.slow

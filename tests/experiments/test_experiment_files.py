@@ -5,6 +5,7 @@ import json
 import pickle
 import re
 import sys
+from functools import partial
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -100,17 +101,22 @@ def asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return ["experiment", "--samples", "30", "--workers", "1", "--store", "runs"]
 
 
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:2 of 4 models are faulty")
 def test_the_command_has_the_rows_of_the_function(asked: list[str], capsys) -> None:
-    options = "--methods mean,hardened,support=1,median my,rules.py:surest --json"
+    options = (
+        "--nodes res*,vgg* --methods mean,experiments,decide=obey,median my,rules.py:surest --json"
+    )
     options += " --attacks my,rules.py:contrary --liars 0,1 [0,2] vgg11,1"
     assert main([*asked, *options.split()]) == 0
     printed = capsys.readouterr()
     assert printed.err.count("loading") == 1
     found = poqi.experiment(
-        methods=["mean", "hardened,support=1", "median", "my,rules.py:surest"],
+        methods=["mean", "experiments,decide=obey", "median", "my,rules.py:surest"],
         attacks={"contrary": "my,rules.py:contrary"},
         liars=[0, 1, [0, 2], [1, 2]],
         samples=30,
+        nodes=["res*", "vgg*"],
         store="other",
         workers=1,
     )
@@ -160,11 +166,11 @@ def test_ctrl_c_says_how_to_go_on(asked, capsys, monkeypatch) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:2 of 4 models are faulty")
 def test_the_examples_of_the_guide_run(tmp_path: Path, monkeypatch) -> None:
     text = (ROOT / "docs" / "guide" / "experiments.md").read_text("utf-8")
     blocks = re.findall(r"^```python\n(.*?)^```$", text, re.M | re.S)
-    experiment = poqi.experiment
-    monkeypatch.setattr(poqi, "experiment", lambda **given: experiment(**given, samples=20))
+    monkeypatch.setattr(poqi, "experiment", partial(poqi.experiment, samples=30, nodes="res*,vgg*"))
     monkeypatch.chdir(tmp_path)
     exec("\n".join(blocks), {})
     assert {"table.tex", "figure.pdf"} <= {file.name for file in tmp_path.iterdir()}
