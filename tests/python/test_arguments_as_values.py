@@ -68,3 +68,5 @@ def test_no_time_is_a_limit_in_any_type():
 @pytest.mark.filterwarnings("error")
 def test_few_models_are_no_reason_for_a_warning():
     assert poqi.robustness(VOTES, TRUTH).faults == 1
+    chosen = ["ann", "bob", "joe"]
+    assert poqi.robustness(pd.DataFrame(VOTES), TRUTH, usecols=chosen).names == (*chosen,)

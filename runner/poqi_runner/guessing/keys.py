@@ -1,7 +1,7 @@
 """Find the columns that name the model and the sample of each row."""
 
-from collections.abc import Iterator, Mapping, Sequence
-from itertools import combinations
+from collections.abc import Mapping, Sequence
+from itertools import combinations, pairwise
 from typing import NamedTuple
 
 import numpy as np
@@ -263,7 +263,9 @@ def sample_columns(
         # Beside a "question" that repeats, names that the models do not share only number answers.
         if not (ranks[best].is_unshared and repeated and own[0].role != "scores"):
             return paths_of(best)
-    if joint := next(_joint_columns(own, names), None):
+    joint, is_reordered = _joint_columns(own, names)
+    # Rows in the same order need no key, but one that repeats alone cannot name scores.
+    if is_reordered or (own[0].role == "scores" and not {*joint}.isdisjoint(repeated)):
         return paths_of(*joint)
     return _repeated_key(own[0], repeated)
 
@@ -394,10 +396,16 @@ def _is_shared(columns: Sequence[Coded], others: Sequence[Sequence[Coded]]) -> b
     return most(found)
 
 
-def _joint_columns(models: Sequence[ModelAnswers], names: Sequence[str]) -> Iterator[Sequence[str]]:
-    """Yield columns that name the samples together, such as patient and visit.
+def _joint_columns(
+    models: Sequence[ModelAnswers], names: Sequence[str]
+) -> tuple[Sequence[str], bool]:
+    """Find columns that name the samples together, such as patient and visit.
 
-    They matter only if the models have their rows in different orders.
+    A column that differs between the models, such as ``correct``, splits samples.  So those columns
+    win that give the fewest samples.
+
+    Returns:
+        The columns, or none; and whether the models have their rows in different orders.
     """
     plain = [name for name in names if role_by_name(name) in (None, ColumnRole.SAMPLE)][:_MANY]
     cells = {name: [cell for one in models if (cell := one.field(name))] for name in plain}
@@ -408,12 +416,35 @@ def _joint_columns(models: Sequence[ModelAnswers], names: Sequence[str]) -> Iter
         if len({*own[0]}) > 1
         and most(10 * len({*one} & {*own[0]}) > 9 * len({*one}) for one in own)
     ]
-    for group in (*combinations(shared, 2), *combinations(shared, 3), shared):
+    found: dict[tuple[str, ...], tuple[int, bool]] = {}
+    """Columns -> the number of samples that they give, and whether the order of rows differs."""
+    for group in (*combinations(shared, 2), *combinations(shared, 3), (*shared,)):
+        if len(group) < 2 or any({*fewer} <= {*group} for fewer in found):
+            continue
         rows = [
             [*zip(*own, strict=True)] for own in zip(*map(texts.__getitem__, group), strict=True)
         ]
+        sets = [{*own} for own in rows]
         are_names = most(
-            len({*one}) == len(one) and 2 * len({*one} & {*rows[0]}) > len(one) for one in rows
+            len(distinct) == len(own) and 2 * len(distinct & sets[0]) > len(own)
+            for distinct, own in zip(sets, rows, strict=True)
         )
-        if len(group) > 1 and are_names and any(one != rows[0] for one in rows):
-            yield group
+        if not are_names:
+            continue
+        samples = len(sets[0].union(*sets))
+        is_split = samples > max(map(len, sets))
+        if is_split and any(_are_in_step(texts[name]) for name in group):
+            continue
+        found[group] = samples, any(own != rows[0] for own in rows)
+        if not is_split:
+            break
+    best = min(found, key=lambda group: found[group][0], default=())
+    return best, bool(best) and found[best][1]
+
+
+def _are_in_step(columns: Sequence[Sequence[str]]) -> bool:
+    """Return whether all models have the same names row by row, so that a row is one sample."""
+    first = columns[0]
+    changes = sum(cell != next_cell for cell, next_cell in pairwise(first))
+    # In a run of equal names, such as a patient's visits, the rows can still be other samples.
+    return all(own == first for own in columns) and changes == len(first) - 1 >= _MANY

@@ -20,7 +20,7 @@ from poqi_runner.formats.table import LEAST_ROWS_READ, Table, TableOptions
 from poqi_runner.kinds.aligned import AlignedAnswers
 from poqi_runner.kinds.checks import warnings_about_authors
 from poqi_runner.kinds.classes.encoding import turned
-from poqi_runner.kinds.copies import copies_among, warnings_about_copies
+from poqi_runner.kinds.copies import Repetitions
 from poqi_runner.kinds.encoding import Encoding, usual_role
 from poqi_runner.kinds.key_columns import key_columns_of
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -117,11 +117,12 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
     )
     reader = ANSWER_KINDS[_name_of_reader(job, kind)]
     reading = reader.read(AlignedAnswers(job, search, bool(selected.schemas)))
-    reading = _first(replace(reading, copies=copies_among(reading)), count)
+    repetitions = Repetitions(reading)
+    reading = _first(replace(reading, copies=repetitions.copies), count)
     reading = _with_origin(reading, selected, chosen, schema)
-    complaints.warn(*warnings_about_copies(reading.copies))
+    complaints.warn(*repetitions.warnings(files.authors.keys()))
     complaints.warn(*_warnings_about_true_voters(selected, search))
-    complaints.warn(*_warnings_about_fields(selected, models, schema))
+    complaints.warn(*_warnings_about_fields(selected, models, schema, request))
     return _with_findings(reading, selected, models, search, complaints)
 
 
@@ -210,14 +211,14 @@ def _with_origin(
 
 
 def _warnings_about_fields(
-    selected: Found, models: Sequence[ModelAnswers], schema: Schema
+    selected: Found, models: Sequence[ModelAnswers], schema: Schema, request: ReadRequest
 ) -> Iterator[str]:
     """Yield what the user may not expect of the columns that were skipped, and of ``extract``."""
     # In Python, nobody need ever print the guess, which lists the unused columns.
     is_unseen = selected.is_guess and not selected.is_files
     is_wide = schema.role == "answer" and len(selected.files.models) == 1 and not schema.model
     silent = [name for name, key in selected.used.items() if not key]
-    if is_unseen and is_wide and silent:
+    if is_unseen and is_wide and silent and not request.usecols:
         yield no_vote_for(silent)
     if not selected.is_guess and schema.role in ("answer", "number"):
         yield from (

@@ -1,11 +1,14 @@
 """Find voters that may be one model, as if a browser has saved ``a (1).csv`` beside ``a.csv``.
 
-Close models and colluding liars look the same, so a copy is only a suspicion.
+A voter can also be a copy of the true labels, or the second choice of another voter.  Close models,
+perfect ones and liars look the same, so each is only a suspicion.
 """
 
 import re
-from collections.abc import Iterator, Mapping
-from math import prod
+from collections.abc import Collection, Iterator
+from itertools import islice
+from math import comb, prod
+from statistics import median_low
 
 import numpy as np
 from numpy.typing import NDArray
@@ -23,8 +26,17 @@ _MOST_MODELS = 100
 
 _MOST_WARNINGS = 10
 
-_FEWEST_CASES = 5
-"""Number of samples in which another voter must differ, so that equal votes are not chance."""
+_FEWEST_CASES = 8
+"""Number of samples in which the usual other voter must differ, so that equal votes are not chance.
+
+It is higher than ``_FEWEST_ERRORS``, since there are more pairs than voters.
+"""
+
+_FEWEST_ERRORS = 5
+"""Number of errors of the usual other voter from which it is not chance to make none."""
+
+_CHANCE = 0.01
+"""Probability up to which it is not chance that some pair of voters never agrees."""
 
 _MANY_SAMPLES = 100
 """Number of samples whose scores are compared, and from which unanimous voters are suspect."""
@@ -44,31 +56,56 @@ _COPY = re.compile(r"\(\d+\)|\b(copy|kopie)\b", re.I)
 """Pattern for what browsers and file managers add to the name of a copy."""
 
 
-def copies_among(reading: LoadedAnswers) -> dict[str, str]:
-    """Return the name of each voter that repeats another one -> the name of that one."""
-    names = reading.names
-    if not 1 < len(names) <= _MOST_MODELS or reading.kind == "masks":
-        return {}
-    if isinstance(reading.answers.votes, SparseVotes):  # In a crowd, few pairs share many samples.
-        return {}
-    votes, copies = _Votes(reading), dict[str, str]()
-    originals: list[int] = []
-    for model in votes.fullest_first():
-        original = next((one for one in originals if votes.are_copies(one, model)), None)
-        if original is None:
-            originals.append(model)
-        else:
-            copies[names[model]] = names[original]
-    return copies
+class Repetitions:
+    """The voters of a table that repeat another voter or the true labels.
+
+    Attributes:
+        copies: the name of each voter that repeats another one -> the name of that one.
+    """
+
+    def __init__(self, reading: LoadedAnswers) -> None:
+        self._names = names = reading.names
+        self._votes: _Votes | None = None
+        self.copies: dict[str, str] = {}
+        if not 1 < len(names) <= _MOST_MODELS or reading.kind == "masks":
+            return
+        if isinstance(reading.answers.votes, SparseVotes):  # In a crowd, few pairs share samples.
+            return
+        self._votes = votes = _Votes(reading)
+        originals: list[int] = []
+        for model in votes.fullest_first():
+            original = next((one for one in originals if votes.are_copies(one, model)), None)
+            if original is None:
+                originals.append(model)
+            else:
+                self.copies[names[model]] = names[original]
+
+    def warnings(self, asked: Collection[str]) -> Iterator[str]:
+        """Yield the first warnings of each sort; PoQI has ``asked`` some models itself."""
+        for name, first in [*self.copies.items()][:_MOST_WARNINGS]:
+            yield (
+                f"{name}: it has the same outputs as {first}, and both vote; if one is a copy, "
+                f"{_how_to_exclude(name)}"
+            )
+        if self._votes is None:
+            return
+        for model, count in islice(self._votes.true_voters(), _MOST_WARNINGS):
+            if (name := self._names[model]) not in asked:
+                yield (
+                    f"{name}: it equals the true labels in all {count:,} samples, and votes as a "
+                    f"model; if it has the true labels, {_how_to_exclude(name)}"
+                )
+        for model, other, count in islice(self._votes.opposites(), _MOST_WARNINGS):
+            if (name := self._names[model]) not in asked:
+                yield (
+                    f"{name}: it never has the same answer as {self._names[other]} in {count:,} "
+                    "samples, not even by chance; if one is the second choice of the other, leave "
+                    "that out"
+                )
 
 
-def warnings_about_copies(copies: Mapping[str, str]) -> Iterator[str]:
-    """Yield a warning for each of the first of ``copies``."""
-    for name, first in [*copies.items()][:_MOST_WARNINGS]:
-        advice = f"add {setting('exclude', name)}" if IN_COMMAND.get() else "leave it out"
-        yield (
-            f"{name}: it has the same outputs as {first}, and both vote; if one is a copy, {advice}"
-        )
+def _how_to_exclude(name: str) -> str:
+    return f"add {setting('exclude', name)}" if IN_COMMAND.get() else "leave it out"
 
 
 class _Votes:
@@ -86,12 +123,16 @@ class _Votes:
         self._votes = votes.reshape(shape)
         self._given = np.asarray(given.reshape(shape).all(axis=2))
         self._some = slice(None, None, max(votes.shape[1] // _MANY_SAMPLES, 1))
-        self._truth: NDArray[np.int64] | None = None
-        if reading.truth and reading.has_classes:
+        self._has_classes = reading.has_classes
+        self._truth: AnyArray = np.zeros(shape[1:], np.int64)
+        self._is_known = np.zeros(shape[1], np.bool_)
+        if reading.truth and reading.truth.values.shape[1:] == votes.shape[2:]:
             # If only the first samples are asked for, votes and true labels can differ in number.
-            known = reading.truth.values[: votes.shape[1]]
-            self._truth = np.full(votes.shape[1], -1, np.int64)
-            self._truth[: len(known)] = known
+            true = reading.truth.values[: shape[1]]
+            true = true.reshape(len(true), shape[2])
+            is_known = ~np.isnan(true) if isinstance(reading, LoadedNumbers) else true >= 0
+            self._truth = np.resize(true, shape[1:])
+            self._is_known[: len(true)] = is_known.all(axis=1)
         self._scores: AnyArray = np.zeros((len(votes), 0, 0))
         if answers.scores is not None and reading.has_classes:
             rows = _MOST_SCORES // (len(votes) * reading.classes)
@@ -129,12 +170,48 @@ class _Votes:
 
     def _is_hard_task(self, one: int, shared: NDArray[np.bool_]) -> bool:
         """Return whether two models of their own would differ in some of the ``shared`` samples."""
-        voters = range(len(self._names))
-        cases = max(np.count_nonzero(self._differing(one, other) & shared) for other in voters)
-        if self._truth is None:
-            return bool(cases >= _FEWEST_CASES or (not cases and shared.sum() >= _MANY_SAMPLES))
-        is_wrong = shared & (self._truth >= 0) & (self._truth != self._votes[one, :, 0])
-        return bool(max(cases, np.count_nonzero(is_wrong)) >= _FEWEST_CASES)
+        others = (other for other in range(len(self._names)) if other != one)
+        cases = sorted(int((self._differing(one, other) & shared).sum()) for other in others)
+        if shared.sum() >= _MANY_SAMPLES:  # Here further equal voters are likelier copies than not.
+            cases = [count for count in cases if count]
+            if not cases and not self._is_known.any():
+                return True
+        else:
+            del cases[0]  # That of the pair itself
+        errors = np.count_nonzero(self._is_wrong(one) & shared) if self._has_classes else 0
+        return bool(max(median_low(cases or [0]), errors) >= _FEWEST_CASES)
+
+    def _is_wrong(self, model: int) -> NDArray[np.bool_]:
+        differs = (self._votes[model] != self._truth).any(axis=1)
+        return np.asarray(differs & self._given[model] & self._is_known)
+
+    def true_voters(self) -> Iterator[tuple[int, int]]:
+        """Yield each voter that makes no error while others do, with its number of samples."""
+        if not self._is_known.any():
+            return
+        wrong = [*map(self._is_wrong, range(len(self._names)))]
+        for model, own in enumerate(wrong):
+            if own.any() or self._unsure_rows[model]:  # True labels have no doubts.
+                continue
+            shared = self._given[model] & self._is_known
+            errors = [int((theirs & shared).sum()) for theirs in wrong if theirs is not own]
+            if median_low(errors) >= _FEWEST_ERRORS:
+                yield model, int(shared.sum())
+
+    def opposites(self) -> Iterator[tuple[int, int, int]]:
+        """Yield ``(voter, an earlier voter, shared samples)`` if chance would let the two agree."""
+        if not self._has_classes:
+            return
+        votes, pairs = self._votes[:, :, 0], comb(len(self._names), 2)
+        some, is_given = votes[:, self._some], self._given[:, self._some]
+        for model in range(len(votes)):
+            # Fast path: nearly all pairs agree within a few samples.
+            agrees = ((some[:model] == some[model]) & is_given[model]).any(axis=1)
+            for other in np.flatnonzero(~agrees).tolist():
+                ours, theirs = votes[[model, other]][:, self._given[model] & self._given[other]]
+                if (ours != theirs).all() and pairs * _chance_to_differ(ours, theirs) <= _CHANCE:
+                    yield model, other, len(ours)
+                    break
 
     def _have_same_scores(self, one: int, other: int, *, is_called_a_copy: bool) -> bool:
         ours, theirs = self._scores[one], self._scores[other]
@@ -145,3 +222,10 @@ class _Votes:
             return False
         is_sure = self._unsure_rows[one] * decimals(ours) >= _LEAST_EQUAL_DECIMALS
         return is_sure or (is_called_a_copy and np.array_equal(ours, theirs))
+
+
+def _chance_to_differ(ours: AnyArray, theirs: AnyArray) -> float:
+    """Return about how likely it is that two voters always differ, if one's votes are shuffled."""
+    classes, numbers = np.unique([ours, theirs], return_inverse=True)
+    counts = [np.bincount(own, minlength=len(classes)) for own in numbers.reshape(2, -1)]
+    return float(1 - counts[0] @ counts[1] / max(len(ours), 1) ** 2) ** len(ours)

@@ -105,6 +105,10 @@ _TRUE_OR_VOTER = re.compile(
 _WORDS_FOR_TRUTH = frozenset({"true", "truth", "actual", "gold", "gt"})
 """Words that are worth a warning in the name of a voter, but too little to take its vote away."""
 
+_TRUE_PHRASES = f"{_ROLES[ColumnRole.TRUTH]}|{_TRUE_ANSWERS.pattern}"
+_APART, _RUN_TOGETHER = re.compile(_TRUE_PHRASES), re.compile(_TRUE_PHRASES.replace(" ", ""))
+"""Patterns for the names of true labels with their blanks, and without, as in ``ytrue``."""
+
 SCORES = re.compile(r"\b(p|prob(s|a|ability|abilities)?|logits?|sigmoid|softmax)\b")
 """Pattern for words in the name of a field which say that its numbers score a class."""
 
@@ -167,7 +171,10 @@ def called_true(names: Collection[str]) -> list[str]:
 
 def has_word_for_truth(name: str) -> bool:
     """Return whether a name, such as ``actual_label``, has a word that true labels often have."""
-    return not _WORDS_FOR_TRUTH.isdisjoint(re.split(r"[ \d]+", words_of(name)))
+    return any(
+        word in _WORDS_FOR_TRUTH or (_RUN_TOGETHER.fullmatch(word) and not _APART.fullmatch(word))
+        for word in re.split(r"[ \d]+", words_of(name))
+    )
 
 
 def true_columns(names: Collection[str]) -> list[str]:

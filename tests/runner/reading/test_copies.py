@@ -9,6 +9,8 @@ import pytest
 from read_files import models_in, report_on, vote_and_warnings
 from soaking import seed_range
 
+import poqi
+
 CLASSES = "cat,dog,fox"
 
 
@@ -96,3 +98,139 @@ def test_exactly_the_copies_are_named_in_every_layout(layout: str, kind: str, tm
 @pytest.mark.parametrize(("samples", "warnings"), [(60, 0), (120, 2)])
 def test_voters_that_are_all_the_same_are_suspect_on_many_samples(samples: int, warnings: int):
     assert len(vote_and_warnings([np.arange(samples) % 3] * 3)[1]) == warnings
+
+
+def noisy_votes(samples: int, error: float, voters: int = 3, seed: int = 0, classes: int = 3):
+    """Return true labels, and the votes of models that each err on that share of the samples."""
+    random = np.random.default_rng(seed)
+    truth = random.integers(classes, size=samples)
+    wrong = (truth + random.integers(1, classes, size=(voters, samples))) % classes
+    votes = np.where(random.random((voters, samples)) < error, wrong, truth)
+    return truth, dict(zip(["ann", "bob", "eve", "joe", "kim"], votes, strict=False))
+
+
+def with_errors(truth: np.ndarray, first: int, count: int) -> np.ndarray:
+    places = np.arange(len(truth))
+    return np.where((first <= places) & (places < first + count), (truth + 1) % 3, truth)
+
+
+@pytest.mark.parametrize(("gaps", "is_named"), [(1, True), (29, True), (30, False)])
+@pytest.mark.parametrize("first", [True, False])
+def test_a_copy_with_gaps_is_named_while_it_shares_most_samples(gaps, is_named, first):
+    _, votes = noisy_votes(60, 0.4)
+    again = {"again": [None] * gaps + votes["ann"][gaps:].tolist()}
+    said = " ".join(vote_and_warnings(again | votes if first else votes | again)[1])
+    assert ("again: it has the same outputs as ann" in said) == is_named
+
+
+@pytest.mark.parametrize(
+    ("samples", "errors", "is_named"),
+    [
+        (30, (7, 7), False),
+        (30, (8, 8), True),
+        (30, (1, 15), False),
+        (99, (0, 15), False),
+        (100, (0, 15), True),
+        (100, (2, 15), False),
+    ],
+)
+def test_equal_voters_are_copies_only_if_the_usual_other_differs(samples, errors, is_named):
+    truth = np.arange(samples) % 3
+    others = [with_errors(truth, 10 * at, count) for at, count in enumerate(errors)]
+    said = vote_and_warnings([truth, truth, *others])[1]
+    assert any(warning.startswith("node 1: it has the same") for warning in said) == is_named
+
+
+@pytest.mark.parametrize(("errors", "is_named"), [(7, False), (8, True)])
+def test_the_same_errors_show_a_copy(errors, is_named):
+    truth = np.arange(40) % 3
+    table = pd.DataFrame(dict.fromkeys(["ann", "bob"], with_errors(truth, 0, errors)))
+    table = table.assign(eve=with_errors(truth, 1, errors), wanted=truth)
+    assert bool(vote_and_warnings(table, truth="wanted")[1]) == is_named
+
+
+def test_honest_voters_of_small_easy_tables_are_no_copies() -> None:
+    for seed in seed_range(ci=20, soak=300):
+        _, votes = noisy_votes(12 + seed % 30, 0.06, 5, seed)
+        votes["kim"] = noisy_votes(12 + seed % 30, 0.4, 5, seed)[1]["kim"]
+        assert vote_and_warnings(votes)[1] == [], seed
+
+
+@pytest.mark.parametrize("kind", [None, "numbers", "texts"])
+@pytest.mark.parametrize(
+    ("errors", "is_named"), [((5, 5, 5), True), ((4, 4, 20), False), ((1, 5, 6), True)]
+)
+def test_a_voter_that_equals_the_true_labels_is_named(kind, errors, is_named):
+    truth = np.arange(60) % 3
+    others = {f"m{at}": with_errors(truth, 10 * at, count) for at, count in enumerate(errors)}
+    table = pd.DataFrame({**others, "run7": truth, "wanted": truth}) + (0.5 if kind else 0)
+    table.loc[59, "run7"] = None
+    fields = {"number" if kind == "numbers" else "answer": [*others, "run7"]}
+    said = vote_and_warnings(table, truth="wanted", kind=kind, **fields)[1]
+    expected = "run7: it equals the true labels in all 59 samples, and votes as a model"
+    assert [expected in warning for warning in said if "true" in warning] == [True] * is_named
+
+
+@pytest.mark.parametrize(
+    ("doubt", "errors", "is_named"), [(0, 0, True), (0, 1, False), (1, 0, False)]
+)
+def test_a_model_with_an_error_or_a_doubt_has_no_true_labels(doubt, errors, is_named, tmp_path):
+    for seed in range(3):
+        saved(tmp_path / f"m{seed}.csv", softmax_outputs(seed + 1))
+    scores = np.eye(3)[with_errors(TRUTH, 0, errors)]
+    saved(tmp_path / "best.csv", (scores + doubt / 10) / (1 + 3 * doubt / 10))
+    np.save(tmp_path / "labels.npy", TRUTH)
+    said = " ".join(report_on(tmp_path)["warnings"])
+    assert ("best: it equals the true labels" in said and "add --exclude best" in said) == is_named
+
+
+def test_models_that_poqi_has_asked_can_be_perfect_or_always_differ(tmp_path):
+    truth, votes = noisy_votes(60, 0.3)
+    votes |= {"best": truth, "worst": (truth + 1) % 3}
+    models = {name: lambda x, own=own: own[[r["at"] for r in x]] for name, own in votes.items()}
+    asked = poqi.ask(models, pd.DataFrame({"at": range(60), "label": truth}), cache=tmp_path)
+    assert not re.search("equals|never", " ".join(vote_and_warnings(asked)[1]))
+
+
+@pytest.mark.parametrize(
+    ("name", "is_named"),
+    [
+        *((name, True) for name in ("groundtruth", "YTRUE", "truelabel2", "my_goldlabel")),
+        *((name, False) for name in ("goldfish", "truncated", "target_net", "background")),
+    ],
+)
+def test_a_name_of_true_labels_counts_without_its_blanks(name, is_named):
+    truth, votes = noisy_votes(30, 0.3)
+    said = " ".join(vote_and_warnings(pd.DataFrame({**votes, name: truth}))[1])
+    assert (f"{name} votes as a model" in said) == is_named
+
+
+@pytest.mark.parametrize("classes", [2, 3, 10])
+def test_a_second_choice_is_named(classes):
+    _, votes = noisy_votes(200, 0.2, classes=classes)
+    second = [None, *(votes["bob"][1:] + 1) % classes]
+    said = " ".join(vote_and_warnings(votes | {"other": second})[1])
+    assert re.findall(r"(\w+): it never has the same answer as (\w+) in 199 ", said) == [
+        ("other", "bob")
+    ]
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "is_named"),
+    [
+        ([0, 1] * 4 + [0], [1, 0] * 4 + [1], True),
+        ([0, 1] * 4, [1, 0] * 4, False),  # Chance does that to one of three pairs once in 85 times.
+        ([0, 1] * 150, [1, 1] + [1, 0] * 149, False),
+        ([0] * 50, [1] * 50, False),
+        ([*range(50)], [*range(1, 51)], False),
+    ],
+)
+def test_voters_can_always_differ_by_chance(first, second, is_named):
+    said = " ".join(vote_and_warnings([first, second, first[:1] + second[:-1]], kind="votes")[1])
+    assert ("node 1: it never has the same answer as node 0" in said) == is_named
+
+
+def test_numbers_that_a_schema_calls_answers_are_refused_before_they_are_compared():
+    table = pd.DataFrame({"ann": [1.5, 2.5], "bob": [1.5, 3.5]})
+    with pytest.raises(ValueError, match="name the fields with number= in place of answer="):
+        poqi.agree(table, kind="numbers", answer=["ann", "bob"])

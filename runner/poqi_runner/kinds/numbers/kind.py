@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_runner.agreement.export import Results
-from poqi_runner.errors import setting
+from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import Indices, text_of
 from poqi_runner.kinds.aligned import AlignedAnswers
 from poqi_runner.kinds.comparison import TruthComparison, figure_rows, on_samples, true_like
@@ -32,7 +32,16 @@ class LoadedNumbers(LoadedAnswers):
 
 
 def read(aligned: AlignedAnswers) -> LoadedNumbers:
-    """Read the numbers of the models, and the true ones."""
+    """Read the numbers of the models, and the true ones.
+
+    Raises:
+        DataError: the schema takes them for votes or scores.
+    """
+    if (role := aligned.search.models[0].role) != "number":
+        raise DataError(
+            f"for {setting('kind', 'numbers')}, name the fields with {setting('number')} in place "
+            f"of {setting(role)}"
+        )
     job, models = aligned.job, matched(aligned.job)
     no_votes = np.empty((len(job.models), job.axis.size, 0), np.int64)
     return LoadedNumbers(

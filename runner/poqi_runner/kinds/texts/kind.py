@@ -18,6 +18,7 @@ from poqi_runner.kinds.aligned import AlignedAnswers
 from poqi_runner.kinds.classes.kind import compare, vote, write
 from poqi_runner.kinds.encoding import matched
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.texts.lost_classes import warnings_about_lost_classes
 from poqi_runner.kinds.texts.options import match_option
 from poqi_runner.kinds.texts.statements import TEXT_TYPES, Statement, TextType, read_text
 from poqi_runner.kinds.truth import Known, true_labels
@@ -95,7 +96,9 @@ def _votes_of(
         lists = _option_lists(options, matched.samples or range(len(texts[0])))
         *stated, true_read = _options_named([*texts, true], lists, match or match_option)
         classes = tuple(dict.fromkeys(chain.from_iterable(lists)))
+        one_sided = [*warnings_about_lost_classes([*nodes], texts, stated, lists)]
     else:
+        one_sided = []
         *stated, true_read = _answers_stated([*texts, true], text_type)
         classes = tuple(sorted(filter(None, {*chain.from_iterable(stated)})))
     unread = [
@@ -106,6 +109,7 @@ def _votes_of(
         for name, own, count in zip(nodes, texts, unread, strict=True)
         if count == len(own) - own.count(None) > 1  # Refusing a single question is not suspicious.
     )
+    warnings += (*one_sided,)
     votes = _class_numbers(stated, classes)
     return TextVotes(
         NodeAnswers(votes, (*nodes,), classes, matched.samples, warnings, unreadable=sum(unread)),

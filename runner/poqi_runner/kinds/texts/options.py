@@ -63,6 +63,19 @@ def match_option(answer: str, options: Sequence[str]) -> str | None:
     return named.pop() if len(named) == 1 and not NO_ANSWER.search(rest) else None
 
 
+def mentioned_option(answer: str, options: Sequence[str]) -> str | None:
+    """Return the one option whose words a text has, in whatever sense; None for a refusal."""
+    text = plain_text(answer).casefold()
+    words, _, _ = _prepared(tuple(options))
+    mentioned = []
+    for option, word in sorted(words.items(), key=lambda pair: len(pair[1]), reverse=True):
+        if len(word) > 1:  # Any sentence can have the word "a".
+            text, count = re.subn(rf"(?<!\w){re.escape(word)}(?!\w)", "\0", text)
+            mentioned += [option] if count else []
+    is_refusal = NO_ANSWER.search(plain_text(answer)) is not None
+    return mentioned[0] if len(mentioned) == 1 and not is_refusal else None
+
+
 def _word(text: str) -> str:
     """Return a plain text in lower case without surrounding punctuation, but ``.5`` as it is."""
     return re.sub(r"^[ ,;:!?(\[{']+", "", text.casefold().rstrip(_AROUND))

@@ -1,0 +1,59 @@
+"""A column that differs between the models for one sample is never one of its keys."""
+
+import numpy as np
+import pandas as pd
+import pytest
+from read_files import vote_on
+from soaking import seed_range
+
+
+def write(folder, keys, seed, *, shuffles, drops=0):
+    """Write three models' scores beside the ``keys`` and columns of their own, in a drawn order."""
+    random, rows = np.random.default_rng(seed), len(keys)
+    truth = random.integers(3, size=rows)
+    order = None
+    for model in ("cnn", "mlp", "vit"):
+        scores = np.exp(random.normal(size=(rows, 3)) + 2.5 * np.eye(3)[truth])
+        scores /= scores.sum(axis=1, keepdims=True)
+        is_odd = random.random(rows) < 0.1
+        table = keys.assign(
+            correct=scores.argmax(1) == truth, slot=np.where(is_odd, 900, 0) + np.arange(rows) // 30
+        )
+        order = random.permutation(table.columns) if order is None else order
+        table = pd.concat(
+            [table[order], pd.DataFrame(scores, columns=["ant", "bee", "fly"])], axis=1
+        )
+        if shuffles:
+            table = table.sample(rows - drops, random_state=random)
+        table.to_csv(folder / f"{model}.csv", index=False)
+
+
+PICTURES = [f"test/{number}.jpg" for number in range(30)]
+KEYS = pd.DataFrame(
+    {"part": ["whole"] * 30 + ["filtered"] * 20, "relative_path": PICTURES + PICTURES[:20]}
+)
+
+
+@pytest.mark.parametrize(("shuffles", "drops"), [(False, 0), (True, 0), (True, 1)])
+def test_the_key_that_gives_the_fewest_samples_wins(shuffles, drops, tmp_path):
+    for seed in seed_range(ci=3, soak=50):
+        write(tmp_path, KEYS, seed, shuffles=shuffles, drops=drops)
+        assert len(vote_on(tmp_path).answers) == 50, seed
+
+
+def test_rows_in_the_same_order_need_no_second_key(tmp_path):
+    write(tmp_path, KEYS[["relative_path"]].set_axis(["source"], axis=1), 0, shuffles=False)
+    assert len(vote_on(tmp_path).answers) == 50
+
+
+def test_visits_in_another_order_are_matched_though_the_patients_are_in_step(tmp_path):
+    rows = pd.DataFrame(
+        {"patient": np.repeat([f"p{n}" for n in range(20)], 3), "visit": [*"abcd"] * 15}
+    )
+    rows["pred"] = np.random.default_rng(0).choice(["ill", "well"], 60)
+    for seed, model in enumerate(("cnn", "mlp", "vit")):
+        own = rows.sample(frac=1, random_state=seed).sort_values("patient", kind="stable")
+        own.iloc[0, 1] = "d" if seed else own.iloc[0, 1]
+        own.to_csv(tmp_path / f"{model}.csv", index=False)
+    result = vote_on(tmp_path)
+    assert (result.support == 3).sum() >= 57
