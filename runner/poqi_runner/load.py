@@ -4,7 +4,6 @@ Data goes down once.  Files and objects become tables; a schema, which the user 
 proposes, selects each model's answers; these are aligned by name, and encoded as their kind needs.
 """
 
-from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -16,33 +15,25 @@ from typing import TypeAlias
 from numpy.typing import ArrayLike
 
 from poqi_runner.errors import DataError
-from poqi_runner.formats.cells import markers_among
-from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.csv import lines_in
 from poqi_runner.formats.json import table_of_document
 from poqi_runner.formats.table import Table
 from poqi_runner.guessing.entries import descriptions_among, table_of_entries, voters_called_true
 from poqi_runner.guessing.label_studio import are_tasks
-from poqi_runner.guessing.result import guessed
-from poqi_runner.kinds.assembly import Found, assembled, no_vote_for
+from poqi_runner.guessing.tables import read_tables
+from poqi_runner.kinds.assembly import no_vote_for
 from poqi_runner.kinds.boxes.tables import has_boxes
-from poqi_runner.kinds.checks import check_size_of_tables
 from poqi_runner.kinds.classes.numbering import GivenClasses, class_names
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.pictures import GivenPictures
 from poqi_runner.kinds.registry import ANSWER_KINDS
 from poqi_runner.models.result import AskedModels
-from poqi_runner.models.tables import described, files_of
-from poqi_runner.reading.answers import usual
+from poqi_runner.models.tables import described, files_of, with_own_labels
 from poqi_runner.reading.containers import ALL_MODELS, by_model, table_of_all, tables_of_models
-from poqi_runner.reading.fields import select
 from poqi_runner.reading.file_names import files_named, warnings_about_names
-from poqi_runner.reading.file_patterns import pattern_of, with_ignored
 from poqi_runner.reading.files import GivenFiles, files_in, options_for, root_of
-from poqi_runner.reading.paths import with_counted_models
 from poqi_runner.reading.request import ReadProgress, ReadRequest, unwatched
 from poqi_runner.reading.schema import SCHEMA_FILE, GivenSchema, Schema, schemas_of
-from poqi_runner.votes import NodeAnswers
 
 Networks: TypeAlias = (
     Iterable[ArrayLike | PathLike[str] | None]
@@ -133,15 +124,16 @@ def _read_files(
     source: object, paths: Sequence[Path], request: ReadRequest, progress: ReadProgress
 ) -> LoadedAnswers:
     """Read answers that are in files."""
-    if isinstance(source, AskedModels) and source.arrays:
-        files = files_of(source, request)
+    held = source.arrays if isinstance(source, AskedModels) else {}
+    if isinstance(source, AskedModels) and held:
+        files = files_of(source.files, held, source.inputs, request)
     else:
         files = files_in(paths, request, progress)
     tables = [table for table in files.tables if table.columns]
     may_be_boxes = tables and not request.parts[0].role and request.kind != "masks"
     if may_be_boxes and 2 * sum(map(has_boxes, tables)) >= len(tables):
         return ANSWER_KINDS["boxes"].read(GivenPictures(source, paths, request, progress))
-    request, versions = described(files, request, source)
+    request, versions = described(files, request, held)
     columns = {tuple(column.name for column in table.columns) for table in files.tables}
     own = _OWN_TABLES.get(columns.pop()) if len(columns) == 1 else None
     if own and not request.schemas and request.kind in (None, "numbers" if own.number else "votes"):
@@ -151,27 +143,9 @@ def _read_files(
         # The first rows are enough only if all files have the same samples in the same order.
         if len({table.unread for table in files.tables}) == 1:
             with suppress(DataError):
-                return _read_tables(files, request, unread.pop())
+                return read_tables(files, request, unread.pop())
         files = files_in(paths, request._replace(first=None), progress)
-    reading = _read_tables(files, request)
-    answers = reading.answers._replace(keeps_numbers=files.has_folder_classes)
-    answers = _with_own_labels(answers, reading.classes, files)
-    return replace(reading, answers=answers, versions=versions)
-
-
-def _with_own_labels(answers: NodeAnswers, count: int, files: GivenFiles) -> NodeAnswers:
-    """Give the classes the values and the type that most asked models have; files give texts."""
-    if answers.labels_of_sets or not (files.labels or files.label_types):
-        return answers
-    # The most frequent value of each text is written last.
-    counts = Counter((type(label), label) for label in files.labels)
-    own = {text_of(label): label for (_, label), _ in reversed(counts.most_common())}
-    classes = answers.classes
-    if not classes and any(isinstance(label, str) for label in own.values()):
-        are_counted = own.keys() == {*map(str, range(len(own)))}  # The texts "0", "1" and so on
-        classes = (*range(len(own)),) if are_counted and count == len(own) else ()
-    classes = tuple(own.get(text_of(name), name) for name in classes)
-    return answers._replace(classes=classes, answer_type=usual(files.label_types or [""]))
+    return replace(with_own_labels(read_tables(files, request), files), versions=versions)
 
 
 def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:
@@ -189,10 +163,10 @@ def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:
     files = GivenFiles(models={name: [table] for name, table in tables.items()}, failed=failed)
     files.warnings += warnings_about_names(source)
     if not are_named:
-        reading = _read_tables(files, request)
+        reading = read_tables(files, request)
         return replace(reading, answers=reading.answers._replace(nodes=()))
     if request.parts[0].role:
-        return _read_tables(files, request)
+        return read_tables(files, request)
     if (table := table_of_entries(tables, request)) is not None:
         return _read_table(table, request)
     is_open = request.kind in (None, "votes") and request.faults is None and not request.voters
@@ -201,46 +175,10 @@ def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:
         files.warnings.append(no_vote_for(silent))
     voters = {name: tables[name] for name in files.models}
     files.warnings += voters_called_true(voters, request)
-    return _read_tables(files, request)
+    return read_tables(files, request)
 
 
 def _read_table(table: Table, request: ReadRequest) -> LoadedAnswers:
     """Read one table from Python that has the answers of all models."""
     place = str(table.path)
-    return _read_tables(GivenFiles(models={place: [table._replace(place=place)]}), request)
-
-
-def _read_tables(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedAnswers:
-    """Read tables by the user's schema, or by an inferred one.
-
-    ``unread`` is the number of rows that were skipped at the end of every table.
-    """
-    files.read_literally(markers_among(request.named_answers))
-    if request.needs_table and not (request.first or request.wanted or request.unwanted):
-        check_size_of_tables(files.models.values())
-    if request.parts[0].role:
-        schemas = tuple(_with_files(part, files, request) for part in request.parts)
-        return assembled(
-            Found(*select(schemas, files.tables, files.failed), files, schemas, unread=unread),
-            request,
-        )
-
-    return guessed(files, request, unread)
-
-
-def _with_files(schema: Schema, files: GivenFiles, request: ReadRequest) -> Schema:
-    """Fill into a user's schema what she has left to the folder: the files, and the true labels."""
-    if not schema.model and request.model_col is not None:
-        schema = schema._replace(model=(request.model_col,))
-    if len(files.tables) == 1:
-        schema = with_counted_models(schema, files.tables[0])
-    if files.truth is not None:
-        schema = schema._replace(labels=files.place_of(files.truth.path))
-    if schema.files or not files.folders:
-        return schema
-    patterns = (
-        pattern_of(table, name, files) for name, own in files.models.items() for table in own
-    )
-    return schema._replace(
-        files=with_ignored(tuple(dict.fromkeys(patterns)), files.tables, files)[0]
-    )
+    return read_tables(GivenFiles(models={place: [table._replace(place=place)]}), request)

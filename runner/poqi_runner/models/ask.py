@@ -40,6 +40,7 @@ from poqi_runner.models.prompts import filled, has_whole_input, prompt_of, syste
 from poqi_runner.models.reads import Dependencies
 from poqi_runner.models.replies import keep_replies
 from poqi_runner.models.result import AskedModels
+from poqi_runner.models.true_labels import labels_of_data_set, with_truth
 from poqi_runner.models.weights import WeightFiles, folder_of
 
 GivenModels: TypeAlias = Iterable[object] | Mapping[str, object]
@@ -89,10 +90,11 @@ def ask(
         inputs: a folder of images or texts, whose subfolders are the true labels; a file with a
             text on each line, an array or a table; or a list, an array, a sparse matrix, a data
             frame or an Arrow table.  An estimator gets slices of these.  A ``Dataset`` or a
-            ``DataLoader`` of (input, label) is read once, in its order, and kept in memory.
+            ``DataLoader`` of (input, label) or of dicts is read once, in its order, and kept in
+            memory; a network gets its tensors unchanged.
         classes: the names of the classes, for models that give scores or numbers without names.
         cache: the folder for the answers.
-        batch_size: the number of inputs in one call.  By default it grows while that saves time.
+        batch_size: the number of inputs in one call.  By default the quickest is sought.
             Chat models have no batches.
         label_col: a table's column with the true labels, unless it has a name such as ``label``.
         usecols: a table's columns with the inputs; by default all others, except those that
@@ -191,6 +193,12 @@ def ask_in_turn(
                     gc.collect()  # Networks often refer to themselves.
         if module:
             gc.collect()
+    arrays = {name: own.arrays for name, own in done.items()}
+    if inputs.label_names is not None and inputs.truth:
+        truth, reason = labels_of_data_set(inputs, arrays.values(), classes)
+        tell(Announcement({}, {}, [f"{reason}, so its labels are not used"] if reason else [], {}))
+        inputs = replace(inputs, truth=truth)
+        arrays = {name: with_truth(own, truth) for name, own in arrays.items()}
     return AskedModels(
         {name: job.cache / f"{name}.npz" for name in done},
         {name: own.unanswered for name, own in done.items()},
@@ -198,7 +206,7 @@ def ask_in_turn(
         classes,
         {name: own.cached for name, own in done.items()},
         {name: own.preparation for name, own in done.items() if own.preparation},
-        {name: own.arrays for name, own in done.items()},
+        arrays,
         first_prompts,
     )
 

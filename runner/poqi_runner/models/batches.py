@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
-from math import inf
+from functools import partial
 from time import perf_counter
 from typing import cast
 
@@ -11,7 +11,10 @@ import numpy as np
 from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.models.authors import AuthorCount
+from poqi_runner.models.batch_size import BatchSize
 from poqi_runner.models.cache import Said, best_of, rows_of
+from poqi_runner.models.collation import BatchRow, WholeBatch, form_of
+from poqi_runner.models.forms import CallInputs, InputForms
 from poqi_runner.models.model import (
     Features,
     Heard,
@@ -29,12 +32,6 @@ from poqi_runner.models.outages import control_inputs
 from poqi_runner.models.pending import PendingInputs
 from poqi_runner.models.preparation import EIGHT_BITS
 from poqi_runner.reading.containers import answers_of
-
-_FIRST_BATCH, _LARGEST_BATCH, _GAIN = 8, 1 << 16, 0.85
-"""Batches begin small, and grow while that cuts the time for each input to this share."""
-
-_QUICK, _LARGEST_QUICK = 0.1, 4096
-"""Seconds that are too few to compare, and the size up to which such batches grow anyway."""
 
 _BATCH_BYTES = 1 << 28
 
@@ -63,9 +60,10 @@ class Batches:
         if model.on_rows and (rows := pending.inputs.rows(self._beside)):
             self._call = cast("Callable[[InputBatch], object]", model.on_rows(rows))
             self._takes_positions = True
-        self._seconds: dict[int, float] = {}
-        """Size of a batch -> the least time that each of its inputs has taken."""
-        self._size, self._largest = size or _FIRST_BATCH, size or _LARGEST_BATCH
+        is_loop = pending.inputs.loop and not (self._takes_positions or self._beside)
+        self._forms = InputForms(model, pending.inputs) if is_loop else None
+        # An estimator's rows are small and quick.
+        self._size = BatchSize(size, step=8 if self._takes_positions else 2)
         self._watching = watching
         self._has_memory = True
         """False if the last batch has run out of memory."""
@@ -76,17 +74,14 @@ class Batches:
         """Answer a batch of the ``waiting`` inputs from the ``first`` on, and return its size."""
         pending = self._pending
         began, failed = perf_counter(), len(pending.failures)
-        taken = self.answer(waiting[first : first + self._size], pending.answers)
+        size = self._size.next
+        taken = self.answer(waiting[first : first + size], pending.answers)
+        is_full = taken == size or first + taken < len(waiting)
         if not self._has_memory:
-            self._size = self._largest = max(self._size // 2, 1)
+            self._size.halve()
             self._has_memory = True
-        elif taken == self._size and failed == len(pending.failures):
-            seconds = perf_counter() - began
-            each = self._seconds[taken] = min(seconds / taken, self._seconds.get(taken, inf))
-            step = 8 if self._takes_positions else 2  # An estimator's rows are small and quick.
-            is_quick = seconds < _QUICK and taken < _LARGEST_QUICK
-            if is_quick or each < _GAIN * self._seconds.get(taken // step, inf):
-                self._size = min(step * taken, self._largest)
+        elif is_full and failed == len(pending.failures):
+            self._size.note(taken, perf_counter() - began)
         return taken
 
     def answer(self, positions: Sequence[int], answers: dict[bytes, Said]) -> int:
@@ -98,7 +93,14 @@ class Batches:
         if self._takes_positions:
             self._answer_alike([*positions], [*positions], answers, are_arrays=False)
             return len(positions)
-        batches: dict[object, dict[int, object]] = {}
+        inputs = self._pending.inputs
+        if isinstance(inputs.cells[0], BatchRow):
+            for position in positions:
+                is_open = self._pending.keys[position] not in answers
+                if is_open and position not in self._pending.failures:
+                    self._answer_whole(cast("BatchRow", inputs.cells[position]).batch, answers)
+            return len(positions)
+        batches: dict[tuple[object, object], dict[int, object]] = {}
         taken = size = 0
         for position in positions:
             taken += 1
@@ -113,11 +115,14 @@ class Batches:
             if isinstance(value, np.ndarray | np.generic):
                 form = None if self._model.resizes else (value.shape, value.dtype)
                 size += value.nbytes
-            batches.setdefault(form, {})[position] = value
+            loop_form = None
+            if self._forms and inputs.loop and inputs.loop.has_tensors:
+                loop_form = form_of(inputs.arguments_of(position))
+            batches.setdefault((form, loop_form), {})[position] = value
             if size > _BATCH_BYTES:
                 break
-        for key, values in batches.items():
-            self._answer_alike([*values], [*values.values()], answers, are_arrays=key is not None)
+        for (form, _), values in batches.items():
+            self._answer_alike([*values], [*values.values()], answers, are_arrays=form is not None)
         return taken
 
     def _input(self, position: int) -> object:
@@ -143,32 +148,17 @@ class Batches:
         *,
         are_arrays: bool,
     ) -> None:
-        model, pending = self._model, self._pending
+        pending = self._pending
+
+        def batch_of(part: Part) -> InputBatch:
+            # Each call gets a copy, as a model may change its inputs.
+            if are_arrays:
+                return np.array(values[part])
+            return values[part] if self._takes_positions else [*map(_copy, values[part])]
 
         def call(part: Part) -> dict[int, Said]:
-            # Each call gets a copy, as a model may change its inputs.
-            own = values[part]
-            batch = (
-                np.array(own)
-                if are_arrays
-                else own
-                if self._takes_positions
-                else [*map(_copy, own)]
-            )
-            try:
-                with self._watching(), listening() as heard:
-                    said = self._call(cast("InputBatch", batch))
-            except SystemExit as error:
-                raise RuntimeError(f"the model called exit({error.code})") from None
-            except UnansweredError as error:
-                alone = positions[part.start] if len(batch) == 1 else None
-                if self._is_testing_server or not self._answers_others(error, alone):
-                    raise
-                raise DataError(error) from None  # The fault is in one of these inputs.
-            given = dict(zip(positions[part], _said_in(said, len(batch), model), strict=True))
-            failed = self._failures_in(said, given, heard)
-            pending.failures |= failed
-            return {at: given[at] for at in given.keys() - failed.keys()} if failed else given
+            source = [*map(pending.inputs.arguments_of, positions[part])] if self._forms else []
+            return self._said_about(positions[part], CallInputs(partial(batch_of, part), source))
 
         for part, found in in_halves(call, len(values)):
             if not isinstance(found, Exception):
@@ -179,6 +169,48 @@ class Batches:
                 pending.failures[positions[part.start]] = reason_of(found)
             elif part.stop - part.start == len(values) and is_out_of_memory(found):
                 self._has_memory = False
+
+    def _answer_whole(self, batch: WholeBatch, answers: dict[bytes, Said]) -> None:
+        """Ask about all inputs of a batch, which cannot be halved."""
+        positions = [*range(batch.start, batch.start + batch.size)]
+        request = CallInputs(cast("Callable[[], InputBatch]", batch.without_torch), batch)
+        for _, found in in_halves(lambda _: self._said_about(positions, request), 1):
+            if isinstance(found, Exception):
+                self._pending.failures |= dict.fromkeys(positions, reason_of(found))
+            else:
+                answers.update({self._pending.keys[at]: said for at, said in found.items()})
+
+    def _said_about(self, positions: list[int], request: CallInputs) -> dict[int, Said]:
+        """Call the model once, and return the answers that count."""
+
+        def checked(said: object) -> tuple[object, list[Said]]:
+            return said, _said_in(said, len(positions), self._model)
+
+        def checked_rows(said: object) -> tuple[object, list[Said]]:
+            # A network's squeeze() drops the axis of a batch of one.
+            is_row = isinstance(said, np.ndarray) and said.shape[:1] != (1,) and said.ndim < 2
+            is_network = self._model.check_arguments is not None
+            return checked(
+                np.array([said]) if is_row and is_network and not positions[1:] else said
+            )
+
+        try:
+            with self._watching(), listening() as heard:
+                if self._forms is None:
+                    said, rows = checked(self._call(request.usual()))
+                else:
+                    said, rows = self._forms.answer(request, checked_rows)
+        except SystemExit as error:
+            raise RuntimeError(f"the model called exit({error.code})") from None
+        except UnansweredError as error:
+            alone = None if positions[1:] else positions[0]
+            if self._is_testing_server or not self._answers_others(error, alone):
+                raise
+            raise DataError(error) from None  # The fault is in one of these inputs.
+        given = dict(zip(positions, rows, strict=True))
+        failed = self._failures_in(said, given, heard)
+        self._pending.failures |= failed
+        return {at: given[at] for at in given.keys() - failed.keys()} if failed else given
 
     def _answers_others(self, error: ValueError, failed: int | None) -> bool:
         """Return whether the server replies to other inputs than those with this ``error``."""

@@ -17,7 +17,7 @@ from poqi_runner.arrays import AnyArray
 from poqi_runner.models.answering import AnsweringModel, Job
 from poqi_runner.models.batches import Batches
 from poqi_runner.models.cache import CachedAnswers, Said, ScoreRow, best_of
-from poqi_runner.models.checks import features_of, identity_of
+from poqi_runner.models.checks import check_keys, features_of, identity_of
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.functions import FreshImport, model_of_object
 from poqi_runner.models.inputs import InputSet, hash_of
@@ -28,6 +28,9 @@ from poqi_runner.models.onnx import companions_of
 from poqi_runner.models.reads import Dependencies, Reads
 from poqi_runner.models.rows import hashes_of
 from poqi_runner.models.weights import WeightFiles, has_compiled_loader
+
+_RAW_PIXELS = "raw_pixels"
+"""Key in the note about a network that may have answered images without their preparation."""
 
 
 class CalledModel(AnsweringModel):
@@ -67,25 +70,51 @@ class CalledModel(AnsweringModel):
                 )
         return self._features
 
+    def take(self, inputs: InputSet) -> None:
+        """Receive the inputs."""
+        super().take(inputs)
+        about = self._file.about
+        # A network gets the same pixels unchanged as tensors, and prepared as an array or a file.
+        if inputs.has_images and about.get("preparation") and self._pending.cached:
+            self._may_have_changed |= self._gets_raw_pixels() or bool(about.get(_RAW_PIXELS))
+
+    def _gets_raw_pixels(self) -> bool:
+        inputs = self._pending.inputs
+        has_tensors = inputs.loop is not None and inputs.loop.has_tensors
+        return self._form == "function" and has_tensors and inputs.has_images
+
     def _keys_for(self, inputs: InputSet) -> Sequence[bytes]:
+        """Return the key of each input, and move answers there that have a key of an older form."""
+        keys, answers = self._keys(inputs, is_former=False), self._file.answers
+        # The former hashes of records are slow, so a run that resumes does without them.
+        is_new = answers.keys().isdisjoint(keys)
+        if answers and (is_new or (inputs.frame is not None and not answers.keys() >= {*keys})):
+            for key, former in zip(keys, self._keys(inputs, is_former=True), strict=True):
+                if key not in answers and former in answers:
+                    answers[key] = answers.pop(former)
+        if answers and answers.keys().isdisjoint(keys):
+            if not answers.keys().isdisjoint(inputs.hashes):
+                self._file.change = "an earlier release may have changed its cells"
+        return keys
+
+    def _keys(self, inputs: InputSet, *, is_former: bool) -> Sequence[bytes]:
         """Return the hashes of the inputs, or of what an estimator gets from a table.
 
         Releases up to 0.7 have changed such cells, and have kept the answers under the first.
         """
-        keys = inputs.hashes
+        keys = hashes = inputs.former_hashes() if is_former else inputs.hashes
         if inputs.frame is not None and self.features().is_estimator:
             names, are_records = self.features().names, isinstance(inputs.given, list)
             fields, as_written = inputs.fields or (), self.features().reads_texts or are_records
             # With further columns, a change in one of these would cost the cached answers.
             same = keys if {*(names or fields)} == {*fields} else ()
-            keys = inputs.frame.keys(names or fields, same, as_written=as_written)[: len(inputs)]
+            keys = inputs.frame.keys(
+                names or fields, same, as_written=as_written, is_former=is_former
+            )[: len(inputs)]
             if are_records and not names:  # A frame hides which fields a record lacks.
-                keys = hashes_of(map(bytes.__add__, keys, inputs.hashes))
+                keys = hashes_of(map(bytes.__add__, keys, hashes))
         elif isinstance(inputs.cells[0], list | tuple | dict) and self.features().is_estimator:
             keys = [hash_of(["row", content.hex()]) for content in keys]
-        answered = self._file.answers.keys()
-        if answered and answered.isdisjoint(keys) and not answered.isdisjoint(inputs.hashes):
-            self._file.change = "an earlier release may have changed its cells"
         return keys
 
     def _has_doubts(self) -> bool:
@@ -157,6 +186,7 @@ class CalledModel(AnsweringModel):
             self._note_reads()
         else:
             self._model = model_of_object(self._name, self._given, self._job.options)
+        check_keys(self._name, self._model, self._pending.inputs)
         return Batches(
             self._model,
             self._features or Features(),
@@ -182,6 +212,8 @@ class CalledModel(AnsweringModel):
             self._note_reads()
             about["kind"], about["labels"] = self._model.kind, self._model.labels()
             about["preparation"] = self._model.preparation() or about.get("preparation", "")
+            if about["preparation"] and self._gets_raw_pixels():
+                about[_RAW_PIXELS] = True
             self._note_warnings([*self._batches.warnings, *self._model.warnings()])
             if choice := self._model.checkpoint:
                 about["checkpoint"] = choice

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from poqi_common.words import listed, without_passwords
 from poqi_runner.errors import DataError, setting
+from poqi_runner.models.collation import only_input
 from poqi_runner.models.functions import (
     FreshImport,
     file_of,
@@ -19,7 +20,7 @@ from poqi_runner.models.functions import (
 from poqi_runner.models.hub import HubModel, classes_in, kind_in, texts_in
 from poqi_runner.models.inputs import InputSet
 from poqi_runner.models.load import check_model, digest_of, load_model, naming_model
-from poqi_runner.models.model import Features, ModelLoadError, RunOptions, are_unnamed
+from poqi_runner.models.model import Features, LoadedModel, ModelLoadError, RunOptions, are_unnamed
 from poqi_runner.models.names import ModelAddress, form_of, weights_of
 from poqi_runner.models.pictures import picture_of
 from poqi_runner.models.preparation import Preparation
@@ -99,6 +100,7 @@ def outlook_of(name: str, model: object, inputs: InputSet, options: RunOptions) 
     """
     if not isinstance(model, str):
         loaded = model_of_object(name, model, options)
+        check_keys(name, loaded, inputs)
         return Outlook(loaded.kind, loaded.classes)
     if module_of(model):
         return Outlook()
@@ -116,6 +118,21 @@ def outlook_of(name: str, model: object, inputs: InputSet, options: RunOptions) 
     with FreshImport(""):  # The modules that a pickle needs must be seen when it is loaded again.
         loaded = load_model(model, options)
     return Outlook(loaded.kind, loaded.classes)
+
+
+def check_keys(name: str, model: LoadedModel, inputs: InputSet) -> None:
+    """Check that a network can take the dicts of a data set.
+
+    Raises:
+        ModelLoadError: it is unclear which of their keys it takes.
+    """
+    if model.check_arguments is None or inputs.loop is None or inputs.loop.are_named:
+        return
+    if isinstance(first := inputs.arguments_of(0)[0], dict):
+        try:
+            model.check_arguments([*first])
+        except ValueError as error:
+            raise ModelLoadError(f"{name}: {error}") from None
 
 
 def features_of(
@@ -155,6 +172,8 @@ def _check_input(model: str, inputs: InputSet, options: RunOptions, *, takes_tex
     value = None
     with suppress(DataError):  # A damaged file is only this input's problem.
         value = inputs.row(0) if form_of(model) == "chat" else inputs.value(0)
+    if inputs.loop and form_of(model) != "chat":
+        value = None if inputs.has_whole_batches else only_input(inputs.arguments_of(0))
     try:
         if value is not None and form_of(model) == "chat":
             filled(prompt_of(ModelAddress.of_chat(model)[1], options), value, options.classes)

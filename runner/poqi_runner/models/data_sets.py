@@ -3,33 +3,23 @@
 It is read once, so that all models get the same inputs, even if it shuffles or augments them.
 """
 
-import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Sized
-from typing import NamedTuple, Protocol, TypeGuard, cast
+from contextlib import suppress
+from typing import NamedTuple, cast
 
 import numpy as np
 
 from poqi_common.progress import StepProgress
 from poqi_common.resources import affordable_mebibytes
 from poqi_runner.errors import DataError
-from poqi_runner.formats.frames import without_tensors
-from poqi_runner.models.estimator import class_text
-from poqi_runner.models.pictures import with_pixels
+from poqi_runner.models.collation import Arguments, BatchRow, WholeBatch, is_tensor, leaves_of
+from poqi_runner.models.items import Item, item_of, number_of_arguments
+from poqi_runner.models.loaders import LoaderPass, OwnBatch, is_loader, is_of_torch
+from poqi_runner.models.own_batches import DictKeys, SplitBatch, split
+from poqi_runner.models.pictures import is_picture
 
 _COPIES = 2
 """How often the inputs are in memory while they are joined into one array."""
-
-
-_SINGLE_OR_LESS = ("torch.float32", "torch.float16", "torch.bfloat16")
-
-
-class _Loader(Iterable[object], Protocol):
-    """What PoQI reads of a ``DataLoader``."""
-
-    dataset: object
-    sampler: object
-    batch_sampler: object
-    drop_last: bool
 
 
 class DataSetContent(NamedTuple):
@@ -37,17 +27,21 @@ class DataSetContent(NamedTuple):
 
     Attributes:
         inputs: an array if all inputs are arrays of one shape and type; otherwise a list.
-        truth: the true label of each input; empty if the data set has none.
+        further: the other arguments of each input, such as its mask; empty for whole batches.
+        labels: what each input has in the place of a label; empty if none has anything there.
+        pictures: the keys of the inputs that had Pillow images; None for the inputs themselves.
     """
 
-    inputs: Iterable[object]
-    truth: list[str]
-    warnings: list[str]
+    inputs: Sequence[object]
+    further: Sequence[Arguments]
+    labels: Sequence[object]
+    pictures: frozenset[object] = frozenset()
+    warnings: Sequence[str] = ()
 
 
 def is_data_set(given: object) -> bool:
     """Return whether an object is a data set or a loader of torch, without importing torch."""
-    if _is_of_torch(given, "Dataset") or _is_loader(given):
+    if is_of_torch(given, "Dataset") or is_loader(given):
         return True
     # Torch takes any object with these two methods for a data set.
     is_indexed = isinstance(given, Sized) and hasattr(given, "__getitem__")
@@ -55,151 +49,123 @@ def is_data_set(given: object) -> bool:
     return is_indexed and not is_table and not isinstance(given, Iterable)
 
 
-def _is_loader(given: object) -> TypeGuard[_Loader]:
-    return _is_of_torch(given, "DataLoader")
+def is_item(value: object) -> bool:
+    """Return whether an entry of a list is an item of a data set, such as ``(tensor, label)``."""
+    if isinstance(value, tuple | list) and value and not isinstance(value[0], bytes):
+        are_tensors = len(value) > 1 and all(map(is_tensor, value))
+        if are_tensors and len({part.shape for part in value}) == 1:  # The rows of one input
+            return False
+        return is_picture(value[0]) or any(map(_is_tensor_with_axes, leaves_of(value[0])))
+    return isinstance(value, Mapping) and any(map(is_tensor, value.values()))
 
 
-def _is_of_torch(given: object, name: str) -> bool:
-    module = sys.modules.get("torch.utils.data")
-    return module is not None and isinstance(given, getattr(module, name))
+def _is_tensor_with_axes(value: object) -> bool:
+    return is_tensor(value) and bool(getattr(value, "ndim", 0))
 
 
-def read_data_set(given: object) -> DataSetContent:
-    """Read items that are each an input, or a pair of an input and its true label.
+def class_names_of(given: object) -> tuple[str, ...]:
+    """Return the names that a data set has for the numbers of its classes; none if it has none."""
+    while is_loader(given) or is_of_torch(given, "Subset"):
+        given = getattr(given, "dataset")  # noqa: B009
+    if getattr(given, "target_transform", None) is not None:  # It can renumber the classes.
+        return ()
+    names = getattr(given, "classes", None)
+    features = getattr(given, "features", None)
+    if names is None and isinstance(features, Mapping):  # As Hugging Face has them
+        with suppress(ValueError):
+            (names,) = (own.names for own in features.values() if hasattr(own, "int2str"))
+    are_names = isinstance(names, list | tuple) and all(isinstance(name, str) for name in names)
+    return (*cast("Sequence[str]", names),) if are_names else ()
+
+
+def read_data_set(given: object, keys: DictKeys) -> DataSetContent:
+    """Read items that are each an input, or begin with an input and its true label.
 
     Raises:
-        DataError: an item has more parts, or the inputs do not fit into memory.
+        DataError: items or batches have another form, or the inputs do not fit into memory.
     """
-    inputs: list[object] = []
-    labels: list[object] = []
-    total = len(given) if isinstance(given, Sized) and not _is_loader(given) else 0
-    size, most = 0, (affordable_mebibytes() << 20) // _COPIES
+    if not is_loader(given):
+        total = len(given) if isinstance(given, Sized) else 0
+        return _content_of(_read(([item_of(item)] for item in _items_of(given)), total, keys))
+    one_pass = LoaderPass(given)
+    steps = _read(one_pass, 0, keys)
+    content = _content_of(steps)
+    is_sorted = any(step.is_sorted for step in steps if isinstance(step, SplitBatch))
+    return content._replace(warnings=[*one_pass.warnings(len(content.inputs), is_sorted=is_sorted)])
+
+
+def _items_of(given: object) -> Iterator[object]:
+    if isinstance(given, Iterable):
+        return iter(given)
+    indexed = cast("Sequence[object]", given)
+    return (indexed[index] for index in range(len(indexed)))
+
+
+def _read(
+    steps: Iterable[list[Item] | OwnBatch], total: int, keys: DictKeys
+) -> list[list[Item] | SplitBatch]:
+    """Keep all steps in memory; ``total`` is the number of inputs, or 0 if that is unknown.
+
+    Raises:
+        DataError: they do not fit.
+    """
+    kept: list[list[Item] | SplitBatch] = []
+    count = size = 0
+    most = (affordable_mebibytes() << 20) // _COPIES
     with StepProgress(total or None, "inputs read") as progress:
-        for item in _items_of(given):
-            parts = item if isinstance(item, tuple) else (item,)
-            if len(parts) not in (1, 2):
-                raise DataError(
-                    f"an item of the data set has {len(parts)} parts; it must be an input, or "
-                    "(input, label)"
-                )
-            inputs.append(_plain(parts[0]))
-            labels += map(_plain, parts[1:])
-            size += getattr(inputs[-1], "nbytes", 0)
-            if size * max(total / len(inputs), 1) > most:
+        for step in steps:
+            read = split(step, keys) if isinstance(step, OwnBatch) else step
+            inputs = read.size if isinstance(read, SplitBatch) else len(read)
+            if not inputs:
+                continue
+            kept.append(read)
+            count += inputs
+            size += sum(getattr(leaf, "nbytes", 0) for leaf in leaves_of(read))
+            if size * max(total / count, 1) > most:
                 raise DataError(
                     f"the inputs of the data set need more than {most >> 20:,} MiB, which is too "
                     "much for the free memory; give a part, such as a torch.utils.data.Subset"
                 )
-            progress(len(inputs))
-    warnings = [*_warnings_about_loader(given, len(inputs))]
-    if labels and (len(labels) < len(inputs) or not all(map(_is_single, labels))):
-        warnings.append("the data set has not one label for each input, so its labels are not used")
-        labels = []
-    return DataSetContent(_joined(inputs), [*map(_text_of_label, labels)], warnings)
+            progress(count)
+    return kept
 
 
-def _items_of(given: object) -> Iterator[object]:
-    """Yield the items in their order; those of a loader come out of its batches."""
-    if _is_loader(given):
-        for batch in given:
-            yield from [_as_item(batch)] if given.batch_sampler is None else _items_in(batch)
-    elif isinstance(given, Iterable):
-        yield from map(_as_item, given)
-    else:
-        indexed = cast("Sequence[object]", given)
-        yield from (_as_item(indexed[index]) for index in range(len(indexed)))
-
-
-def _as_item(item: object) -> object:
-    """Return a list such as ``[tensor, label]`` as a pair; a list of numbers is one input."""
-    if isinstance(item, list) and item and not isinstance(item[0], int | float):
-        return tuple(item) if len(item) == 2 or not isinstance(item[0], str) else item
-    return item
-
-
-def _items_in(batch: object) -> Iterable[object]:
-    """Split a batch: of inputs alone, or ``(inputs, labels)``.
+def _content_of(steps: Sequence[list[Item] | SplitBatch]) -> DataSetContent:
+    """Take single inputs if all steps have them, and otherwise whole batches.
 
     Raises:
-        DataError: its parts differ in length.
+        DataError: the steps have different forms.
     """
-    if not isinstance(batch, list | tuple) or isinstance(batch[0], str):
-        return _rows_of(batch)
-    parts = [*map(_rows_of, batch)]
-    if len({*map(len, parts)}) > 1:
+    parts = [step.items if isinstance(step, SplitBatch) else step for step in steps]
+    if None not in parts:
+        return _of_items([item for items in parts for item in items or ()])
+    batches = [step for step in steps if isinstance(step, SplitBatch)]
+    if len(batches) < len(steps) or len({len(batch.arguments) for batch in batches}) > 1:
         raise DataError(
-            "a batch of the DataLoader is not (inputs, labels) with a label for each input; give "
-            "its dataset instead"
+            "the batches of the DataLoader differ in their form; let each be (inputs, labels)"
         )
-    return zip(*parts, strict=True)
+    rows: list[object] = []
+    for batch in batches:
+        whole = WholeBatch(batch.arguments, len(rows), batch.size)
+        rows += [BatchRow(whole, row) for row in range(batch.size)]
+    return DataSetContent(rows, (), [label for batch in batches for label in batch.labels or ()])
 
 
-def _rows_of(batch: object) -> Sequence[object]:
-    """Split an array, a list, or a dict of these along the first axis.
-
-    Raises:
-        DataError: the batch is none of them.
-    """
-    if isinstance(batch, Mapping):
-        columns = zip(*map(_rows_of, batch.values()), strict=True)
-        return [dict(zip(batch, row, strict=True)) for row in columns]
-    rows = _plain(batch)
-    if not isinstance(rows, list | tuple | np.ndarray):
-        raise DataError(
-            f"a batch of the DataLoader has a {type(batch).__name__} in place of inputs or labels; "
-            "give its dataset instead"
-        )
-    return [*rows]
+def _of_items(items: Sequence[Item]) -> DataSetContent:
+    if not items:
+        return DataSetContent([], (), ())
+    count = number_of_arguments(items)
+    return DataSetContent(
+        _joined([item.parts[0] for item in items]),
+        [item.parts[1:count] for item in items],
+        [label for item in items for label in item.parts[count : count + 1]],
+        frozenset(key for item in items for key in item.pictures),
+    )
 
 
-def _plain(value: object) -> object:
-    """Convert tensors and images to arrays of their own, also inside a record.
-
-    Raises:
-        DataError: an image has transparent parts.
-    """
-    if isinstance(value, Mapping):
-        return {name: _plain(part) for name, part in value.items()}
-    if hasattr(type(value), "detach") or isinstance(value, np.ndarray | np.generic):
-        # Tensors would come out as float64, which takes twice the memory.
-        is_single = str(getattr(value, "dtype", "")) in _SINGLE_OR_LESS
-        array = np.array(without_tensors(value), np.float32 if is_single else None)
-        return array if array.ndim else array.item()
-    try:
-        return cast("list[object]", with_pixels([value]))[0]
-    except ValueError as error:
-        raise DataError(str(error)) from None
-
-
-def _joined(inputs: list[object]) -> Iterable[object]:
-    arrays = [one for one in inputs if isinstance(one, np.ndarray)]
-    are_alike = len({(one.shape, one.dtype) for one in arrays}) == 1
-    return np.stack(arrays) if are_alike and len(arrays) == len(inputs) else inputs
-
-
-def _is_single(label: object) -> bool:
-    if isinstance(label, np.ndarray):
-        return label.size == 1
-    return isinstance(label, str | int | float | None)
-
-
-def _text_of_label(label: object) -> str:
-    value = np.asarray(label, object).item()
-    return "" if value is None or value != value else class_text(value)
-
-
-def _warnings_about_loader(given: object, count: int) -> Iterator[str]:
-    """Yield how the ``count`` inputs of a loader differ from those of its data set."""
-    if not _is_loader(given):
-        return
-    if "Random" in type(given.sampler).__name__:
-        yield (
-            "the DataLoader shuffles, so the answers and the true labels are in the order of this "
-            "one pass; for the order of the data set, give its dataset"
-        )
-    items = given.dataset
-    if given.drop_last and isinstance(items, Sized) and count < len(items):
-        yield (
-            f"the DataLoader has drop_last=True, and gives only {count:,} of {len(items):,} "
-            "inputs; for all, give its dataset"
-        )
+def _joined(inputs: list[object]) -> Sequence[object]:
+    arrays = [value for value in inputs if isinstance(value, np.ndarray)]
+    are_alike = len({(array.shape, array.dtype) for array in arrays}) == 1
+    if are_alike and len(arrays) == len(inputs):
+        return cast("Sequence[object]", np.stack(arrays))
+    return inputs

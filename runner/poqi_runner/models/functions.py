@@ -12,6 +12,7 @@ from importlib.machinery import PathFinder
 from pathlib import Path
 from warnings import catch_warnings
 
+from poqi_runner.models.collation import only_input
 from poqi_runner.models.estimator import model_of_estimator
 from poqi_runner.models.model import LoadedModel, ModelLoadError, RunOptions
 from poqi_runner.models.names import ModelAddress, weights_of
@@ -76,7 +77,8 @@ def model_of_object(name: str, given: object, options: RunOptions) -> LoadedMode
             f"the model {name} is a class without weights; give an instance, or module:Class@FILE"
         )
     if callable(given):
-        return LoadedModel(given)
+        calls = (lambda batch: given(only_input(batch)), lambda batch: given(batch[0]))
+        return LoadedModel(given, on_tensors=calls)
     if hasattr(given, "predict"):
         return model_of_estimator(given)
     raise ModelLoadError(f"the model {name} is not a function, but a {type(given).__name__}")

@@ -8,7 +8,7 @@ import json
 import os
 import re
 from array import array
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
@@ -25,12 +25,32 @@ from poqi_runner.formats.cells import as_text, is_missing, markers_among, to_num
 from poqi_runner.formats.numpy import read_arrays
 from poqi_runner.formats.registry import READ, ending_of, table_in
 from poqi_runner.formats.table import Table, TableOptions
-from poqi_runner.models.data_sets import is_data_set, read_data_set
+from poqi_runner.models.collation import (
+    Arguments,
+    BatchRow,
+    LoopInputs,
+    digest_of,
+    input_keys,
+    is_array,
+    is_tensor,
+    only_input,
+    plain,
+    usual_keys,
+)
+from poqi_runner.models.data_sets import (
+    DataSetContent,
+    class_names_of,
+    is_data_set,
+    is_item,
+    read_data_set,
+)
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.files import READERS, lines_of, naming_file, values_in
+from poqi_runner.models.items import is_single, text_of_label, why_no_classes
 from poqi_runner.models.leaks import Leaks, leaks_among
 from poqi_runner.models.model import GivenRows, Inputs
 from poqi_runner.models.needs import ColumnNeeds
+from poqi_runner.models.own_batches import DictKeys
 from poqi_runner.models.pictures import ENDINGS, is_picture, pixels_in, thumbnail_of, with_pixels
 from poqi_runner.models.preparation import image_in
 from poqi_runner.models.prompts import PromptRow
@@ -67,6 +87,7 @@ class InputColumns:
         classes: the names of the classes, by which a column of true labels can be told.
         labels: the true labels from another file, which may lack its first row.
         needs: the columns that the models themselves name.
+        arrays: the fields of a data set's items that a network gets; they are inputs in any case.
     """
 
     sample: str | None = None
@@ -75,6 +96,7 @@ class InputColumns:
     classes: Sequence[str] = ()
     labels: Sequence[str] = ()
     needs: ColumnNeeds = field(default_factory=ColumnNeeds)
+    arrays: Sequence[str] = ()
 
 
 @dataclass(frozen=True, eq=False)
@@ -99,6 +121,8 @@ class InputSet(Mapping[str, str | bytes]):
         frame: for estimators, the table with its types; it may go on after the last input.
         given: for estimators, the object that the user has given; it may go on too.
         fields: the columns that are inputs; None if there is no table.
+        loop: the inputs as a torch loop passes them; None unless they are tensors or a data set.
+        label_names: for a data set, its names for the numbers among the true labels, or none.
     """
 
     cells: Sequence[object] | Inputs
@@ -118,9 +142,13 @@ class InputSet(Mapping[str, str | bytes]):
     frame: "InputFrame | None" = None
     given: object = None
     fields: tuple[str, ...] | None = None
+    loop: LoopInputs | None = None
+    label_names: tuple[str, ...] | None = None
 
     def __getstate__(self) -> dict[str, object]:
-        return {**vars(self), "frame": None, "given": None}  # A stored result opens without pandas.
+        # A stored result opens without pandas and torch.
+        cells = [*map(str, self.cells)] if self.has_whole_batches else self.cells
+        return {**vars(self), "cells": cells, "frame": None, "given": None, "loop": None}
 
     def __setstate__(self, state: dict[str, object]) -> None:
         vars(self).update({"columns": {}}, **state)  # Release 0.5 has stored none.
@@ -171,10 +199,25 @@ class InputSet(Mapping[str, str | bytes]):
         is_whole = self.given is not None or self.frame is not None
         return GivenRows(self.given, self.frame, self.fields, value) if is_whole else None
 
+    def arguments_of(self, position: int) -> Arguments:
+        """Return what a torch loop passes for an input, or for its whole batch."""
+        assert self.loop is not None
+        if self.has_whole_batches:
+            return cast("BatchRow", self.cells[position]).batch.arguments
+        return self.loop.arguments[position]
+
+    @property
+    def has_whole_batches(self) -> bool:
+        """True if the inputs exist only as the batches of the user's own collation."""
+        return self.loop is not None and not self.loop.arguments
+
     @property
     def has_images(self) -> bool:
         """True if the inputs are images, judging by the first."""
-        cell = self.cells[0]
+        cell = only_input(self.arguments_of(0)) if self.loop else self.cells[0]
+        if self.has_whole_batches:
+            rows = plain(cell)
+            cell = rows[0] if isinstance(rows, list | tuple | np.ndarray) else None
         if isinstance(cell, Path):
             return cell.suffix.lower() != _TEXT
         return isinstance(cell, bytes) or image_in(cell) is not None
@@ -199,7 +242,22 @@ class InputSet(Mapping[str, str | bytes]):
     @cached_property
     def hashes(self) -> list[bytes]:
         """A hash of each input's content."""
-        hashes = hashes_of(_contents_of(self.cells))
+        return self._hashes(of_loop=self.loop is not None)
+
+    def former_hashes(self) -> list[bytes]:
+        """Return the hashes of release 0.10, which wrote out the arrays in a data set's records."""
+        is_changed = self.loop and _has_arrays(self.cells[0]) and not self.arguments_of(0)[1:]
+        return self._hashes(of_loop=False) if is_changed else self.hashes
+
+    def _hashes(self, *, of_loop: bool) -> list[bytes]:
+        contents = _contents_of(self.cells)
+        if of_loop and self.has_whole_batches:
+            rows = cast("Sequence[BatchRow]", self.cells)
+            contents = (batch.digest + str(row).encode() for batch, row in rows)
+        elif of_loop and (self.arguments_of(0)[1:] or _has_arrays(self.cells[0])):
+            further = (arguments[1:] for arguments in cast("LoopInputs", self.loop).arguments)
+            contents = map(_digest_with, self.cells, further)
+        hashes = hashes_of(contents)
         for name in self.prompted:
             pairs = zip(hashes, self.columns[name], strict=True)
             hashes = [hash_of([so_far.hex(), name, cell]) for so_far, cell in pairs]
@@ -212,6 +270,8 @@ class InputSet(Mapping[str, str | bytes]):
     def __getitem__(self, name: str) -> str | bytes:
         try:
             value = self.value(self._positions[name])
+            if isinstance(value, dict) and self.loop and self.has_images:
+                value = only_input(self.arguments_of(self._positions[name]))
         except DataError as error:
             return str(error)
         if isinstance(value, np.ndarray):
@@ -232,6 +292,20 @@ class InputSet(Mapping[str, str | bytes]):
 def hash_of(cell: object) -> bytes:
     """Return a hash of an input, or of any value that JSON can hold."""
     return hashes_of([_bytes_of(cell)])[0]
+
+
+def _has_arrays(cell: object) -> bool:
+    return isinstance(cell, dict) and any(isinstance(value, np.ndarray) for value in cell.values())
+
+
+def _digest_with(cell: object, further: Arguments) -> bytes:
+    """Encode an input and its further arguments; JSON would take a tenth of a second a photo."""
+    if isinstance(cell, dict):
+        cell = {
+            name: digest_of(value).hex() if isinstance(value, np.ndarray) else value
+            for name, value in cell.items()
+        }
+    return digest_of(further) + _bytes_of(cell)
 
 
 def _contents_of(cells: Sequence[object] | Inputs) -> Iterator[bytes]:
@@ -294,6 +368,10 @@ def read_input_set(
         found = _of_data_set(given, columns)
     else:
         found = _of_object(given, columns)
+        if is_tensor(given) and len(found) and found.has_images:
+            found = _with_tensors(found)
+        if names := class_names_of(given):  # Such as a data set of Hugging Face
+            found = replace(found, label_names=names)
     if not len(found):
         raise DataError("there are no inputs")
     if "" in found.truth:
@@ -519,10 +597,66 @@ def _of_arrays(path: Path, columns: InputColumns) -> InputSet:
 
 
 def _of_data_set(given: object, columns: InputColumns) -> InputSet:
-    """Take the inputs and the true labels of a ``Dataset`` or a ``DataLoader``."""
-    inputs, truth, warnings = read_data_set(given)
-    found = _of_object(inputs, columns)
-    return replace(found, truth=truth or found.truth, warnings=(*found.warnings, *warnings))
+    """Take the inputs and the true labels of a ``Dataset``, a ``DataLoader`` or a list of items."""
+
+    def label_among(keys: Sequence[str]) -> str | None:
+        return columns.truth or _column_of_truth([*map(str, keys)], None)
+
+    content = read_data_set(given, DictKeys(columns.used, label_among))
+    found = _inputs_of_data_set(content, columns, label_among)
+    labels, warnings = content.labels, [*found.warnings, *content.warnings]
+    if not labels and found.truth and found.revealing:  # They are a field of the items.
+        labels = found.columns[found.revealing[0]]
+    if isinstance(given, list) and not all(map(is_single, content.labels)):
+        raise DataError(
+            "the list has not one label for each input; give a list of (input, label), and for "
+            "batches their DataLoader"
+        )
+    if labels:
+        # An item without a label counts as one with something else in its place.
+        reason = why_no_classes([*labels, *[()] * (len(found) - len(labels))], columns.classes)
+        warnings += [f"{reason}, so its labels are not used"] if reason else []
+        found = replace(found, truth=() if reason else [*map(text_of_label, labels)])
+    return replace(found, warnings=(*warnings,), label_names=class_names_of(given))
+
+
+def _inputs_of_data_set(
+    content: DataSetContent,
+    columns: InputColumns,
+    label_among: Callable[[Sequence[str]], str | None],
+) -> InputSet:
+    """Take the inputs of a data set, each also as the user's loop passes it."""
+    inputs, are_named = content.inputs, bool(columns.used)
+    first = next(iter(inputs), "")
+    if isinstance(first, BatchRow):
+        return InputSet(inputs, _counted(len(inputs)), loop=LoopInputs((), are_named=are_named))
+    keys: Sequence[str] = ()
+    if isinstance(first, dict) and any(map(is_array, first.values())):
+        label = label_among([key for key in first if key not in columns.used])
+        keys = columns.used or input_keys({key: first[key] for key in first if key != label})
+    arrays = [key for key in keys if is_array(cast("dict[str, object]", first).get(key))]
+    found = _of_object(inputs, replace(columns, arrays=arrays))
+    if isinstance(next(iter(found.cells), ""), str | bytes | Path) and not any(content.further):
+        return found
+    if isinstance(first, dict):
+        inputs = [_for_network(cast("dict[str, object]", cell), keys) for cell in found.cells]
+    arguments = [(value, *others) for value, others in zip(inputs, content.further, strict=True)]
+    has_tensors = content.pictures.isdisjoint([None, *keys])
+    return replace(found, loop=LoopInputs(arguments, has_tensors, are_named))
+
+
+def _for_network(record: dict[str, object], keys: Sequence[str]) -> dict[str, object]:
+    """Keep the ``keys`` of a record, or all if there are none, with its lists as arrays."""
+    kept = _with_fields(record, keys or [*record])
+    for key, value in kept.items():
+        with suppress(ValueError):  # Lists can differ in length.
+            kept[key] = np.asarray(value) if is_array(value) else value
+    return kept
+
+
+def _with_tensors(found: InputSet) -> InputSet:
+    """Note that the inputs were given as tensors, which a network then gets unchanged."""
+    return replace(found, loop=LoopInputs([(cell,) for cell in found.cells]))
 
 
 def _of_object(
@@ -552,8 +686,11 @@ def _of_object(
         return InputSet(
             cast("Inputs", numbers), _counted(len(numbers)), meaning="arrays", given=given
         )
+    entries = [*given]
+    if entries and (is_item(entries[0]) or _is_image_tensor(entries[0])):
+        return _of_data_set(entries, columns)
     try:
-        values = cast("list[object]", with_pixels([*given]))
+        values = cast("list[object]", with_pixels(entries))
     except ValueError as error:
         raise DataError(str(error)) from None
     if values and all(isinstance(one, dict) for one in values):
@@ -575,6 +712,10 @@ def _of_object(
             if (numbers := np.asarray(values)).dtype.kind in "biuf":
                 return replace(_of_object(numbers, columns), given=None if path else own)
     return InputSet(values, _counted(len(values)), meaning="values", given=own)
+
+
+def _is_image_tensor(value: object) -> bool:
+    return is_tensor(value) and image_in(plain(value)) is not None
 
 
 def _cells_of_series(column: object) -> Sequence[object]:
@@ -630,11 +771,11 @@ def _of_records(
     labels = _texts(records, truth) if truth else ()
     used, leaks = [*columns.used] or pictures[:1], Leaks()
     if not used:
-        candidates = {one: _TextColumn(records, one) for one in free}
+        candidates = {one: _TextColumn(records, one) for one in free if one not in columns.arrays}
         known = labels or _in_rows(columns.labels, len(records))
         classes = [*columns.classes, *{*columns.labels}]
         leaks = leaks_among(candidates, known, truth or "", classes, columns.needs)
-        used = [one for one in candidates if one not in leaks.withheld]
+        used = [one for one in free if one not in leaks.withheld]
 
     def with_inputs_in(used: list[str]) -> InputSet:
         found = _inputs_in(records, used, pictures, path)
@@ -676,6 +817,9 @@ def _roles_of_fields(
     """Take the roles that the user has named, and find the others."""
     free = [one for one in fields if one not in (*columns.used, columns.sample, columns.truth)]
     pictures = [one for one in (*columns.used, *free) if _are_pictures(_cells(records, one))]
+    has_pixels = any(getattr(records[0].get(key), "ndim", 0) > 1 for key in columns.arrays)
+    if has_pixels or usual_keys(columns.arrays):
+        pictures = []  # The data set has already read the file that it names.
     truth = columns.truth
     if truth is None and fields[1:]:  # A single field must be the input, whatever it is called.
         fitted = [] if pictures else columns.needs.fitted(free)
@@ -684,7 +828,8 @@ def _roles_of_fields(
     sample = columns.sample
     is_counted = len(free) in columns.needs.widths  # A model takes each of them as a feature.
     if sample is None and (columns.used or (free[1:] and not is_counted)):
-        sample = _column_of_names(records, [one for one in free if one not in pictures])
+        inputs = (*pictures, *columns.arrays)
+        sample = _column_of_names(records, [one for one in free if one not in inputs])
     return _FieldRoles(truth, sample, pictures, [one for one in free if one != sample])
 
 
@@ -741,6 +886,7 @@ def _inputs_in(
 def _column_of_names(records: Sequence[dict[str, object]], fields: list[str]) -> str | None:
     """Return the first field that is called like a name, and differs in all records."""
     named = (one for one in fields if role_by_name(one) is ColumnRole.SAMPLE)
+    named = (name for name in named if not isinstance(records[0].get(name), np.ndarray))
     return next((one for one in named if len({*_texts(records, one)} - {""}) == len(records)), None)
 
 

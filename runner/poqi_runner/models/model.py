@@ -116,6 +116,9 @@ class LoadedModel:
         checkpoint: which weights the model has, if its file has several sets.
         on_rows: for an estimator, makes a function that answers inputs by their positions.
         labels: gives an estimator's ``classes``, and the ``type`` of what it has predicted.
+        on_tensors: the ways in which a torch loop can call the model on the arguments of a batch.
+        check_arguments: for a network, raises an error if no such way fits a dict's keys.
+        has_own_steps: True if the user has said how the model gets its images.
     """
 
     function: Callable[[InputBatch], object]
@@ -129,6 +132,9 @@ class LoadedModel:
     checkpoint: str = ""
     on_rows: Callable[[GivenRows], Callable[[list[int]], object]] | None = None
     labels: Callable[[], Note] = dict
+    on_tensors: Sequence[Callable[[tuple[object, ...]], object]] = ()
+    check_arguments: Callable[[Collection[str]], None] | None = None
+    has_own_steps: bool = False
 
     def __call__(self, inputs: InputBatch) -> object:
         """Return what the model answers."""

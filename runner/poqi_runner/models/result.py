@@ -2,11 +2,12 @@
 
 from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 from pathlib import Path
 
 from poqi_runner.arrays import AnyArray
 from poqi_runner.models.inputs import InputSet
-from poqi_runner.models.labels import in_type_of_answers
+from poqi_runner.models.true_labels import in_terms_of_answers
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -43,11 +44,13 @@ class AskedModels:
     def truth(self) -> list[Hashable] | None:
         """The true label of each input, from subfolders, a column or a data set; or None.
 
-        They have the type of the models' answers, such as ``int``, if all of them fit it.
+        They are in the terms of the models' answers, so a right answer equals its true label.
         """
-        if not self.inputs.truth:
-            return None
-        return in_type_of_answers(self.inputs.truth, self.arrays.values(), self.classes)
+        return [*self._truth] if self.inputs.truth else None
+
+    @cached_property
+    def _truth(self) -> list[Hashable]:
+        return in_terms_of_answers(self.files, self.arrays, self.inputs, self.classes)
 
     def __repr__(self) -> str:
         return "\n".join(

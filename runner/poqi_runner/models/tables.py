@@ -4,6 +4,7 @@ import hashlib
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple, cast
 
@@ -17,15 +18,17 @@ from poqi_runner.formats.numpy import read_arrays, table_of_arrays
 from poqi_runner.formats.registry import table_in
 from poqi_runner.formats.table import Table
 from poqi_runner.kinds.classes.scores import KINDS_OF_SCORES
+from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.texts.options import match_option
 from poqi_runner.models.authors import authors_in
 from poqi_runner.models.cache import UNANSWERED, about_in, hashes_in, note_in, unpacked
 from poqi_runner.models.folders import classes_of_folders
-from poqi_runner.models.labels import are_two_classes, fitted_classes
+from poqi_runner.models.inputs import InputSet
+from poqi_runner.models.labels import Arrays, are_two_classes, fitted_classes
 from poqi_runner.models.load import kind_of_digest
 from poqi_runner.models.names import alias_of
-from poqi_runner.models.result import AskedModels
 from poqi_runner.provenance import Note
+from poqi_runner.reading.answers import usual
 from poqi_runner.reading.files import GivenFiles, in_natural_order
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Schema
@@ -79,22 +82,26 @@ class _Saved(NamedTuple):
         return (*cast("Sequence[str]", self.about("classes")),)
 
 
-def files_of(asked: AskedModels, request: ReadRequest) -> GivenFiles:
-    """Return the answers that a result holds, as if they were read from its files."""
-    files = GivenFiles(next(iter(asked.files.values())).parent)
-    files.later = asked.inputs.later
-    for name, path in asked.files.items():
-        files.models[name] = [table_of_arrays(path, asked.arrays[name])._replace(place=path.name)]
+def files_of(
+    paths: Mapping[str, Path], held: Mapping[str, Arrays], inputs: InputSet, request: ReadRequest
+) -> GivenFiles:
+    """Return the arrays that a result has ``held`` for each model, as if read from its files."""
+    files = GivenFiles(next(iter(paths.values())).parent)
+    files.later = inputs.later
+    for name, path in paths.items():
+        files.models[name] = [table_of_arrays(path, held[name])._replace(place=path.name)]
     if isinstance(request.truth, Path):
         dialect = request.parts[0].dialect._replace(header=None)
-        files.truth = table_in(request.truth, dialect, {len(asked.inputs) + len(files.later)})
+        files.truth = table_in(request.truth, dialect, {len(inputs) + len(files.later)})
     return files
 
 
 def described(
-    files: GivenFiles, request: ReadRequest, source: object
+    files: GivenFiles, request: ReadRequest, held: Mapping[str, Arrays]
 ) -> tuple[ReadRequest, dict[str, str]]:
     """Bring the outputs files among ``files`` to the same inputs, and to one kind of answers.
+
+    ``held`` has the arrays of each model if a result holds them, and is empty otherwise.
 
     Returns:
         The request, with schemas if there are no other files; and the version of each model.
@@ -104,7 +111,7 @@ def described(
         names = {*table.other_arrays, *(column.name for column in table.columns)}
         if {"samples", "hashes"} <= names <= _ARRAYS and table.is_file and not others:
             arrays = {**table.other_arrays, **{own.name: own.cells for own in table.columns}}
-            saved[name] = _Saved(table, unpacked(arrays), _note_of(name, table.path, source))
+            saved[name] = _Saved(table, unpacked(arrays), _note_of(table.path, held.get(name)))
     if not saved:
         return request, {}
     versions = {name: _version_of(own) for name, own in saved.items()}
@@ -157,6 +164,23 @@ def described(
     return request, versions
 
 
+def with_own_labels(reading: LoadedAnswers, files: GivenFiles) -> LoadedAnswers:
+    """Give the classes the values and the type that most asked models have; files give texts."""
+    answers = reading.answers._replace(keeps_numbers=files.has_folder_classes)
+    if answers.labels_of_sets or not (files.labels or files.label_types):
+        return replace(reading, answers=answers)
+    # The most frequent value of each text is written last.
+    counts = Counter((type(label), label) for label in files.labels)
+    own = {text_of(label): label for (_, label), _ in reversed(counts.most_common())}
+    classes = answers.classes
+    if not classes and any(isinstance(label, str) for label in own.values()):
+        are_counted = own.keys() == {*map(str, range(len(own)))}  # The texts "0", "1" and so on
+        classes = (*range(len(own)),) if are_counted and reading.classes == len(own) else ()
+    classes = tuple(own.get(text_of(name), name) for name in classes)
+    answers = answers._replace(classes=classes, answer_type=usual(files.label_types or [""]))
+    return replace(reading, answers=answers)
+
+
 def _note_labels(files: GivenFiles, saved: Sequence[_Saved], request: ReadRequest) -> None:
     """Note the values and the types of the models' labels, which the reader takes as texts."""
     for own in saved:
@@ -178,11 +202,9 @@ def _may_take_folders(request: ReadRequest) -> bool:
     return request.kind in (None, "votes", *KINDS_OF_SCORES)
 
 
-def _note_of(name: str, path: Path, source: object) -> Note:
+def _note_of(path: Path, held: Arrays | None) -> Note:
     with suppress(KeyError, ValueError, TypeError):
-        if isinstance(source, AskedModels) and source.arrays:
-            return note_in(source.arrays[name])
-        return note_in(read_arrays(path, mapped=True))
+        return note_in(held or read_arrays(path, mapped=True))
     return {}
 
 

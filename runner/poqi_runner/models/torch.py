@@ -6,6 +6,7 @@ from contextlib import contextmanager, suppress
 from copy import deepcopy
 from dataclasses import replace
 from difflib import get_close_matches
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeGuard, cast
 
@@ -16,6 +17,8 @@ from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 from poqi_runner.formats.frames import without_tensors
 from poqi_runner.models.checkpoints import weights_in, with_weights, without_wrappers
+from poqi_runner.models.collation import Arguments, mapped
+from poqi_runner.models.forward import ForwardSignature, NetworkCall
 from poqi_runner.models.model import (
     InputBatch,
     LoadedModel,
@@ -106,11 +109,21 @@ def load_torchvision(model: str, options: RunOptions) -> LoadedModel:
     usual = of_torchvision(weights.transforms())
     loaded = model_of_network(network.to(torch_device(options.device)), address, options, usual)
 
-    def classify(inputs: InputBatch) -> object:
-        logits = torch.as_tensor(loaded(inputs))
+    def probabilities(said: object) -> object:
+        logits = torch.as_tensor(said)
         return (logits.softmax(1) if logits.shape[1] > 1 else logits[:, 0].sigmoid()).numpy()
 
-    return replace(loaded, function=classify, classes=classes, kind="classes", checkpoint=choice)
+    def on_tensors(arguments: Arguments) -> object:
+        return probabilities(loaded.on_tensors[0](arguments))
+
+    return replace(
+        loaded,
+        function=lambda inputs: probabilities(loaded(inputs)),
+        on_tensors=[on_tensors],
+        classes=classes,
+        kind="classes",
+        checkpoint=choice,
+    )
 
 
 def network_with(given: object, file: str) -> tuple["Module", str]:
@@ -159,9 +172,9 @@ def model_of_network(
         array = _numbers_in(value)
         return value if array is None else torch.tensor(array)
 
-    def run(batch: object) -> object:
+    def run(*batch: object, **named: object) -> object:
         with _evaluating(network), torch.inference_mode():
-            said = network(batch)
+            said = network(*batch, **named)
         if isinstance(said, tuple) and not hasattr(said, "logits"):
             raise ValueError("the model returns a tuple; call it in a function that picks one")
         return getattr(said, "logits", said)
@@ -175,8 +188,28 @@ def model_of_network(
             return run(values)
         return _by_shape(cast("list[torch.Tensor]", values), run_tensor, device, first.dtype)
 
+    def placed(value: object) -> object:
+        if not isinstance(value, torch.Tensor):
+            return value
+        # A data set's halves are kept as float32.
+        is_half = value.dtype == torch.float32 and first.dtype in (torch.float16, torch.bfloat16)
+        return value.to(device, first.dtype if is_half else None)
+
+    def as_loop(way: Callable[[Arguments], NetworkCall], arguments: Arguments) -> object:
+        positional, named = way(cast("Arguments", mapped(placed, arguments)))
+        is_fixed = batch_size and len(positional) == 1 and not named
+        said = run_tensor(positional[0]) if is_fixed else run(*positional, **named)
+        images.note("inputs: as they are")
+        rows = np.asarray(without_tensors(said))
+        is_single = rows.dtype.kind == "f" and getattr(said, "dtype", None) != torch.float64
+        return rows.astype(np.float32) if is_single else rows
+
+    forward = ForwardSignature(network.forward)
     return LoadedModel(
         classify,
+        on_tensors=[partial(as_loop, forward.usual_call), partial(as_loop, forward.other_call)],
+        check_arguments=forward.check_keys,
+        has_own_steps=images.is_changed,
         resizes=True,
         preparation=images.description,
         is_deep=True,

@@ -8,6 +8,7 @@ from poqi_runner.arrays import AnyArray
 from poqi_runner.models.answering import Job
 from poqi_runner.models.cache import note_in
 from poqi_runner.models.result import AskedModels
+from poqi_runner.models.true_labels import with_truth
 from poqi_runner.reading.spelling import classes_of_labels
 
 
@@ -44,10 +45,7 @@ def classes_of_full_run(asked: AskedModels, job: Job) -> tuple[str, ...] | None:
 
 def without_truth(asked: AskedModels) -> AskedModels:
     """Return the answers without the true labels."""
-    arrays = {
-        name: {key: one for key, one in own.items() if key != "truth"}
-        for name, own in asked.arrays.items()
-    }
+    arrays = {name: with_truth(own, ()) for name, own in asked.arrays.items()}
     return replace(asked, arrays=arrays)
 
 

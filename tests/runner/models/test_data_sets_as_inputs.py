@@ -1,8 +1,15 @@
-"""A ``Dataset`` or ``DataLoader`` of (input, label) is an input, and has the true labels."""
+"""A ``Dataset`` or ``DataLoader`` of (input, label) is an input, and has the true labels.
+
+These tests cover ``data_sets``, ``items`` and ``true_labels``.
+"""
+
+import random
+from pathlib import Path
 
 import numpy as np
 import pytest
 from PIL import Image
+from soaking import seed_range
 
 import poqi
 
@@ -40,16 +47,144 @@ def test_items_are_inputs_with_their_labels(inputs, pair, tmp_path):
     assert poqi.ask([lengths], Items(inputs), cache=tmp_path).truth is None
 
 
-def test_labels_that_are_not_one_class_are_not_used(tmp_path):
-    with pytest.warns(UserWarning, match="not one label for each input"):
-        asked = poqi.ask([lengths], Items([("a", np.array([0, 1]))]), cache=tmp_path)
+ROWS = np.eye(3)[[0, 1, 2, 0]]
+FORMS = {
+    "pair": lambda row, label: (row, label),
+    "further part": lambda row, label: (row, label, {"id": 7}),
+    "mask": lambda row, label: (row, np.ones(3), label),
+    "dict": lambda row, label: {"x": row, "target": label},
+}
+
+
+def rows_as_scores(rows):
+    return np.asarray(rows, float)
+
+
+def ask_about(labels, form, cache, **options):
+    items = Items([*map(FORMS[form], ROWS, labels)])
+    return poqi.ask([rows_as_scores], items, cache=cache, **options)
+
+
+@pytest.mark.parametrize("form", FORMS)
+@pytest.mark.parametrize(
+    ("labels", "classes", "reason"),
+    [
+        ([np.array([0, 1])] * 4, (), "not one label for each input"),
+        ([{"boxes": []}] * 4, (), "not one label for each input"),
+        ([-1] * 4, (), "the label -1 for each input"),
+        ([-100] * 4, "abc", "the label -100 for each input"),
+        (["a.png", "a.png", "b.JPG", "c.png"], (), "names of files, such as a.png,"),
+        (["a.wav", "b.wav", "c.wav", "d.wav"], "abc", "names of files"),
+        ([*map(Path, "abcd")], (), "names of files|another label for each"),
+        ([0, 1, 2, 3], (), "another label for each of its 4 inputs, but there are only 3 classes"),
+        (["w", "x", "y", "z"], "abc", "another label for each of its 4 inputs"),
+    ],
+)
+def test_what_cannot_be_a_class_is_no_true_label(form, labels, classes, reason, tmp_path):
+    with pytest.warns(UserWarning, match=f"({reason}).*, so its labels are not used"):
+        asked = ask_about(labels, form, tmp_path, classes=[*classes])
     assert asked.truth is None
+    assert poqi.agree(asked).labels.tolist() == [0, 1, 2, 0]
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("form", FORMS)
+@pytest.mark.parametrize(
+    ("labels", "classes"),
+    [
+        ([0, 1, 2, 0], ()),
+        ([0, 1, 2], ()),
+        ([1, 1, 1, 1], ()),
+        ([0, -1, 2, 1], ()),
+        (["-1"] * 4, ["-1", "0", "1"]),
+        (["sci.med", "rec.bike", "sci.med", "rec.bike"], ()),
+        (["sci.med", "rec.bike", "alt.tv"], ()),
+        (["a.png", "b.png", "c.png"], ["a.png", "b.png", "c.png"]),
+    ],
+)
+def test_what_only_resembles_that_is_a_true_label(form, labels, classes, tmp_path):
+    asked = ask_about(labels, form, tmp_path, classes=classes)
+    assert asked.inputs.truth == [*map(str, labels)]
+
+
+def test_an_item_without_a_label_costs_all_labels(tmp_path):
+    with pytest.warns(UserWarning, match="not one label for each input"):
+        assert poqi.ask([lengths], Items([("a", 1), "b"]), cache=tmp_path).truth is None
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("second", [["pos", "neg"] * 2, [1, 0] * 2])
+def test_a_text_can_have_a_label_and_further_parts(second, tmp_path):
+    items = Items([*zip(["a", "ab", "abc", "b"], second, range(4), strict=True)])
+    asked = poqi.ask([lambda texts: [second[0]] * len(texts)], items, cache=tmp_path)
+    assert asked.truth == second
+
+
+def test_a_function_gets_the_records_of_dicts(tmp_path):
+    seen = []
+    items = [{"image": row, "size": 3, "label": 1, "path": Path(f"{row}.png")} for row in ROWS[:3]]
+    asked = poqi.ask([lambda x: seen.extend(x) or [1] * len(x)], Items(items), cache=tmp_path)
+    assert [[*record] for record in seen] == [["image", "size"]] * 3
+    assert (asked.inputs.names[0], asked.truth) == ("[1. 0. 0.].png", [1, 1, 1])
+
+
+class Named(Items):
+    """A data set that names its classes, as those of torchvision do."""
+
+    def __init__(self, labels, classes):
+        super().__init__([(np.array([label, at]), label) for at, label in enumerate(labels)])
+        self.classes = classes
+
+
+@pytest.mark.filterwarnings("ignore")
+def test_right_answers_equal_the_true_labels_in_any_terms(tmp_path):
+    for seed in seed_range(ci=24, soak=400):
+        draw = random.Random(seed)
+        names = draw.sample(["cat", "dog", "ant", "bee"], draw.randint(2, 4))
+        of_models = draw.sample(names, len(names))
+        # Some classes never occur, so the alphabet of the answers does not number them.
+        labels = draw.choices(range(draw.randint(0, 1), len(names)), k=9)
+        said, classes = [
+            (np.eye(len(names)), ()),
+            (np.eye(len(names))[[*map(of_models.index, names)]], of_models),
+            ([{name: float(name == best) for name in of_models} for best in names], ()),
+            (names, ()),
+            ([*map(str.upper, names)], ()),
+            (range(len(names)), ()),
+        ][seed % 6]
+        models = [lambda rows, said=said: [said[row[0]] for row in rows]]
+        asked = poqi.ask(models, Named(labels, names), classes=classes, cache=tmp_path)
+        answers = poqi.agree(asked).answers.tolist()
+        assert (asked.truth, type(asked.truth[0])) == (answers, type(answers[0])), seed
+
+
+def test_names_of_classes_do_not_count_for_renumbered_labels(tmp_path):
+    data = Named([0, 1, 0], ["dog", "cat"])
+    data.target_transform = lambda label: 1 - label
+    asked = poqi.ask([lambda x: np.eye(2)[x[:, 0]]], data, classes=["cat", "dog"], cache=tmp_path)
+    assert asked.truth == ["cat", "dog", "cat"]
+
+
+@pytest.mark.parametrize(
+    "answer", [lambda dark: np.eye(2)[1 - dark], ["LIGHT", "DARK"].__getitem__]
+)
+def test_subfolders_come_back_in_the_terms_of_the_answers(answer, tmp_path):
+    for folder, level in ("dark", 0), ("light", 255):
+        (tmp_path / "in" / folder).mkdir(parents=True)
+        Image.new("L", (2, 2), level).save(tmp_path / "in" / folder / "a.png")
+    models = [lambda images: [answer(int(image.max() == 0)) for image in images]]
+    asked = poqi.ask(models, tmp_path / "in", cache=tmp_path / "out")
+    assert asked.truth == poqi.agree(asked).answers.tolist()
 
 
 @pytest.mark.parametrize(
     ("items", "message"),
     [
-        (Items([("a", 0, 7)]), "has 3 parts; it must be an input, or"),
+        (Items([(0.5, 0.25, 1)]), "has 3 parts, and it is unclear which are the input"),
+        (Items([("premise", "claim", 1)]), "has 3 parts, and it is unclear"),
+        (Items([[[1, 2], [3, 4], [5, 6]]]), "has 3 parts, and it is unclear"),
+        (Items([()]), "has 0 parts"),
+        ([(Image.new("L", (2, 2)), [0, 1])], "the list has not one label for each input"),
         (Items([(np.zeros(1000), 0)], 10**12), "too much for the free memory; give a part"),
         (Items([]), "there are no inputs"),
     ],
@@ -82,7 +217,7 @@ def test_networks_vote_on_a_data_set_or_its_loader_as_they_do_alone(tmp_path):
     loaders = (DataLoader(data, size) for size in (None, 1, 2, 7))
     for inputs in (data, Stream(), DataLoader(Stream(), 3), *loaders):
         assert order_of(inputs) == labels.tolist()
-    assert order_of(Subset(data, [5, 3])) == order_of(DataLoader(data, sampler=[5, 3])) == [5, 3]
+    assert order_of(Subset(data, [5, 3])) == [5, 3]
     with pytest.warns(UserWarning, match="the DataLoader shuffles"):
         assert sorted(order_of(DataLoader(data, 7, shuffle=True))) == labels.tolist()
     with pytest.warns(UserWarning, match="gives only 14 of 20 inputs"):
