@@ -243,10 +243,10 @@ def test_a_probability_without_classes_scores_the_second_of_the_given_ones() -> 
 @pytest.mark.parametrize(
     ("fixed", "each", "calls", "largest"),
     [
-        (0.12, 0, 12, 8192),
-        pytest.param(30, 0.001, 12, 8192, marks=SLOW),
+        (0.12, 0, 13, 8192),
+        pytest.param(30, 0.001, 13, 8192, marks=SLOW),
         pytest.param(0, 1, 1251, 16, marks=SLOW),
-        (1, 0.1, 315, 64),
+        (1, 0.1, 316, 64),
     ],
 )
 def test_batches_grow_while_the_time_for_each_input_falls(
