@@ -8,6 +8,7 @@ from zipfile import ZipFile
 
 import pytest
 
+import poqi_traces
 from poqi_core.readings import HARDENED, LITERAL
 
 ARCHIVES = {path.parent.name: path for path in Path(__file__).parent.glob("*/pickles.zip")}
@@ -45,8 +46,9 @@ def test_a_pickled_result_has_what_it_had(release: str, name: str, tmp_path: Pat
     else:
         assert result.holds is False
         assert result.counterexample.trace.run.config.readings == LITERAL
+        assert poqi_traces.replay(result.counterexample.trace)
         result.counterexample.save(tmp_path / "run.json")
-    if release in ("2c0ba706", "32c361e1") and name not in ("numbers", "check"):
+    if release in ("2c0ba706", "32c361e1", "838adc8a") and name not in ("numbers", "check"):
         result.save(tmp_path / "report.html")
 
 

@@ -42,8 +42,7 @@ def test_every_method_has_a_row_and_the_last_lines_are_the_scope_and_a_witness(
 ) -> None:
     assert main(command(data, "-f", "1")) == 0
     shown = capsys.readouterr()
-    (warning,) = shown.err.splitlines()
-    assert "net3: it has the same outputs as net2" in warning, "these two are always right"
+    assert not shown.err, "two models that are right on all of a few samples are no copies"
     rows = {line[:24].strip(): line[24:].split() for line in shown.out.splitlines()}
     # If all four agree, nothing else can be decided.  If one is wrong but honest, the faulty node
     # is needed for a quorum of three, and can help either side.

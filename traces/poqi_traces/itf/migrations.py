@@ -17,7 +17,7 @@ from poqi_core.messages.events import Received
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
 from poqi_core.version import __version__
 from poqi_traces.itf.codec import Json
-from poqi_traces.trace import Trace
+from poqi_traces.trace import Trace, name_since_0_10
 
 REMOVED_READINGS: Mapping[str, str] = {
     "commit_to": "all",
@@ -323,12 +323,13 @@ def _to_6(document: _Object) -> _Object:
     """Convert format 5 to 6: the published protocol's ``validity`` was ``participation``."""
     header = _header(document)
     violated, readings = header.get("violated"), header.get("readings")
-    if isinstance(readings, dict) and readings.get("agree_on", "label") != "label":
-        return document
+    agree_on = readings.get("agree_on", "label") if isinstance(readings, dict) else "label"
 
     def renamed(value: _Object) -> _Object:
-        is_validity = value.get("property") == "validity"
-        return {**value, "property": "participation"} if is_validity else value
+        name = value.get("property")
+        if not isinstance(name, str):
+            return value
+        return {**value, "property": name_since_0_10(name, agree_on)}
 
     if violated is None:
         return document

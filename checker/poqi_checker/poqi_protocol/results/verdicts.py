@@ -13,6 +13,7 @@ from poqi_core.config import Config
 from poqi_core.messages.events import Event
 from poqi_core.node.state import NodeState
 from poqi_core.runs.run import Run
+from poqi_traces.trace import name_since_0_10
 
 
 class ForbiddenStep(NamedTuple):
@@ -112,6 +113,8 @@ class PropertyResult:
 
     def __setstate__(self, stored: dict[str, object]) -> None:
         vars(self).update({"stored_engine": stored.pop("engine", "")}, **stored)
+        if self.run is not None and "stored_engine" not in stored:  # Release 0.10 has added it.
+            vars(self)["name"] = name_since_0_10(self.name, self.run.config.readings.agree_on)
 
     def __bool__(self) -> bool:
         return self.verdict is Verdict.HOLDS

@@ -1,0 +1,74 @@
+"""What the last releases have pickled and cached is reused, without any warning."""
+
+import pickle
+import sys
+from dataclasses import replace
+from pathlib import Path
+from zipfile import ZipFile
+
+import pytest
+from keep_work import questions
+
+import poqi
+import poqi_traces
+from poqi.main import main
+from poqi_checker.answer import answer
+
+HERE = Path(__file__).parent
+RELEASE_0_9, RELEASE_0_10 = "0c69ca82", "838adc8a"
+
+pytestmark = pytest.mark.filterwarnings("error")
+
+
+def unpickled(release: str, name: str):
+    with ZipFile(HERE / release / "work.zip") as archive:
+        return pickle.loads(archive.read(f"{name}.pickle"))
+
+
+@pytest.mark.parametrize("release", [RELEASE_0_9, RELEASE_0_10])
+def test_cached_and_pickled_answers_are_reused(release, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "path", [*sys.path])
+    with ZipFile(HERE / release / "work.zip") as archive:
+        archive.extractall()
+    kept = [question for question in questions() if Path(question[0]).exists()]
+    assert len(kept) == (3 if release == RELEASE_0_9 else 4)
+    for cache, model, inputs in kept:
+        stored = unpickled(release, f"asked-{cache}")
+        assert stored.truth == poqi.agree(stored).answers.tolist() == [0, 0, 1, 1]
+        for _ in ("from the old file", "from the new one"):
+            asked = poqi.ask({"model": model}, inputs, cache=cache)
+            assert (asked.cached, asked.truth) == ({"model": 4}, stored.truth), cache
+            assert poqi.agree(asked).answers.tolist() == stored.truth
+
+
+def test_a_pickled_violation_of_validity_is_one_of_participation(tmp_path):
+    check = unpickled(RELEASE_0_9, "check")
+    for result in check, pickle.loads(pickle.dumps(check)):
+        assert result.verdicts == {"participation": "violated"}
+        trace = result.counterexamples["participation"].trace
+        assert len(poqi_traces.replay(trace)) == trace.steps
+    check.counterexample.save(tmp_path / "run.json")
+    assert main(["trace", "replay", str(tmp_path / "run.json")]) == 0
+    (result,) = unpickled(RELEASE_0_9, "answer").results
+    assert poqi_traces.record(result.run, result.name).violation.property == "participation"
+
+
+@pytest.mark.parametrize(
+    ("release", "name", "holds"),
+    [(RELEASE_0_9, "participation", False), (RELEASE_0_10, "validity", True)],
+)
+def test_a_pickled_question_asks_what_it_has_asked(release, name, holds):
+    (result,) = answer(unpickled(release, "question")).results
+    (stored,) = unpickled(release, "answer").results
+    assert (result.name, bool(result)) == (stored.name, bool(stored)) == (name, holds)
+
+
+@pytest.mark.slow
+def test_a_violation_of_todays_validity_keeps_its_name():
+    lossy = {"network": "lossy", "losses": 1, "predictions": "AAAA", "fault": "none"}
+    result = pickle.loads(pickle.dumps(poqi.check(4, 1, "validity", **lossy)))
+    assert result.verdicts == {"validity": "violated"}
+    assert poqi_traces.replay(result.counterexample.trace)
+    (old,) = unpickled(RELEASE_0_9, "answer").results
+    assert pickle.loads(pickle.dumps(replace(old, name="validity"))).name == "validity"
