@@ -33,6 +33,7 @@ from poqi_runner.report.vote import vote_report
 from poqi_runner.simulation.attacks import ATTACKS, NOBODY
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import Simulation
+from poqi_runner.voting.conformance import are_voting_rules_shipped
 from poqi_runner.voting.decisions import Gate, decide
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.rules import Rules
@@ -204,7 +205,9 @@ def robustness(outputs: LabelledScores, readings: Readings = HARDENED) -> Robust
     worst = min(pairs, key=lambda pair: (guaranteed.get(pair, 0), voted[pair]))
     if not guaranteed.get(worst):  # The sentence then promises this figure for any two liars.
         voted[worst] = min(voted[pair] for pair in pairs)
-    is_counted = RepairedProtocol(nodes, faults, readings, request.workers).takes_most_votes
+    protocol = RepairedProtocol(nodes, faults, readings, request.workers)
+    # An edited rule may take most votes and still break a tie otherwise, so it is simulated.
+    is_counted = protocol.takes_most_votes and are_voting_rules_shipped()
     answers, classes = outputs.votes, outputs.vectors.shape[2]
 
     def right_with_random_lies(liars: Placement) -> float:

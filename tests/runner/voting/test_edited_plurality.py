@@ -128,3 +128,11 @@ def test_an_edit_of_close_votes_is_refused_although_the_table_has_none(monkeypat
     edit_plurality(monkeypatch, without_ties)
     with pytest.raises(ValueError, match="differ on close votes"):
         poqi.agree([[0, 1]] * 4)
+
+
+def test_robustness_simulates_the_nodes_of_an_edited_core(monkeypatch) -> None:
+    """In the count, scores break this tie for label 1.  Nodes sign none, and take label 0."""
+    scores = np.array([[[0.6, 0.4]], [[0.55, 0.45]], [[0.1, 0.9]], [[0.2, 0.8]]])
+    assert poqi.robustness(scores, [1]).rows[0].random_lies == 1
+    monkeypatch.setattr(conformance, "SHIPPED", "another digest")
+    assert poqi.robustness(scores, [1]).rows[0].random_lies == 0
