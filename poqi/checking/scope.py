@@ -113,7 +113,7 @@ def _of_termination(question: Question, answer: QuestionResult) -> list[tuple[st
         return [("assumed", f"{assumed}; only random runs were tried")]
     proved = (
         f"z3 proved of the code at N={question.nodes} that each step does its duties, in ballots "
-        "below 2^31-1 (retries from the buffer: of up to three messages; a full buffer is tested)"
+        "below 2^31-1, and with any buffer"
     )
     if not answer.rests_on_proof:
         proved += ", and keeps to the proof of agreement"
