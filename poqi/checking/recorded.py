@@ -23,6 +23,7 @@ from poqi_common.errors import CommandError, Exit
 from poqi_common.terminal import fitted
 from poqi_core.runs.possible_events import DepartureError
 from poqi_traces import OwnTrace
+from poqi_traces.text.titles import violated_in_words
 
 _MAKER = re.compile(r"(poqi|poqi_checker|checker)(\.\w+)*\.(Protocol|Model|examples\.\w+\.model)")
 """The full names of what creates a protocol when it is called."""
@@ -171,7 +172,8 @@ class RecordedPoqiRun(RecordedRun):
 
     def violation(self) -> str:
         """Say which property the run violates, and why."""
-        words = f"{super().violation()}: {poqi_traces.reason(self.trace)}"
+        violated = violated_in_words(self.trace.violation.property)
+        words = f"{violated}: {poqi_traces.reason(self.trace)}"
         if self.trace.lacks_function:
             words += " (as recorded: the file lacks the function of this property)"
         return words

@@ -24,6 +24,7 @@ from poqi_common.output import STANDARD_STREAM, check_writable, print_answer, wr
 from poqi_common.progress import TaskProgress
 from poqi_common.words import counted
 from poqi_traces import TraceError
+from poqi_traces.text.titles import violated_in_words
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -54,7 +55,7 @@ def run(arguments: argparse.Namespace) -> int:
         raise CommandError(f"{recorded.name} cannot be shrunk: {error}") from None
     gain = f" instead of {before}" if left < before else "; none can be left out"
     steps = counted(left, "step")
-    outcome = recorded.outcome() if recorded.reached else f"{recorded.violated} is violated"
+    outcome = recorded.outcome() if recorded.reached else violated_in_words(recorded.violated or "")
     print_answer(f"{recorded.name}: {outcome} in {steps}{gain}", output)
     write_result(output, text)
     return Exit.OK

@@ -16,6 +16,7 @@ from poqi_common.words import counted
 from poqi_traces.drawings.diagram import as_html
 from poqi_traces.drawings.page import page
 from poqi_traces.ongoing import OngoingRun, StepText
+from poqi_traces.text.titles import violated_in_words
 
 # The pages hand steps from a run back to it, whatever their type is.
 AnyRun: TypeAlias = OngoingRun[Any, Any]  # type: ignore[explicit-any]
@@ -177,7 +178,8 @@ class Pages:
 
         picture, choices = position.with_run(shown)
         violations = [
-            f"<p><strong>{as_html(name)} is violated</strong>{why and ': '}{as_html(why)}</p>"
+            f"<p><strong>{as_html(violated_in_words(name))}</strong>"
+            f"{why and ': '}{as_html(why)}</p>"
             for name, why in picture.violations
         ]
         body = [

@@ -22,7 +22,7 @@ from poqi_traces.drawings.diagram import Drawing
 from poqi_traces.drawings.page import cards, diagram, settings
 from poqi_traces.ongoing import StepText
 from poqi_traces.poqi_run import PoqiRun
-from poqi_traces.text.names import with_names
+from poqi_traces.text.names import in_own_names
 from poqi_traces.text.run import with_letters
 
 MOST_NODES = 16
@@ -193,7 +193,7 @@ class Scenario(Beginning[ScenarioRun]):
             diagram(Drawing(trace, run.executed_steps, address=address_of_step)),
             cards(trace, run.executed_steps),
             [
-                (name, with_names(with_letters(how.conjunct), run.run))
+                (name, in_own_names(with_letters(how.conjunct), run.run, models=True))
                 for name, how in run.violations().items()
             ],
             remarks,

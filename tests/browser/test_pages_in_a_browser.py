@@ -54,7 +54,7 @@ def test_the_keyboard_goes_through_the_steps_and_shows_every_state(
     trace = by_name()["forged final"].trace()
     page.goto(write(tmp_path, trace))
     expect(page.get_by_role("heading", level=1)).to_have_text(
-        "decided-validity is violated after 11 steps"
+        "A node decides a label that no honest node predicts"
     )
     assert cursor(page) == "1"
     keys = "ArrowDown", "ArrowRight", "ArrowLeft", "ArrowUp", "ArrowUp", "End"
@@ -172,7 +172,7 @@ def test_what_a_hostile_file_says_is_shown_and_not_run(browser: Browser, tmp_pat
     text = path.read_text(encoding="utf-8")
     path.write_text(text.replace("<header>", "<script>document.title = 'taken'</script>"))
     page.goto(address)
-    assert page.title() == "decided-validity is violated after 11 steps"
+    assert page.title() == "A node decides a label that no honest node predicts"
     assert cursor(page) == "1"
     page.close()
 

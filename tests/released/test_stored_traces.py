@@ -79,7 +79,7 @@ def test_a_stored_trace_is_told_drawn_and_judged(
     page, picture = tmp_path / "run.html", tmp_path / "run.svg"
     assert main(["show", "--html", str(page), "--svg", str(picture), stored(name)]) == 0
     assert headline in page.read_text("utf-8").replace("\u00a0", " ")
-    assert headline in picture.read_text("utf-8")
+    assert f">property {headline.split()[0]}<" in picture.read_text("utf-8")
     trace = poqi_traces.read(Path(stored(name)))
     accused = {accusation.node for accusation in poqi_traces.blame(trace)}
     assert accused <= set(trace.byzantine), "no honest node is convicted by rules of today"

@@ -11,13 +11,20 @@ from soaking import scaled
 from trace_runs import by_name, two_words
 
 import poqi_traces
+from poqi_checker.answer import answer
+from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.adversary.player import up_to_violation
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_checker.question import Question, properties_named
 from poqi_core.config import Config
 from poqi_core.messages.events import Crash, Received, Sample
-from poqi_core.messages.message_types import Decision, PrePrepare, ViewChange
+from poqi_core.messages.message_types import (
+    Commit,
+    Decision,
+    PrePrepare,
+    ViewChange,
+)
 from poqi_core.properties import property_named
 from poqi_core.readings import LITERAL, PROFILES, with_changes
 from poqi_core.runs.faults_and_networks import CRASH, SILENCE, parse_partition
@@ -112,18 +119,22 @@ def refute(trace: poqi_traces.Trace) -> None:
     for label in range(3) if "proposed two different labels" in said else ():
         assert not violates(trace, (with_proposal(one, label, trace) for one in steps))
     for group in cause.missing:
-        assert re.search(r"never got|did not get|withheld", said)
+        assert re.search(
+            r"never got|did not get|withheld|too early \(|other messages of round", said
+        )
         whole = list(steps)
         for one in sorted(group, key=lambda one: one.places, reverse=True):
             arrival = Delivery(one.receiver, Received(one.sender, one.message), one.round)
-            assert one.absence is Absence.LATE or arrival not in steps
+            assert one.absence.is_delay or arrival not in steps
             whole.insert(one.places[0], arrival)
         least = next(k for k in range(trace.run.losses + 1) if violates(trace, steps, losses=k))
         restored = sum(one.absence is Absence.LOST for one in group)
         assert not violates(trace, whole, losses=max(0, least - restored))
     if "crashed" in said:
         assert not violates(trace, (one for one in steps if one.event != Crash()))
-    if re.search(r"lost|too early", said):
+    if "in time" in said:
+        assert not trace.run.has_rounds
+    if re.search(r"\(lost in|lost (the|a) message|expired too early", said):
         assert not violates(trace, steps, losses=0, partition=None)
     if re.search(r"No fault(y node)? is needed", said):
         assert cause.honest_run.faulty == ()
@@ -214,9 +225,102 @@ def test_a_run_on_real_data_is_told_in_its_names() -> None:
 
 
 def test_a_commit_stands_before_the_decision_that_counts_it_for_another_sample() -> None:
-    text = poqi_traces.show(counterexamples(QUESTIONS[3].values[0], 1)[0])
-    places = [(int(view), int(at)) for at, view in re.findall(r"- Sample (\d), view (\d)", text)]
-    assert [view for view, _ in places] == sorted(view for view, _ in places)
-    sent_for, counted_for = re.search(r"sample\s(\d)\stowards\ssample\s(\d)", text).groups()
-    last = [sample for view, sample in places if view == places[-1][0]]
-    assert last == [int(sent_for), int(counted_for)]
+    text = " ".join(poqi_traces.show(counterexamples(QUESTIONS[3].values[0], 1)[0]).split())
+    views = [int(view) for view in re.findall(r"- Sample \d, view (\d)", text)]
+    assert views == sorted({*views})
+    last = text.rpartition("- Sample")[2].partition(" property ")[0]
+    assert re.search(r"(was|were) (still|already) at sample \d; .*commit.*; node \d decided", last)
+
+
+def first_run(profile: str, network: str, name: str, readings=None, **more) -> poqi_traces.Trace:
+    question = replace(asked(profile, network, name, readings, **more).values[0], drawn=False)
+    return poqi_traces.record(answer(question, Limits(shortest_work=0)).results[0].run, name)
+
+
+@pytest.mark.parametrize(
+    ("groups", "is_needed"), [("0,1/2,3", True), ("0,1,2/3@rounds=7-8", False)]
+)
+def test_a_partition_is_a_cause_only_if_the_run_needs_it(groups: str, is_needed: bool) -> None:
+    # With AAB and a silent node, view 0 is stuck long before the partition begins.
+    predictions = "AAAA" if is_needed else "AAB?"
+    faults = {"partition": parse_partition(groups), "fault": SILENCE}
+    question = asked("paper", "lossy", "termination", predictions=predictions, **faults).values[0]
+    (trace,) = counterexamples(question, 1)
+    assert cause_of(recorded_steps(trace)).partition == is_needed
+    assert ("partition" in opening(trace)) == is_needed
+
+
+def stuck_after(lost: int, *labels: int) -> poqi_traces.Trace:
+    """Return the run of four honest nodes in which node ``lost`` gets no proposal in view 0."""
+    start = Run(Config(4, 1, samples=1), "lossy", 0, (0, 1, 2, 3), (dict(enumerate(labels)),), ())
+    run = PoqiRun(replace(start, losses=1), [])
+    for number in range(8):
+        run.advance_to(number)
+        for node, event, _ in list(run.rounds.due()):
+            if node != lost or not isinstance(getattr(event, "message", None), PrePrepare):
+                if run.effect(Delivery(node, event))[0] != run.states[node]:
+                    run.perform(Delivery(node, event, number))
+    deliveries = tuple(step.delivery for step in run.executed_steps)
+    return poqi_traces.record(replace(run.run, deliveries=deliveries), "termination")
+
+
+def test_a_deadlock_names_the_lost_message_that_it_waits_for_once() -> None:
+    # With the message, these nodes would only get stuck later, so its loss is not the cause.
+    needless, needed = stuck_after(2, 0, 0, 1, 1), stuck_after(2, 0, 0, 0, 1)
+    message = "the pre-prepare of node 0 in view 0"
+    assert f"No node lied, yet {needless.violation.conjunct}. " in opening(needless)
+    assert f"Node 2 still waits for {message}, lost in round 1." in opening(needless)
+    assert opening(needed).startswith(f"Node 2 never got {message} (lost in round 1), so")
+    assert "still waits" not in opening(needed)
+    assert "never gets the pre-prepare of 0" in poqi_traces.svg(needless)
+
+
+@pytest.mark.slow
+def test_in_rounds_a_message_is_early_or_overtaken_but_never_late() -> None:
+    trace = first_run("paper", "rounds", "participation", predictions="?ABA,?BAA")
+    ((missing,),) = cause_of(recorded_steps(trace)).missing
+    sent_in = next(
+        step.delivery.round
+        for step in poqi_traces.replay(trace)
+        if any(getattr(output, "message", None) == missing.message for output in step.outputs)
+    )
+    assert (missing.absence, missing.due) == (Absence.EARLY, sent_in + 1)
+    assert f"reached node {missing.receiver} too early (in round {sent_in + 1})" in opening(trace)
+
+
+def test_a_label_that_all_predict_is_not_called_the_lie() -> None:
+    told = [Delivery(1, Received(0, Decision(0, label, 0))) for label in (0, 1)]
+    both = poqi_traces.record(in_view_0(*told), "integrity")
+    assert opening(both).startswith("Node 0 lied: it sent A and B to node 1, so")
+    trace = first_run("experiments", "asynchronous", "reward-consistency", predictions="?AAA")
+    assert re.match(r"Node 0 lied: it sent a decision to node \d, so", opening(trace))
+
+
+def test_a_lie_that_some_nodes_must_hear_is_named_though_no_single_one_must() -> None:
+    # Node 1 obeys any label.  Any four of the five nodes that hear B reject the view at node 6.
+    others, honest = (2, 3, 4, 5, 6), (1, 2, 3, 4, 5, 6)
+    deliveries = [Delivery(node, Sample(0, 0)) for node in others]
+    deliveries += (Delivery(node, Received(0, PrePrepare(0, 1, 0, NOTHING))) for node in others)
+    deliveries += (
+        Delivery(6, Received(node, ViewChange(node, 1, True, ONE))) for node in others[:4]
+    )
+    deliveries += [Delivery(1, Received(0, Decision(0, 0, 0)))]
+    config = Config(7, 1, with_changes(PROFILES["paper"], {"decide": "obey"}), samples=1)
+    run = Run(config, "asynchronous", 0, honest, (dict.fromkeys(honest, 0),), tuple(deliveries))
+    said = opening(poqi_traces.record(run, "view-consistency"))
+    assert said.startswith("Node 0 lied: it sent a decision to node 1 and B to nodes 2, 3, 4, 5")
+
+
+@pytest.mark.parametrize("own_label", [0, 1, 2])
+def test_the_own_label_in_a_commit_changes_nothing_and_is_not_named(own_label: int) -> None:
+    forged = by_name()["forged final"].trace()
+
+    def changed(delivery: Delivery) -> Delivery:
+        message = getattr(delivery.event, "message", None)
+        if isinstance(message, Commit) and delivery.event.sender in forged.run.faulty:
+            return delivery._replace(event=Received(0, replace(message, label=own_label)))
+        return delivery
+
+    run = replace(forged.run, deliveries=tuple(map(changed, forged.run.deliveries)))
+    said = opening(poqi_traces.record(run, "decided-validity"))
+    assert "a final decision that is not its label (prepare A, final C), so" in said

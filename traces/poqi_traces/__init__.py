@@ -13,8 +13,9 @@ from poqi_traces.drawings.slide import svg
 from poqi_traces.itf.file import LARGEST_FILE, read, read_stream, write
 from poqi_traces.recording import record, replay
 from poqi_traces.shrink import shrink
-from poqi_traces.text.run import headline, reason, show, story
+from poqi_traces.text.run import reason, show, story
 from poqi_traces.text.steps import Step
+from poqi_traces.text.titles import headline
 from poqi_traces.trace import Breach, Origin, Snapshot, Trace, TraceError
 
 __all__ = [

@@ -3,6 +3,9 @@
 The nodes get the recorded events.  States may differ from the record; only the violation counts.
 A message is translated as far as the rules change its form: an honest node's message quotes the
 reward that the node has now, and a message names a sample if the rules want that.
+
+In lock-step rounds, the other rules may send messages that the record lacks, and that must arrive.
+The record is then followed as a plan (:mod:`.shrinking.guided_replay`), with the same lies.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -18,10 +21,14 @@ from poqi_core.readings import profile_named, with_changes
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.poqi_run import PoqiRun
+from poqi_traces.shrinking.guided_replay import followed
 from poqi_traces.text.names import in_own_names
 from poqi_traces.text.steps import delivery_in_words, message_in_words
 from poqi_traces.text.words import letter
 from poqi_traces.trace import TraceError
+
+_MOST_STEPS = 4
+"""How many times longer than the record a run under other rules can be."""
 
 
 class NotViolatedError(DepartureError):
@@ -47,7 +54,7 @@ def replay_under(
 ) -> tuple[ExecutedStep, ...]:
     """Take the ``recorded`` steps under the rules of ``run``, up to a violation of ``entry``.
 
-    A step that these rules make impossible is left out.
+    A step that these rules make impossible is left out, and one that they force is added.
 
     Raises:
         DepartureError: the run does not violate ``entry``.  The error names the first step in which
@@ -72,10 +79,20 @@ def replay_under(
             departure = DepartureError(number, in_own_names(reason, run))
     if not ongoing.violated():
         if departure is not None:
+            if (planned := _with_forced_steps(run, entry)) is not None:
+                return tuple(planned.executed_steps)
             raise departure
         if entry is not None:
             raise NotViolatedError(len(recorded), _why_not_violated(ongoing, entry))
     return tuple(ongoing.executed_steps)
+
+
+def _with_forced_steps(run: Run, entry: Property | None) -> PoqiRun | None:
+    """Follow ``run`` as a plan up to a violation of safety; None if it has none, or no rounds."""
+    if entry is None or entry.when_stuck or run.network != "rounds":
+        return None
+    most = _MOST_STEPS * len(run.deliveries)
+    return followed(run, PoqiRun(run, [entry]), most, lambda: None)
 
 
 def _messages(step: ExecutedStep) -> Iterator[Message]:

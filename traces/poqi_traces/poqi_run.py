@@ -47,7 +47,7 @@ class PoqiRun(Execution, OngoingRun[Delivery, RecordedStep]):
     def describe(self, step: Delivery) -> StepText:
         """Say what ``step`` would change, and what the node would send."""
         executed = ExecutedStep(step, self.states[step.node], *self.effect(step), Record())
-        told = describe_step(self.run, self.length, executed, needed=True)
+        told = describe_step(self.run, self.length, executed, needed=True).named(self.run)
         outcome = [*told.changes, *(f"sends {sent}" for sent in told.sent)]
         return StepText(f"at node {step.node}", told.what, outcome)
 

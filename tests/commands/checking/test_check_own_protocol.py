@@ -304,3 +304,28 @@ def test_an_old_counterexample_is_kept_with_a_warning(
     assert main([*command.split(), *options]) in (0, 3)
     assert "no counterexample was found; out.json is from an earlier run" in capsys.readouterr().err
     assert Path("out.json").read_bytes() == old
+
+
+def test_a_deadlock_names_the_message_that_was_lost_for_good(tmp_path, capsys) -> None:
+    file = tmp_path / "ping.py"
+    file.write_text("""
+from poqi import Process, Protocol
+
+class Server(Process):
+    def start(self):
+        self.has_heard = False
+
+    def receive(self, client, message):
+        self.has_heard = True
+
+class Client(Process):
+    def start(self):
+        self.send(0, "ping")
+
+heard = {"heard": lambda processes: processes[0].has_heard}
+protocol = Protocol([Server, Client], loses=True, network="once", in_the_end=heard)
+""")
+    assert main(["check", str(file), "--workers", "1"]) == 1
+    checked = capsys.readouterr().out
+    assert '  server 0 never got "ping" from client 1, which was lost\n' in checked
+    assert "  * a lost message\n" in checked

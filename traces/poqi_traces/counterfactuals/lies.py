@@ -1,19 +1,27 @@
 """The lies without which a counterexample does not violate its property.
 
 A lie is a set of messages.  It is *needed* if the violation ends in each way of taking it away:
-one of its messages is not sent, one takes the place of the other, or all have the same label.
+one of its messages is not sent, one takes the place of the other, or labels are changed so that the
+messages no longer contradict each other.
 """
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import permutations
+from itertools import chain, permutations, product
 from typing import NamedTuple
 
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_content import with_value
-from poqi_core.messages.message_types import LABEL_MESSAGES, LABELS_IN, Message, SignedPrediction
+from poqi_core.messages.message_types import (
+    LABEL_MESSAGES,
+    LABELS_IN,
+    Commit,
+    Message,
+    Prepare,
+    SignedPrediction,
+)
 from poqi_core.messages.prediction import Label, Prediction, Softmax, label_of
-from poqi_core.misbehaviour import Misbehaviour, convictions
+from poqi_core.misbehaviour import Misbehaviour, SignedMessages, convictions
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery
 from poqi_traces.blame import signed_messages, signed_statements
@@ -26,14 +34,24 @@ class Lie(NamedTuple):
     """A needed lie of ``node``.
 
     Attributes:
-        misbehaviour: what the messages prove; None if they are only what one node was told.
+        misbehaviour: what the messages prove; None if they are only what nodes were told.
+        messages: the proof, or else the message of each step, without a needless final decision.
         steps: the steps in which they arrive, numbered from 0.
+        needs_label: False if the messages would serve as well with another label.
     """
 
     node: int
     misbehaviour: Misbehaviour | None
     messages: tuple[Message, ...]
     steps: frozenset[int]
+    needs_label: bool = True
+
+
+def labels_that_count(message: Message) -> tuple[Label, ...]:
+    """Return the different labels in a message that a receiver reads."""
+    if isinstance(message, Commit):  # No rule reads the sender's own label.
+        return (label_of(message.final),)
+    return tuple(dict.fromkeys(labels_in(message)))
 
 
 class LieTests:
@@ -66,7 +84,8 @@ class LieTests:
                 parts = [self._carrying(node, message) for message in proof]
                 lie = Lie(node, misbehaviour, proof, frozenset[int]().union(*parts))
                 idle = [one for one, part in zip(proof, parts, strict=True) if not self.needs(part)]
-                if not idle and not any(map(self._trials.violates, self._repairs(lie))):
+                repairs = chain(self._repairs(lie), self._with_one_field(lie, signed))
+                if not idle and not any(map(self._trials.violates, repairs)):
                     return lie
                 del left[(idle or proof)[-1]]
         return None
@@ -80,28 +99,97 @@ class LieTests:
         )
 
     def claims(self, node: int) -> list[Lie]:
-        """Return the needed claims of ``node``: each is what it tells one node, such as a label."""
-        groups: dict[tuple[int, tuple[Label, ...]], list[int]] = {}
+        """Return the needed claims of ``node``: each is what it tells one node, such as a label.
+
+        If no single node needs to hear a claim, but some must, it is one claim to all of them.
+        """
+        to_one: dict[tuple[int, tuple[Label, ...]], list[int]] = {}
         for index in sorted(self.steps_of([node])):
-            said = tuple(dict.fromkeys(labels_in(self._told[index].message)))
-            groups.setdefault((self._run.deliveries[index].node, said), []).append(index)
+            said = labels_that_count(self._told[index].message)
+            to_one.setdefault((self._run.deliveries[index].node, said), []).append(index)
+        needed = []
+        to_several: dict[tuple[Label, ...], list[int]] = {}
+        for (_, said), steps in to_one.items():
+            if self.needs(steps):
+                needed.append(steps)
+            else:
+                to_several.setdefault(said, []).extend(steps)
+        needed += (sorted(steps) for steps in to_several.values() if self.needs(steps))
         found = [
             Lie(node, None, tuple(self._told[index].message for index in steps), frozenset(steps))
-            for steps in groups.values()
-            if self.needs(steps)
+            for steps in needed
         ]
         messages = tuple(message for lie in found for message in lie.messages)
         whole = Lie(node, None, messages, frozenset(index for lie in found for index in lie.steps))
-        if any(map(self._trials.violates, self._with_one_label(whole))):
-            return [lie for lie in found if not any(True for _ in labels_in(lie.messages[0]))]
-        return found
+        plain = self._needless_finals(messages)
+        one_label = () if plain else self._with_one_label(whole)
+        serving = {label for label, run in one_label if self._trials.violates(run)}
+        return [
+            lie._replace(
+                messages=tuple(self._renamed(message, plain) for message in lie.messages),
+                needs_label=self._needs_label(lie, serving),
+            )
+            for lie in found
+        ]
+
+    def _needs_label(self, lie: Lie, serving: set[Label]) -> bool:
+        """Return whether the label of a claim matters, if all claims could have any of ``serving``.
+
+        It does if it could only be replaced by labels that no honest node predicts either.
+        """
+        own = {*labels_that_count(lie.messages[0])}
+        predicted = {label for row in self._run.predicted for label in row.values()}
+        return not serving or (own <= serving and not (serving - own) & predicted)
+
+    def _needless_finals(self, messages: Sequence[Message]) -> dict[Label, Label]:
+        """Return false final decision -> the label of its prepare, which serves as well."""
+        prepares = (message for message in messages if isinstance(message, Prepare))
+        forged = dict.fromkeys((label_of(prepare.final), prepare.label) for prepare in prepares)
+        plain: dict[Label, Label] = {}
+        for final, label in forged:
+            if final != label and self._trials.violates(self._with_labels(plain | {final: label})):
+                plain[final] = label
+        return plain
 
     def _repairs(self, lie: Lie) -> Iterator[Iterator[Delivery]]:
         """Yield the runs in which the messages of ``lie`` do not contradict each other."""
         for old, new in permutations(lie.messages, 2):
             if type(old) is type(new):
                 yield self._with_replaced(lie, old, new)
-        yield from self._with_one_label(lie)
+        yield from (run for _, run in self._with_one_label(lie))
+        if not self._run.config.uses_evidence:
+            own = {label for message in lie.messages for label in labels_that_count(message)}
+            for label, other in permutations(sorted(own), 2):
+                yield self._with_labels({label: other})
+
+    def _with_one_field(self, lie: Lie, signed: SignedMessages) -> Iterator[Iterator[Delivery]]:
+        """Yield the runs in which another label in a single field leaves no proof of ``lie``."""
+        assert lie.misbehaviour is not None
+        own = sorted({label for message in lie.messages for label in labels_in(message)})
+        for old in lie.messages:
+            names = LABELS_IN[type(old)] if isinstance(old, LABEL_MESSAGES) else ()
+            for name, label in product(names, own):
+                new = with_value(old, name, self._like(getattr(old, name), label))
+                changed = [new if message is old else message for message in lie.messages]
+                rest = {**signed, lie.node: changed}
+                if lie.misbehaviour.search(self._run.config, lie.node, rest) is None:
+                    yield self._with_replaced(lie, old, new)
+
+    def _with_labels(self, renamed: Mapping[Label, Label]) -> Iterator[Delivery]:
+        """Yield the run in which all liars send other labels in place of some."""
+        for index, delivery in enumerate(self._run.deliveries):
+            if (event := self._told.get(index)) is None:
+                yield delivery
+            else:
+                message = self._renamed(event.message, renamed)
+                yield delivery._replace(event=replace(event, message=message))
+
+    def _renamed(self, message: Message, renamed: Mapping[Label, Label]) -> Message:
+        for name in LABELS_IN[type(message)] if isinstance(message, LABEL_MESSAGES) else ():
+            old = getattr(message, name)
+            if label_of(old) in renamed:
+                message = with_value(message, name, self._like(old, renamed[label_of(old)]))
+        return message
 
     def _with_replaced(self, lie: Lie, old: Message, new: Message) -> Iterator[Delivery]:
         renaming = None
@@ -115,9 +203,9 @@ class LieTests:
             else:
                 yield one if renaming is None else renaming.delivery(one)
 
-    def _with_one_label(self, lie: Lie) -> Iterator[Iterator[Delivery]]:
-        """Yield the runs with one label in ``lie``, or in all liars' messages of its kinds."""
-        own = {label for message in lie.messages for label in labels_in(message)}
+    def _with_one_label(self, lie: Lie) -> Iterator[tuple[Label, Iterator[Delivery]]]:
+        """Yield a label, and the run with only that in ``lie``, or in all lies of its kinds."""
+        own = {label for message in lie.messages for label in labels_that_count(message)}
         if self._run.config.uses_evidence or len(own) < 2:
             return
         kinds = {type(message) for message in lie.messages}
@@ -125,7 +213,7 @@ class LieTests:
         known = own.union(*(row.values() for row in self._run.predicted))
         for steps in alike, lie.steps:
             for label in (*sorted(known), max(known) + 1):
-                yield self._with_label(steps, label)
+                yield label, self._with_label(steps, label)
 
     def _with_label(self, steps: Collection[int], label: Label) -> Iterator[Delivery]:
         for index, one in enumerate(self._run.deliveries):

@@ -13,7 +13,7 @@ from poqi_core.messages.message_types import Message, NodePrediction, SignedPred
 from poqi_core.node.state import NodeState, initial
 from poqi_core.node.step_outputs import Send
 from poqi_core.runs.possible_events import ExecutedStep
-from poqi_core.runs.run import Delivery
+from poqi_core.runs.run import Delivery, Run
 from poqi_core.step import step
 from poqi_traces.counterfactuals.trials import Trials
 from poqi_traces.shrinking.guided_replay import kind_of
@@ -24,7 +24,14 @@ class Absence(Enum):
 
     LOST = "the network has lost it"
     LATE = "it was still on its way when its receiver went on, or the run ended"
+    OVERTAKEN = "other messages of its round came before it"
+    EARLY = "it came in a round in which its receiver could not use it yet, and was overtaken later"
     WITHHELD = "its faulty sender gave it only to other nodes"
+
+    @property
+    def is_delay(self) -> bool:
+        """True if the message would still arrive.  In lock-step rounds, none is ever late."""
+        return self in (Absence.LATE, Absence.OVERTAKEN, Absence.EARLY)
 
 
 class Missing(NamedTuple):
@@ -33,6 +40,7 @@ class Missing(NamedTuple):
     Attributes:
         round: the first round in which it could have changed its receiver.
         places: the numbers of steps after which it is tried: first, and last in that round.
+        due: the round in which the network delivers or loses it.
     """
 
     sender: int
@@ -41,6 +49,7 @@ class Missing(NamedTuple):
     absence: Absence
     round: int
     places: tuple[int, int]
+    due: int
 
 
 class MissingMessageTests:
@@ -111,10 +120,14 @@ class MissingMessageTests:
         last = next(ends, len(steps))
         has_ended = last < len(steps) or self._is_stuck
         is_lost = run.losses > 0 and has_ended and self._changes(event, node, last)
-        absence, tried = (
-            (Absence.LOST, (first, last)) if is_lost else (Absence.LATE, (first, first))
-        )
-        return Missing(event.sender, node, event.message, absence, in_round, tried)
+        if is_lost:
+            return Missing(
+                event.sender, node, event.message, Absence.LOST, in_round, (first, last), due
+            )
+        absence = Absence.LATE
+        if run.has_rounds:
+            absence = Absence.EARLY if due < in_round else Absence.OVERTAKEN
+        return Missing(event.sender, node, event.message, absence, in_round, (first, first), due)
 
     def _state(self, node: int, place: int) -> NodeState:
         run, earlier = self._run, [index for index in self._own[node] if index < place]
@@ -158,10 +171,33 @@ class MissingMessageTests:
         return deliveries
 
 
+def awaited_messages(run: Run, steps: Sequence[ExecutedStep]) -> list[Sequence[Missing]]:
+    """Return the lost messages of a deadlock that would still change their honest receiver.
+
+    Each group has messages of one kind and round, from the same senders to all its receivers.
+    """
+    states = {taken.delivery.node: taken.after for taken in steps}
+    found: dict[tuple[int, Received], Missing] = {}
+    for (sender, _, sent_in), _, _, outputs, _ in steps:
+        sends = (output for output in outputs if isinstance(output, Send))
+        for send in sends if sender in run.honest else ():
+            event, due = Received(sender, send.message), sent_in + run.has_rounds
+            for node in sorted(states.keys() & send.recipients & {*run.honest}):
+                state, end = states[node], (len(steps), len(steps))
+                if run.is_within_limits(state) and step(run.config, state, event)[0] != state:
+                    lost = Missing(sender, node, send.message, Absence.LOST, due, end, due)
+                    found.setdefault((node, event), lost)
+    groups: dict[Hashable, list[Missing]] = {}
+    for group in _groups([*found.values()], lambda lost: (_subject(lost), lost.receiver)):
+        senders = frozenset(lost.sender for lost in group)
+        groups.setdefault((_subject(group[0]), senders), []).extend(group)
+    return list(groups.values())
+
+
 def _subject(missing: Missing) -> Hashable:
-    """Return what the messages of a group share: their kind, view or ballot, and round."""
+    """Return what the messages of a group share: their kind, view or ballot, round and absence."""
     _, form, _, *place = kind_of(missing.sender, missing.message)
-    return form, *place, missing.round
+    return form, *place, missing.round, missing.absence
 
 
 def _groups(

@@ -12,11 +12,17 @@ from itertools import islice
 from poqi_core.messages.message_types import DecisionProof
 from poqi_core.properties import Property
 from poqi_core.protocols.running_timers import TIME_OUTS
+from poqi_core.runs.endless_runs import steps_of_loop
 from poqi_core.runs.possible_events import ExecutedStep, Execution
 from poqi_core.runs.run import Run
 from poqi_traces.causes import steps_behind_violation
 from poqi_traces.counterfactuals.lies import Lie, LieTests
-from poqi_traces.counterfactuals.missing_messages import Absence, Missing, MissingMessageTests
+from poqi_traces.counterfactuals.missing_messages import (
+    Absence,
+    Missing,
+    MissingMessageTests,
+    awaited_messages,
+)
 from poqi_traces.counterfactuals.stand_ins import claimed_answers
 from poqi_traces.counterfactuals.trials import TrialLimitError, Trials
 from poqi_traces.itf.legacy_steps import RecordedSteps
@@ -43,6 +49,8 @@ class Cause:
         early_timers: the steps, from 0, in which a timer must expire before its time.
         losses: True if the network must lose something, be it in ``missing`` or not.
         partition: True if the partition is needed.
+        awaited: in a deadlock, groups of lost messages that nodes could still use.  They need not
+            be a cause, as the run may get stuck again after them.
     """
 
     is_tested: bool = False
@@ -55,6 +63,7 @@ class Cause:
     early_timers: list[int] = field(default_factory=list)
     losses: bool = False
     partition: bool = False
+    awaited: list[Sequence[Missing]] = field(default_factory=list)
 
     @property
     def lying_steps(self) -> set[int]:
@@ -67,11 +76,13 @@ def cause_of(recorded: RecordedSteps) -> Cause:
     trace, cause = recorded.trace, Cause()
     if trace.breach is None or trace.lacks_function or recorded.departure is not None:
         return cause
+    entry = trace.violated_property
+    if entry.when_stuck and entry.of_lost is None and not steps_of_loop(trace.run):
+        cause.awaited = awaited_messages(trace.run, recorded.steps)
     if any(delivery.round for delivery in trace.run.deliveries) and not trace.run.has_rounds:
         return cause  # With other faults, the steps of a timely network would have other times.
     if trace.run.loop is not None:
         return cause
-    entry = trace.violated_property
     if entry.of_lost is not None:  # The violation is the loss itself, and names the message.
         return Cause(is_tested=True, is_complete=True, losses=True)
     is_short = len(steps_behind_violation(trace, recorded.steps)) <= SHORT
@@ -145,8 +156,8 @@ class _Tests:
 
     def _is_plain(self, claims: Sequence[Lie]) -> bool:
         """Return whether there are ``claims``, and no node hears two of them."""
-        receivers = {self._run.deliveries[min(lie.steps)].node for lie in claims}
-        return 0 < len(receivers) == len(claims)
+        heard = [{self._run.deliveries[index].node for index in lie.steps} for lie in claims]
+        return 0 < len(set[int]().union(*heard)) == sum(map(len, heard))
 
     def losses(self) -> None:
         """Test the partition, the lost messages, and the timers that expire too early."""
@@ -182,7 +193,7 @@ class _Tests:
         # In rounds, the order within a round is not a fault; it is named only for want of one.
         is_explained = cause.lies or cause.missing or cause.losses or cause.partition
         if not run.has_rounds or not is_explained:
-            late = [one for one in self._missing.of_honest_nodes() if one.absence is Absence.LATE]
+            late = [one for one in self._missing.of_honest_nodes() if one.absence.is_delay]
             # The proof of one decision would prevent any other, whatever has led to it.
             late = [one for one in late if not isinstance(one.message, DecisionProof)]
             cause.missing += islice(self._missing.needed(late), 1)

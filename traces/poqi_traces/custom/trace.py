@@ -35,6 +35,10 @@ def _shortened(state: str) -> str:
     return f"{state[:_LONGEST_STATE]}... (poqi show --html has the rest)"
 
 
+_NEVER_GETS, _RECEIVES = "never gets ", "receives "
+"""How the event of a step begins if a message is lost, and if it arrives."""
+
+
 class ToldStep(NamedTuple):
     """A step of a run, as text.
 
@@ -63,6 +67,11 @@ class ToldStep(NamedTuple):
     state: str = ""
     again: tuple[str, ...] = ()
     message: str = ""
+
+    @property
+    def is_loss(self) -> bool:
+        """True if the network loses a message to the process."""
+        return self.faulty and self.event.startswith(_NEVER_GETS)
 
     @property
     def sent(self) -> tuple[str, ...]:
@@ -106,8 +115,12 @@ class ToldRun(NamedTuple):
             lines += [f"       shows {step.shows}"] if step.shows is not None else []
             lines += [f"       {change}" for change in step.changes]
         lines += [f"       violation: {self.reason}"] if self.reason else []
-        if any(step.faulty for step in self.every):
-            lines.append("  * a crash, or with the help of a faulty process")
+        faults = {
+            "a lost message" if step.is_loss else "a crash, or with the help of a faulty process"
+            for step in self.every
+            if step.faulty
+        }
+        lines += [f"  * {', '.join(sorted(faults, reverse=True))}"] if faults else []
         end = f"in the end {AT_REST}" if self.resting else "in the end"
         lines += ["", "before it goes on forever" if self.for_ever else end]
         lines += [f"  {name}: {_shortened(state)}" for name, state in self.final]
@@ -132,12 +145,21 @@ class ToldRun(NamedTuple):
         return (*self.steps, *self.for_ever)
 
     def in_vain(self) -> Iterator[str]:
-        """Yield a sentence for each process whose last messages were not used by any step.
+        """Yield a sentence for each message that is lost for good, or was sent last and not used.
 
         Yields nothing unless the run is stuck (``resting``).
         """
         if not self.resting:
             return
+        lost = dict.fromkeys(
+            (step.process, step.event.removeprefix(_NEVER_GETS))
+            for step in self.steps
+            if step.is_loss
+        )
+        for name, message in lost:
+            events = (step.event for step in self.steps if step.process == name)
+            if not any(event.startswith(_RECEIVES + message) for event in events):
+                yield f"{name} never got {message}, which was lost"
         needed = {number for step in self.steps for number in step.upon}
         heeded = {
             (step.process, message)

@@ -20,6 +20,7 @@ from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
 from poqi_traces.causes import causes
 from poqi_traces.drawings.presentation import with_attributes
+from poqi_traces.text.names import model_name
 from poqi_traces.text.run import describe_steps, meaning, reason
 from poqi_traces.text.steps import Step
 from poqi_traces.text.words import letter, time_in_words
@@ -369,7 +370,9 @@ def _lanes(run: Run) -> list[Lane]:
     for node in range(run.config.nodes):
         labels = " ".join(letter(labels[node]) for labels in run.predicted if node in labels)
         role = labels or (run.fault.adjective if run.config.nodes <= MOST_WIDE else "?")
-        lanes.append(Lane(f"node {node}", str(node), role, node in run.honest))
+        lanes.append(
+            Lane(f"node {node}", str(node), model_name(run, node) or role, node in run.honest)
+        )
     return lanes
 
 

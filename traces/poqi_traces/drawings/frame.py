@@ -10,7 +10,8 @@ from typing import NamedTuple
 
 from poqi_traces.drawings.diagram import svg_file, svg_text
 from poqi_traces.text.names import class_name, model_names
-from poqi_traces.text.run import headline, run_settings
+from poqi_traces.text.run import run_settings
+from poqi_traces.text.titles import title
 from poqi_traces.trace import Trace
 
 _WIDTH, _HEIGHT = 1280, 720
@@ -45,10 +46,10 @@ class Frame:
     ) -> None:
         """Make room for ``sentences``, and for content of this size beside the named ``rows``."""
         self._trace = trace
-        self._lines = [line for sentence in sentences for line in textwrap.wrap(sentence, 115)]
+        wrapper = textwrap.TextWrapper(115, break_on_hyphens=False)
+        self._lines = [line for sentence in sentences for line in wrapper.wrap(sentence)]
         self.top = 84 + 26 * len(self._lines)
-        titles = ((self._title(row), self._role(row)) for row in rows)
-        names = (max(11 * len(title), 8 * len(role)) + 16 for title, role in titles)
+        names = (max(11 * len(self._title(row)), 8 * len(self._role(row))) + 16 for row in rows)
         self.left = MARGIN + max([_NAMES, *names])
         self.zoom = max(
             1, (self.left + width + MARGIN) / _WIDTH, (self.top + height + FOOT) / _HEIGHT
@@ -80,14 +81,17 @@ class Frame:
 
     def document(self, shapes: Iterable[str], what_is_drawn: str) -> str:
         """Return the SVG document with the content ``shapes``."""
-        title, settings = headline(self._trace), run_settings(self._trace)
+        heading, settings = title(self._trace), run_settings(self._trace)
         facts = [settings["readings"], settings["nodes"], f"network {self._trace.run.network}"]
-        parts = [svg_text("title", MARGIN, 52, title)]
+        parts = [svg_text("title", MARGIN, 52, heading)]
+        if (breach := self._trace.breach) is not None and breach.property not in heading.split():
+            name = f"property {breach.property}"
+            parts.append(svg_text("note", self.width - MARGIN, 52, name, anchor="end"))
         for place, line in enumerate(self._lines):
             parts.append(svg_text("summary", MARGIN, 84 + 26 * place, line))
         parts += shapes
         parts.append(svg_text("note", MARGIN, self.height - 20, "; ".join([*facts, what_is_drawn])))
-        return svg_file(title, self.width, self.height, "".join(parts), "slide.css")
+        return svg_file(heading, self.width, self.height, "".join(parts), "slide.css")
 
 
 class Slide(NamedTuple):

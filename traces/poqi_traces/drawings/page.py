@@ -17,8 +17,11 @@ from poqi_traces.counterfactuals.needed_faults import cause_of
 from poqi_traces.drawings.diagram import HEAD, Drawing, SequenceDiagram, as_html, asset
 from poqi_traces.drawings.slide import slide_of
 from poqi_traces.itf.legacy_steps import recorded_steps
-from poqi_traces.text.run import COMMAND, headline, meaning, opening, run_settings
+from poqi_traces.text.names import in_own_names
+from poqi_traces.text.run import COMMAND, meaning, opening, run_settings
 from poqi_traces.text.steps import Step, learned_in_view, summary
+from poqi_traces.text.titles import headline
+from poqi_traces.text.titles import title as title_of
 from poqi_traces.text.words import meanings
 from poqi_traces.trace import Trace
 
@@ -44,7 +47,7 @@ def html(trace: Trace, *, everything: bool = False) -> str:
     executed = recorded_steps(trace)
     trace = executed.trace
     drawn = Drawing(trace, executed.steps, everything=everything)
-    promised = "" if trace.breach is None else f"Promised: {meaning(trace)}."
+    promised = "" if trace.breach is None else f"Promised: {meaning(trace)}; but {headline(trace)}."
     faults = cause_of(executed)
     outcome, why, views = opening(trace, executed.steps, drawn.steps, faults)
     cause = [*filter(None, (outcome, why, promised, executed.caveat))]
@@ -61,7 +64,7 @@ def html(trace: Trace, *, everything: bool = False) -> str:
     states = cards(trace, executed.steps)
     # The slide and the diagram have classes of the same names.
     style = re.sub(r"(^|, )(?=[.a-z])", r"\1.slide ", asset("slide.css"), flags=re.M)
-    return stepping_page(drawn, headline(trace), above, told_steps, states, "node", style=style)
+    return stepping_page(drawn, title_of(trace), above, told_steps, states, "node", style=style)
 
 
 def _folded(title: str, parts: Iterable[str]) -> list[str]:
@@ -162,20 +165,21 @@ def cards(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> Iterator[str]
     """
     run = trace.run
     for node in range(run.config.nodes):
+        name = in_own_names(f"node {node}", run, models=True)
         if node not in trace.snapshots[0].nodes:
             fault = run.fault.adjective
-            yield f'<section class="card"><h3>node {node}</h3><p>{fault}</p></section>'
+            yield f'<section class="card"><h3>{escape(name)}</h3><p>{fault}</p></section>'
             continue
         own = [
             (number, executed.after, executed.record)
             for number, executed in enumerate(executed_steps, 1)
             if executed.delivery.node == node
         ]
-        clauses = [
-            (number, (*summary(run.config, state, record), *learned_in_view(run.config, state)))
-            for number, state, record in [(0, trace.snapshots[0].nodes[node], Record()), *own]
-        ]
-        yield from state_cards(node, f"node {node}", clauses)
+        states = []
+        for number, state, record in [(0, trace.snapshots[0].nodes[node], Record()), *own]:
+            clauses = *summary(run.config, state, record), *learned_in_view(run.config, state)
+            states.append((number, [in_own_names(clause, run) for clause in clauses]))
+        yield from state_cards(node, name, states)
 
 
 def state_cards(lane: int, name: str, states: Sequence[tuple[int, Sequence[str]]]) -> Iterator[str]:

@@ -2,7 +2,8 @@
 
 Steps that do not depend on each other share a column, so the two halves of an equivocation stand
 above each other.  The colour of an arrow stands for what its message says.  A run that is too
-large for arrows is drawn as a table of its views (:mod:`.overview`).
+large for arrows is drawn as a table of its views (:mod:`.overview`).  So is a run with a loop
+(:mod:`.endless`).
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -16,14 +17,16 @@ from poqi_core.runs.run import Run
 from poqi_traces.causes import causes
 from poqi_traces.counterfactuals.needed_faults import Cause, cause_of
 from poqi_traces.drawings.diagram import Drawing, svg_document, svg_line, svg_text
+from poqi_traces.drawings.endless import endless_slide
 from poqi_traces.drawings.frame import CHARACTER, INKS, MARGIN, Frame, Slide, tag
 from poqi_traces.drawings.overview import Overview
 from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.text.episodes import episodes, message_label
 from poqi_traces.text.explanation import stuck_nodes
 from poqi_traces.text.names import in_own_names
-from poqi_traces.text.run import describe_steps, headline, opening
+from poqi_traces.text.run import describe_steps, opening
 from poqi_traces.text.steps import Step
+from poqi_traces.text.titles import title
 from poqi_traces.text.words import letter
 from poqi_traces.trace import Trace
 
@@ -83,7 +86,7 @@ def svg(trace: Trace, *, everything: bool = False) -> str:
     sentences = [summary, why, executed.caveat]
     if everything:
         drawn = Drawing(trace, executed.steps, everything=True)
-        return svg_document(drawn, headline(trace), sentences)
+        return svg_document(drawn, title(trace), sentences)
     return slide_of(trace, executed.steps, steps, cause, sentences).document()
 
 
@@ -95,6 +98,8 @@ def slide_of(
     sentences: Sequence[str],
 ) -> Slide:
     """Draw the steps that matter below ``sentences``: as arrows if legible, or as a table."""
+    if trace.run.loop is not None and trace.breach is not None:
+        return endless_slide(trace, executed, sentences)
     needed = [step.number - 1 for step in steps if step.needed]
     marks = _marks(trace, executed, needed, cause.lying_steps)
     arrows, story = _Arrows(trace, marks, sentences), episodes(trace, executed, steps)

@@ -36,7 +36,7 @@ from poqi_traces.itf.migrations import (
     schema_for,
     upgraded,
 )
-from poqi_traces.text.run import headline
+from poqi_traces.text.titles import headline
 from poqi_traces.text.words import parse_pattern, pattern
 from poqi_traces.trace import Breach, Origin, Snapshot, Trace, TraceError, stored_property
 

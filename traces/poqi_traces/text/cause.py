@@ -3,6 +3,7 @@
 The word "so" stands only after faults that :func:`.cause_of` has taken away.
 """
 
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 from poqi_common.words import briefly, joined
@@ -19,7 +20,7 @@ from poqi_core.messages.message_types import (
 )
 from poqi_core.messages.prediction import label_of
 from poqi_core.runs.run import Run
-from poqi_traces.counterfactuals.lies import Lie
+from poqi_traces.counterfactuals.lies import Lie, labels_that_count
 from poqi_traces.counterfactuals.missing_messages import Absence, Missing
 from poqi_traces.counterfactuals.needed_faults import Cause
 from poqi_traces.text.episodes import message_label
@@ -27,27 +28,45 @@ from poqi_traces.text.steps import message_in_short, name_in_words
 from poqi_traces.text.words import answer_in_words, letter, node_names
 from poqi_traces.trace import Trace
 
+_MOST_AWAITED = 3
+"""The most groups of lost messages that are named as those for which a deadlock waits."""
+
 
 def cause_in_words(trace: Trace, cause: Cause, effect: str, *, is_brief: bool = False) -> str:
     """Say which faults led to ``effect``, the violation; ``is_brief`` leaves out the lies."""
     run = trace.run
     if not cause.is_tested:
-        return f"{_without_cause(run)} {effect}."
+        sentences = [f"{_without_cause(run)} {effect}.", *_awaited(run, cause)]
+        return sentences[0] if is_brief else " ".join(sentences)
     if run.truth and cause.honest_run is not None and not (cause.missing or cause.losses):
         # A false answer is a lie too, and the trace lacks the real answers of faulty nodes.
         return f"No fault is needed {_if_predicted(run.faulty, cause.honest_run)}: {effect}."
     # Beside a lie, a late message is a detail: it gets a sentence of its own.
-    late = [_missing(run, group) for group in cause.missing if group[0].absence is Absence.LATE]
+    late = [_missing(run, group) for group in cause.missing if group[0].absence.is_delay]
     faults = [*_of_nodes(run, cause, is_brief=is_brief), *_of_the_network(run, cause)]
     faults += [] if cause.liars else late
     sentences = [_first_sentence(run, cause, ", and ".join(faults), effect)]
     if cause.liars and late:
-        sentences.append(f"The run also needs a delay: {joined(late)}.")
+        need = "this order of messages" if run.has_rounds else "a delay"
+        sentences.append(f"The run also needs {need}: {joined(late)}.")
+    sentences += _awaited(run, cause)
     if cause.honest_run is not None:
         lead = "No faulty node is needed: the" if faults else "The"
         condition = _if_honest(run.faulty, cause.honest_run)
         sentences.append(f"{lead} run also violates {trace.violation.property} {condition}.")
     return sentences[0] if is_brief else " ".join(sentences)
+
+
+def _awaited(run: Run, cause: Cause) -> Iterator[str]:
+    """Yield a sentence for the lost messages that a deadlock waits for, unless they are a cause."""
+    named = {missing[:3] for group in cause.missing for missing in group}
+    others = [group for group in cause.awaited if any(lost[:3] not in named for lost in group)]
+    for group in others[:_MOST_AWAITED]:
+        receivers = sorted({lost.receiver for lost in group})
+        verb = "waits" if len(receivers) == 1 else "wait"
+        when = f"in round {group[0].due}" if run.has_rounds else "before the network became timely"
+        who = node_names(receivers).capitalize()
+        yield f"{who} still {verb} for {_messages(run, group)}, lost {when}."
 
 
 def _first_sentence(run: Run, cause: Cause, faults: str, effect: str) -> str:
@@ -138,30 +157,43 @@ def _proved(lie: Lie) -> str:
 def _in_short(message: Message) -> str:
     if isinstance(message, SignedPrediction):
         return answer_in_words(message.label)
+    if isinstance(message, Commit):
+        return f"commit {letter(label_of(message.final))}"
     return message_label(message)[0] if isinstance(message, LABEL_MESSAGES) else ""
 
 
 def _claims(run: Run, lies: Sequence[Lie]) -> str:
     """Describe what a liar told which nodes."""
-    heard: dict[int, set[Message]] = {}
+    told = {label for lie in lies for label in labels_that_count(lie.messages[0])}
+    # A label that all predict is no lie.  What was taken away are the messages that carry it.
+    is_usual = len(told.union(*(row.values() for row in run.predicted))) == 1
+    labelled: dict[int, list[Message]] = defaultdict(list)
+    unlabelled: dict[int, list[Message]] = defaultdict(list)
     for lie in lies:
-        heard.setdefault(run.deliveries[min(lie.steps)].node, set()).update(lie.messages)
+        heard = labelled if lie.needs_label and not is_usual else unlabelled
+        for index, message in zip(sorted(lie.steps), lie.messages, strict=True):
+            heard[run.deliveries[index].node].append(message)
     receivers: dict[tuple[str, ...], list[int]] = {}
-    for receiver, messages in sorted(heard.items()):
-        receivers.setdefault(_claims_in(messages), []).append(receiver)
+    for receiver in sorted({*labelled, *unlabelled}):
+        claims = *_claims_in(labelled[receiver]), *_kinds_in(unlabelled[receiver])
+        receivers.setdefault(tuple(dict.fromkeys(claims)), []).append(receiver)
     parts = [f"{joined(claims)} to {node_names(nodes)}" for claims, nodes in receivers.items()]
     separator = "; " if any(len(claims) > 1 for claims in receivers) else " and "
     return f"sent {separator.join(parts)}"
 
 
-def _claims_in(messages: set[Message]) -> tuple[str, ...]:
-    """Summarise messages; a label that also comes with another final decision is named once."""
-    claims = {claim for message in messages for claim in message_in_short(message)}
-    implied = {
-        letter(message.label)
-        for message in messages
-        if isinstance(message, Prepare | Commit) and label_of(message.final) != message.label
-    }
+def _kinds_in(messages: Sequence[Message]) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(f"a {_kind(message, 1)}" for message in messages))
+
+
+def _claims_in(messages: Sequence[Message]) -> tuple[str, ...]:
+    """Summarise messages; the labels of a prepare with another final decision are named once."""
+    claims, implied = set[str](), set[str]()
+    for message in messages:
+        labels = [*map(letter, labels_that_count(message))]
+        claims.update(labels if isinstance(message, Commit) else message_in_short(message))
+        if isinstance(message, Prepare) and len(labels) > 1:
+            implied.update(labels)
     return tuple(sorted(claims - implied))
 
 
@@ -184,16 +216,29 @@ def _of_the_network(run: Run, cause: Cause) -> Iterator[str]:
 def _missing(run: Run, group: Sequence[Missing]) -> str:
     """Describe one message to several nodes, or messages of one kind to one node."""
     first, senders = group[0], sorted({one.sender for one in group})
-    receivers = node_names(sorted({one.receiver for one in group}))
-    what, place = _kind(first.message, len(senders)), _place(run, first.message)
-    if first.absence is Absence.WITHHELD:
-        own = "its" if len(senders) == 1 else "their"
-        return f"{node_names(senders)} withheld {own} {what}{place} from {receivers}"
-    link = "from" if isinstance(first.message, Relay) else "of"
-    message = f"the {what} {link} {node_names(senders)}{place}"
-    if first.absence is Absence.LOST:
-        return f"{receivers} never got {message} (lost in round {first.round})"
+    receivers, message = node_names(sorted({one.receiver for one in group})), _messages(run, group)
+    match first.absence:
+        case Absence.WITHHELD:
+            own = "its" if len(senders) == 1 else "their"
+            what = _kind(first.message, len(senders)) + _place(run, first.message)
+            return f"{node_names(senders)} withheld {own} {what} from {receivers}"
+        case Absence.LOST:
+            return f"{receivers} never got {message} (lost in round {first.round})"
+        case Absence.OVERTAKEN:
+            return f"other messages of round {first.round} reached {receivers} before {message}"
+        case Absence.EARLY:
+            return (
+                f"{message} reached {receivers} too early (in round {first.due}) and had to wait "
+                "behind later messages"
+            )
     return f"{receivers} did not get {message} in time"
+
+
+def _messages(run: Run, group: Sequence[Missing]) -> str:
+    """Name messages of one kind, such as ``the commits of nodes 0 and 2 in view 1``."""
+    message, senders = group[0].message, sorted({missing.sender for missing in group})
+    link = "from" if isinstance(message, Relay) else "of"
+    return f"the {_kind(message, len(senders))} {link} {node_names(senders)}{_place(run, message)}"
 
 
 def _kind(message: Message, count: int) -> str:
@@ -202,7 +247,9 @@ def _kind(message: Message, count: int) -> str:
         return f"vote{plural} against the primary"
     if isinstance(message, Relay):
         return f"prediction of node {message.prediction.node}"
-    return name_in_words(type(message)).replace("signed-", "signed ") + plural
+    name = name_in_words(type(message))
+    # The paper spells its own messages with hyphens.
+    return (name if isinstance(message, LABEL_MESSAGES) else name.replace("-", " ")) + plural
 
 
 def _place(run: Run, message: Message) -> str:

@@ -6,17 +6,19 @@ Each sentence says what the steps of the loop show: where nodes stay, and how fa
 from collections.abc import Iterator, Sequence
 
 from poqi_common.words import counted, joined
+from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import (
     BallotChange,
     EvidenceCommit,
     EvidencePrepare,
     Proposal,
 )
-from poqi_core.node.state import NodeState, has_begun
+from poqi_core.node.state import NodeState, finished, has_begun
 from poqi_core.node.step_outputs import Send
 from poqi_core.runs.endless_runs import steps_of_loop
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
+from poqi_traces.text.waiting import refusal
 from poqi_traces.text.words import node_names
 from poqi_traces.trace import Trace
 
@@ -35,13 +37,47 @@ def why_endless(trace: Trace, executed: Sequence[ExecutedStep]) -> str:
         late = node_names([state.node for state in waiting])
         who = node_names(ahead).capitalize()
         sentences.append(f"{who} decided sample {sample}, but no proof makes {late} decide.")
-    moving = {step.after.node for step in repeated if _enters_ballot(step)}
+    moving = {step.after.node for step in repeated if enters_ballot(step)}
     sentences += _staying(run, [one for one in waiting if one.node not in moving], repeated)
     sentences += _ballots(run, sample, executed, repeated)
+    sentences += _refusals(run, executed, last_states(trace, executed))
     return " ".join(sentences)
 
 
-def _enters_ballot(step: ExecutedStep) -> bool:
+def last_states(trace: Trace, executed: Sequence[ExecutedStep]) -> list[NodeState]:
+    """Return each undecided node as it leaves a ballot in the loop, or else as it stays forever."""
+    run = trace.run
+    repeated = executed[len(executed) - len(steps_of_loop(run)) :]
+    leaving = [step.before for step in repeated if enters_ballot(step)]
+    moving = {state.node for state in leaving}
+    last = trace.snapshots[-1].nodes.values()
+    staying = (state for state in last if state.node not in moving)
+    return [*leaving, *(state for state in staying if not finished(run.config, state))]
+
+
+def arrivals(node: int, executed: Sequence[ExecutedStep]) -> Iterator[Received]:
+    """Yield the messages that honest nodes send to ``node`` once the network is timely."""
+    for (sender, _, time), _, _, outputs, _ in executed:
+        for output in outputs if time else ():
+            if isinstance(output, Send) and node in output.recipients:
+                yield Received(sender, output.message)
+
+
+def _refusals(
+    run: Run, executed: Sequence[ExecutedStep], states: Sequence[NodeState]
+) -> Iterator[str]:
+    """Yield a sentence for each reason why nodes refuse a message that they wait for."""
+    alike: dict[str, set[int]] = {}
+    for state in states:
+        if what := refusal(run.config, state, arrivals(state.node, executed)):
+            alike.setdefault(what, set()).add(state.node)
+    for what, nodes in alike.items():
+        verb = "refuses" if len(nodes) == 1 else "refuse"
+        yield f"{node_names(sorted(nodes)).capitalize()} {verb} {what}."
+
+
+def enters_ballot(step: ExecutedStep) -> bool:
+    """Return whether a node leaves its ballot for a higher one in ``step``."""
     return step.after.ballots.ballot > step.before.ballots.ballot
 
 
@@ -88,7 +124,7 @@ def _ballots(
     left = {
         step.before.ballots.ballot
         for step in repeated
-        if step.before.sample == sample and _enters_ballot(step)
+        if step.before.sample == sample and enters_ballot(step)
     }
     alike: dict[str, list[str]] = {}
     for ballot in sorted(left):

@@ -2,9 +2,11 @@
 
 An *episode* is a view of the published protocol, a ballot of the repaired one, or a sample where
 predictions are broadcast.  A step belongs to the episode that its node was in before the step,
-or to the ballot that its message names.
+or to the ballot that its message names.  A view is one episode even if nodes are at different
+samples in it, since their messages then affect each other in both directions.
 """
 
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TypeVar
@@ -14,15 +16,14 @@ from poqi_core.bit_masks import nodes_of
 from poqi_core.config import Config
 from poqi_core.messages.events import Crash, Received
 from poqi_core.messages.message_types import (
-    LABEL_MESSAGES,
     BallotChange,
     Commit,
+    Decision,
     DecisionProof,
     Evidence,
     Message,
     SignedPrediction,
     ViewChange,
-    view_of,
 )
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import (
@@ -55,18 +56,19 @@ class Episode:
     """What happened in one view, as far as the violation needs it.
 
     Attributes:
+        sample: the sample of most nodes.
         name: such as ``view 3``; empty if the sample is not divided.
         role: ``primary`` or ``leader``.
         leader: the node in this role; None if there is none.
         lies: ``(liar, receiver, message)``, in the order of arrival.
         received: node -> the messages that it received, also those of honest nodes.
-        results: node -> what it concluded, such as a decision or a rejection.
+        results: node -> what it concluded, such as a decision; the first to conclude comes first.
         sent: node -> the messages that it sent, oldest first.
         crashed: the nodes that crashed.
         settled: node -> the evidence from which it computed the label.
         quorums: node -> the nodes on whose commits it decided.
-        counted_for: node -> another sample, towards which a peer counted its commit.
-        last_step: the number of its last step.
+        counted_for: node -> another sample, towards which a peer counted its commit or decision.
+        samples: node -> its sample, in the published protocol.
     """
 
     sample: int
@@ -81,7 +83,14 @@ class Episode:
     settled: dict[int, Evidence] = field(default_factory=dict)
     quorums: dict[int, tuple[int, ...]] = field(default_factory=dict)
     counted_for: dict[int, int] = field(default_factory=dict)
-    last_step: int = 0
+    samples: dict[int, int] = field(default_factory=dict)
+
+    def elsewhere(self, node: int) -> str:
+        """Say at which other sample than the episode's a node is; empty if at none."""
+        own = self.samples.get(node, self.sample)
+        if own == self.sample:
+            return ""
+        return f"{'still' if own < self.sample else 'already'} at sample {own}"
 
 
 def episodes(
@@ -93,7 +102,7 @@ def episodes(
 
     def episode_of(state: NodeState, about: object) -> Episode:
         number, empty = _episode_of(config, state, about)
-        return found.setdefault((empty.sample, number), empty)
+        return found.setdefault((empty.sample * config.uses_evidence, number), empty)
 
     for step, taken in zip(steps, executed, strict=True):
         if step.needed:
@@ -102,18 +111,16 @@ def episodes(
             for send in (output for output in taken.outputs if isinstance(output, Send)):
                 sent = episode_of(taken.before, send.message).sent
                 sent.setdefault(step.node % config.nodes, []).append(send.message)
-    if config.uses_evidence:
-        return [found[key] for key in sorted(found)]
-    helped: set[tuple[int, int]] = set()
+    for episode in found.values():
+        # Of two groups of the same size, the primary's stands for the view.
+        samples = sorted(episode.samples.items(), key=lambda pair: pair[0] != episode.leader)
+        for sample, _ in Counter(sample for _, sample in samples).most_common(1):
+            episode.sample = sample
     for miscount in miscounts(trace, executed, steps):
-        if isinstance(miscount.message, LABEL_MESSAGES):
-            helped.add((miscount.counted_for, view_of(miscount.message)))
-        if isinstance(miscount.message, Commit):
-            if episode := found.get((miscount.sent_for, miscount.message.view)):
-                episode.counted_for[miscount.sender] = miscount.counted_for
-    # Views are numbered through all samples.  Within a view, a message goes before its effect.
-    order = sorted(found, key=lambda key: (key[1], key in helped, found[key].last_step))
-    return [found[key] for key in order]
+        if isinstance(miscount.message, Commit | Decision):
+            if view := found.get((0, miscount.message.view)):
+                view.counted_for[miscount.sender] = miscount.counted_for
+    return [found[key] for key in sorted(found)]
 
 
 def _episode_of(config: Config, state: NodeState, about: object) -> tuple[int, Episode]:
@@ -131,7 +138,8 @@ def _episode_of(config: Config, state: NodeState, about: object) -> tuple[int, E
 
 def _add(episode: Episode, step: Step, taken: ExecutedStep, config: Config) -> None:
     node, event = taken.delivery.node % config.nodes, taken.delivery.event
-    episode.last_step = step.number
+    if not config.uses_evidence:
+        episode.samples.setdefault(node, taken.before.sample)
     if (quorum := quorum_of(config, taken)) is not None:
         episode.quorums[node] = quorum.senders
     if isinstance(event, Received):
@@ -173,7 +181,8 @@ def sentences(trace: Trace, story: Sequence[Episode]) -> Iterator[str]:
             place.append(f"{episode.role} {episode.leader}{fault}")
         if len(evidence := evidence_of(episode)) == 1:
             place.append(f"evidence {evidence_in_words(evidence[0])}")
-        clauses = [*_lies(episode), *_results(episode, trace.run.config, has_samples=has_samples)]
+        clauses = [*_elsewhere(episode), *_lies(episode)]
+        clauses += _results(episode, trace.run.config, has_samples=has_samples)
         if episode.crashed:
             clauses.append(f"{node_names(sorted(episode.crashed))} crashed")
         heading = ", ".join(place)
@@ -195,6 +204,13 @@ def _named(message: Message, episode: Episode) -> str:
     return message_label(message)[0]
 
 
+def _elsewhere(episode: Episode) -> Iterator[str]:
+    places = {node: episode.elsewhere(node) for node in sorted(episode.samples)}
+    for place, nodes in _keys_by_value(places).items():
+        if place:
+            yield f"{node_names(nodes)} {'was' if len(nodes) == 1 else 'were'} {place}"
+
+
 def _lies(episode: Episode) -> Iterator[str]:
     """Yield what the liars sent; liars that sent the same to the same nodes share a clause."""
     receivers: dict[tuple[int, str], set[int]] = {}
@@ -211,32 +227,34 @@ def _lies(episode: Episode) -> Iterator[str]:
 
 def _results(episode: Episode, config: Config, *, has_samples: bool) -> Iterator[str]:
     did: dict[int, str] = {}
-    for node, outputs in sorted(episode.results.items()):
+    # If the view did not end, the reader wants to know how far it got.
+    unfinished = episode.counted_for.keys() if episode.results else episode.sent.keys()
+    for node in sorted((unfinished & episode.sent.keys()) - episode.results.keys()):
+        # A node hands in its prediction again whenever it leaves a ballot.
+        sent = episode.sent[node]
+        message = ([one for one in sent if not isinstance(one, SignedPrediction)] or sent)[-1]
+        did[node] = f"last sent {_named(message, episode)}"
+        if node in episode.counted_for:
+            did[node] += f" (counted towards sample {episode.counted_for[node]})"
+    for node, outputs in episode.results.items():
         # The repaired protocols only compute their views from the evidence.
         shown = [one for one in outputs if not (config.uses_evidence and isinstance(one, Rejected))]
-        later = [one for one in shown if is_resolution(one, episode)]
+        later = [one for one in shown if is_resolution(one, episode, node)]
         first = [_result(one, has_samples=has_samples) for one in shown if one not in later]
         did[node] = joined(first)
         if node in episode.quorums:
             did[node] += f" on the commits of {node_names(episode.quorums[node])}"
         if later:
             did[node] += f", and then {joined([_result(one, has_samples=True) for one in later])}"
-    if not did:  # The view did not end, so the reader wants to know how far it got.
-        for node, sent in sorted(episode.sent.items()):
-            # A node hands in its prediction again whenever it leaves a ballot.
-            message = ([one for one in sent if not isinstance(one, SignedPrediction)] or sent)[-1]
-            did[node] = f"last sent {_named(message, episode)}"
-            if node in episode.counted_for:
-                did[node] += f" (counted towards sample {episode.counted_for[node]})"
     for what, nodes in _keys_by_value(did).items():
-        yield f"{node_names(nodes)} {what}"
+        yield f"{node_names(sorted(nodes))} {what}"
 
 
-def is_resolution(output: Output, episode: Episode) -> bool:
-    """Return whether ``output`` decides an earlier conflict sample, after the episode's own."""
+def is_resolution(output: Output, episode: Episode, node: int) -> bool:
+    """Return whether ``output`` decides an earlier conflict sample, after the node's own."""
     if not isinstance(output, Decided) or episode.role != "primary":
         return False
-    return output.rule in _RULES and output.sample != episode.sample
+    return output.rule in _RULES and output.sample != episode.samples[node]
 
 
 def _result(output: Output, *, has_samples: bool) -> str:

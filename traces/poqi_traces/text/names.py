@@ -1,7 +1,8 @@
 """The names of models, classes and samples, for runs on real data.
 
-Text and slides call classes and samples by their names.  Nodes keep their numbers, and the sequence
-diagram and the JSON keep the letters too; a legend says what these stand for.
+Every text, drawing and page passes its words through :func:`in_own_names`, exactly once, and so
+calls classes and samples by their names.  Nodes keep their numbers.  The steps in JSON and the
+patterns of predictions keep the letters; a legend says what these stand for.
 """
 
 import re
@@ -11,9 +12,7 @@ from poqi_core.messages.prediction import Label
 from poqi_core.runs.run import Run
 from poqi_traces.text.words import letter
 
-_MENTION = re.compile(r"\b(?:node \d+|sample \d+|label (?:[A-Z]\b|\(\d+\)))")
-
-_NAMEABLE = re.compile(r"\b(?:(node) \d+|([Ss]ample) (\d+)|(?:(?<=decided )label )?([A-Z]))\b")
+_NAMEABLE = re.compile(r"\b(?:[Nn]ode (\d+)|([Ss]ample) (\d+)|(?:(?<=decided )label )?([A-Z]))\b")
 """A node, a sample, or the letter of a label."""
 
 _LONGEST, _IN_A_TITLE = 60, 20
@@ -39,18 +38,6 @@ def _short(name: str, longest: int = _LONGEST) -> str:
     return name if len(name) <= longest else f"{name[: longest - 3]}..."
 
 
-def with_names(sentence: str, run: Run) -> str:
-    """Add names to ``sentence``: ``node 1`` becomes ``node 1 (vgg16)``, if the run has names."""
-    known = _known(run)
-
-    def named(found: re.Match[str]) -> str:
-        kind, key = found[0].split()
-        name = known.get(kind, {}).get(key)
-        return found[0] if name in (None, key, found[0]) else f"{found[0]} ({name})"
-
-    return _MENTION.sub(named, sentence)
-
-
 def in_own_names(text: str, run: Run, *, models: bool = False) -> str:
     """Put the run's names in place of letters and samples: ``decides bird for sample 36``.
 
@@ -61,9 +48,9 @@ def in_own_names(text: str, run: Run, *, models: bool = False) -> str:
     def named(found: re.Match[str]) -> str:
         node, sample, index, label = found.groups()
         if node:
-            is_first = found[0] not in mentioned
-            mentioned.add(found[0])
-            return with_names(found[0], run) if models and is_first else found[0]
+            model = known["node"].get(node) if models and node not in mentioned else None
+            mentioned.add(node)
+            return found[0] if model in (None, node, f"node {node}") else f"{found[0]} ({model})"
         if label:
             return known["label"].get(label, found[0])
         name = known["sample"].get(index)
@@ -81,6 +68,11 @@ def legend(run: Run) -> dict[str, str]:
         headings[kind]: ", ".join(f"{key} = {name}" for key, name in names.items())
         for kind, names in _known(run).items()
     }
+
+
+def model_name(run: Run, node: int) -> str:
+    """Return the name of a node's model; empty if the run has no names."""
+    return _known(run).get("node", {}).get(str(node), "")
 
 
 def model_names(run: Run, nodes: Collection[int]) -> str:

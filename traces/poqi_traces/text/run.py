@@ -13,7 +13,6 @@ from poqi_common.words import briefly, counted
 from poqi_core.history import Record
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.readings import PAPER, PROFILES
-from poqi_core.runs.endless_runs import steps_of_loop
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
 from poqi_traces.causes import steps_behind_violation
@@ -23,7 +22,7 @@ from poqi_traces.itf.migrations import NOT_READINGS
 from poqi_traces.text.cause import cause_in_words
 from poqi_traces.text.episodes import episodes, sentences
 from poqi_traces.text.explanation import explanation
-from poqi_traces.text.names import in_own_names, legend, with_names
+from poqi_traces.text.names import in_own_names, legend
 from poqi_traces.text.steps import (
     Step,
     describe_step,
@@ -31,6 +30,7 @@ from poqi_traces.text.steps import (
     node_in_words,
     summary,
 )
+from poqi_traces.text.titles import headline
 from poqi_traces.text.words import letter, node_names, pattern, time_in_words
 from poqi_traces.trace import Trace
 
@@ -38,19 +38,6 @@ _NUMBER = re.compile(r"-?\d+")
 _LABELS = re.compile(r"(?:\blabels? |\bpredicted |: )-?\d+(?: and -?\d+)*")
 """A regular expression for the labels in a sentence about a violation: ``label 0``, ``labels 0 and
 1``, or ``(node: label, ...)``."""
-
-
-def headline(trace: Trace) -> str:
-    """Return a one-line summary of ``trace``."""
-    steps = counted(trace.steps, "step")
-    if trace.breach is None:
-        return f"a run of {steps}"
-    if "loop" in trace.unknown_settings:
-        loop = f"the steps {trace.unknown_settings['loop']} to {trace.steps} repeat forever"
-        return f"{trace.breach.property} is violated: {loop}"
-    if repeated := steps_of_loop(trace.run):
-        return f"{trace.breach.property} is violated after {steps}; {len(repeated)} repeat forever"
-    return f"{trace.breach.property} is violated after {steps}"
 
 
 def violation_summary(trace: Trace, cause: Cause) -> str:
@@ -90,12 +77,12 @@ def meaning(trace: Trace) -> str:
 
 
 def reason(trace: Trace) -> str:
-    """Return the sentence that describes the violation, with letters for the labels.
+    """Return the sentence that describes the violation, with letters or names for the labels.
 
     Raises:
         TraceError: the trace shows no violation.
     """
-    return with_names(with_letters(trace.violation.conjunct), trace.run)
+    return in_own_names(_effect(trace), trace.run, models=True)
 
 
 def with_letters(sentence: str) -> str:
@@ -212,7 +199,11 @@ ANSI = Style(faulty="\x1b[31m", fact="\x1b[1m", faint="\x1b[2m", reset="\x1b[0m"
 
 
 def describe_steps(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> tuple[Step, ...]:
-    """Describe every step of ``trace``, given the steps of its replay."""
+    """Describe every step of ``trace`` in its own names, given the steps of its replay."""
+    return tuple(step.named(trace.run) for step in _in_letters(trace, executed_steps))
+
+
+def _in_letters(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> tuple[Step, ...]:
     needed = steps_behind_violation(trace, executed_steps)
     return tuple(
         describe_step(trace.run, index, executed, needed=index in needed)
@@ -226,7 +217,7 @@ def story(trace: Trace) -> tuple[Step, ...]:
     The text follows the recorded behaviour, even if this version of PoQI would act differently.
     """
     executed = recorded_steps(trace)
-    return describe_steps(executed.trace, executed.steps)
+    return _in_letters(executed.trace, executed.steps)
 
 
 def show(trace: Trace, *, everything: bool = False, style: Style = PLAIN) -> str:
@@ -280,16 +271,14 @@ def _steps(shown: list[Step], total: int, run: Run, style: Style) -> Iterator[st
             yield f"{'':>{max(wide - 2, 0)}}{heading}"
             last_round = step.round
         colour = "" if step.byzantine is None else style.faulty
-        for line in style.wrapped(
-            f"  {step.number:>{wide}}  ", inner, in_own_names(step.what, run)
-        ):
+        for line in style.wrapped(f"  {step.number:>{wide}}  ", inner, step.what):
             yield style.painted(colour, line)
         if step.changes:
             fact = any(change.startswith(("DECIDES", "REJECTS")) for change in step.changes)
-            for line in style.wrapped(inner, inner, in_own_names("; ".join(step.changes), run)):
+            for line in style.wrapped(inner, inner, "; ".join(step.changes)):
                 yield style.painted(style.fact if fact else "", line)
         for sent in step.sent:
-            for line in style.wrapped(f"{inner}sends ", f"{inner}      ", in_own_names(sent, run)):
+            for line in style.wrapped(f"{inner}sends ", f"{inner}      ", sent):
                 yield style.painted(style.faint, line)
 
 
@@ -313,9 +302,7 @@ def _violation(trace: Trace, style: Style) -> Iterator[str]:
     if trace.breach is not None:
         yield style.painted(style.fact, f"{trace.breach.property} breaks at step {trace.steps}")
         yield from style.wrapped("  promised: ", "            ", meaning(trace))
-        yield from style.wrapped(
-            "  but:      ", "            ", in_own_names(_effect(trace), trace.run, models=True)
-        )
+        yield from style.wrapped("  but:      ", "            ", reason(trace))
 
 
 def _waiting(trace: Trace, style: Style) -> Iterator[str]:

@@ -76,6 +76,7 @@ from poqi_core.node.step_outputs import (
 )
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery, Run
+from poqi_traces.text.names import in_own_names
 from poqi_traces.text.words import (
     answer_in_words,
     evidence_in_words,
@@ -258,6 +259,14 @@ class Step(NamedTuple):
     """The messages that the node sent, each with its recipients."""
     needed: bool
     """True if the violation depends on the step, or if nothing is violated."""
+
+    def named(self, run: Run) -> "Step":
+        """Return the step with the names that ``run`` has for its classes and samples."""
+        return self._replace(
+            what=in_own_names(self.what, run),
+            changes=tuple(in_own_names(change, run) for change in self.changes),
+            sent=tuple(in_own_names(message, run) for message in self.sent),
+        )
 
 
 def describe_step(run: Run, index: int, executed: ExecutedStep, *, needed: bool) -> Step:
