@@ -1,16 +1,28 @@
-"""README's runs need no forged prepare, and no answer to the proposal of another view."""
+"""README's runs need no forged prepare, no late lie, and no reading that can be denied."""
 
 import shlex
 from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
 
+import numpy as np
 import pytest
+from soaking import scaled
+from timely_lies import mistimed_lies
 
+import poqi
 import poqi_traces
 from poqi.main import main
+from poqi_checker.poqi_protocol.adversary.split_run import SplitRun
+from poqi_checker.poqi_protocol.adversary.splitting import Split
+from poqi_checker.poqi_protocol.analyses.attacks import AttackPlan, play
+from poqi_core import Config
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import Prepare, PrePrepare
 from poqi_core.node.state import finished
 from poqi_core.node.step_outputs import Send
+from poqi_core.readings import EXPERIMENTS, PAPER
+from poqi_runner.reading.bundled import shipped_outputs
 
 
 def sent(steps, form: type) -> Iterator[tuple[int, object]]:
@@ -55,11 +67,66 @@ def test_the_runs_give_the_authors_no_easy_objection(tmp_path, capsys, monkeypat
     agreement, order, participation = (
         line[7:] for line in lines if line.startswith("  poqi check")
     )
-    witness = "certify -f 2 --profile paper --samples 40 --witness 36"
-    for command in agreement, order, witness, participation:
+    for command in agreement, order, participation:
         file = tmp_path / "run.json"
         assert main([*shlex.split(command), "--workers", "1", "--trace", str(file)]) == 1
         trace = poqi_traces.read(file)
         steps = poqi_traces.replay(trace)
         assert [*forged_relays(trace.run, steps)] == [], command
         assert any(proposals_in_other_views(trace.run, steps)) == (command == participation)
+        if command != participation:
+            assert "'AAB?,BBB?'" in command
+            assert [*mistimed_lies(trace.run)] == []
+            assert_survives_other_rules(trace)
+
+
+def assert_survives_other_rules(trace: poqi_traces.Trace) -> None:
+    for other in {"readings": {"decide": "obey"}}, {"profile": "experiments"}:
+        assert poqi_traces.replay(trace, **other)
+
+
+RULES = {"paper": PAPER, "obey": replace(PAPER, decide="obey"), "experiments": EXPERIMENTS}
+
+
+@pytest.fixture(scope="module")
+def images() -> tuple[list[tuple], np.ndarray]:
+    """Return the answers to CIFAR-10 with the first two models as liars, and the true labels."""
+    stored = np.load(shipped_outputs("cifar10"))
+    votes = stored["vectors"].argmax(2).T.tolist()
+    return [(None, None, *row[2:]) for row in votes], stored["labels"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("profile", ["paper", "experiments"])
+def test_the_witness_has_timely_liars_and_survives_other_rules(profile: str) -> None:
+    found = poqi.witness(faults=2, sample=36, profile=profile, samples=40, workers=1)
+    assert "mobilenetv2 decides automobile" in found.sentence
+    run, steps = found.trace.run, poqi_traces.replay(found.trace)
+    assert [*mistimed_lies(run), *forged_relays(run, steps)] == []
+    assert not any(proposals_in_other_views(run, steps))
+    assert_survives_other_rules(found.trace)
+
+
+@pytest.mark.slow
+def test_nodes_that_obey_have_the_same_witness(images) -> None:
+    predicted, truth = images
+    plan = AttackPlan(tuple(predicted[35:38]), 1, truth[36], 2, split=Split.BEHIND)
+    played = play(Config(7, 2, RULES["obey"]), plan)
+    assert "breakable" in played.damages
+    assert [*mistimed_lies(played.run)] == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", RULES)
+def test_one_node_gets_most_images_wrong_under_all_rules(name: str, images) -> None:
+    """The figures of the guide need all images, so only a soak compares them."""
+    (predicted, truth), count = images, scaled(ci=200, soak=10_000)
+    config = Config(7, 2, RULES[name])
+    run = SplitRun(config, predicted[:count], 0, Split.BEHIND)
+    decided = run.decisions()[run.victim]
+    wrong = sum(label != truth[image] for image, label in decided.items())
+    assert wrong > 0.7 * count
+    page = (Path(__file__).parents[1] / "docs/guide/certifying.md").read_text(encoding="utf-8")
+    assert count < 10_000 or f"| {wrong:,} |" in page
+    start = AttackPlan(tuple(predicted[: scaled(ci=40, soak=300)]), 0, 0, split=Split.BEHIND)
+    assert [*mistimed_lies(play(config, start).run)] == []

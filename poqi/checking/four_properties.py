@@ -17,6 +17,7 @@ from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError, parse_patterns
 from poqi_checker.poqi_protocol.planner.notes import failure_notes
+from poqi_checker.poqi_protocol.planner.timely_liars import predictions_that_split
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
 from poqi_checker.progress import Progress, SearchProgress
 from poqi_checker.question import MOST_INSTANCES, Question, TooManyInstancesError
@@ -49,6 +50,9 @@ _MEANINGS = {
 
 _NODES, _FAULTS = 4, 1
 """The smallest system with a liar for which the paper's quorum of 2f+1 is meant."""
+
+_STATES_FOR_A_SPLIT = 10_000
+"""The work in which a check must find a violation in the predictions that split the nodes."""
 
 _MOST_NAMED = 7
 """The most nodes with which ``name_sample=yes`` is checked too; its violations are rarer."""
@@ -190,10 +194,19 @@ def _with_runs_of_commands(
     """Return ``found`` with the runs that the printed commands show.
 
     A command checks one property in one instance, and so may find another run.  If a limit ends
-    that search, the result has no run.
+    that search, the result has no run.  The predictions on which timely liars leave a node behind
+    are tried first, since that run rests on no reading that the authors could deny.
     """
     started, results = time.monotonic(), []
+    splitting = predictions_that_split(question.config)
+    brief = replace(limits, states=_STATES_FOR_A_SPLIT)
     for entry, result in zip(question.properties, found.results, strict=True):
+        if result.predictions is not None and splitting and entry.name in OF_THE_PAPER:
+            asked = replace(question, predictions=splitting, properties=(entry,))
+            (shown,) = answer(asked, brief.since(started), report).results
+            if shown.run is not None:
+                results.append(replace(result, run=shown.run, predictions=shown.predictions))
+                continue
         if result.predictions is not None:
             predictions = parse_patterns(",".join(result.predictions))
             asked = replace(question, predictions=predictions, properties=(entry,))

@@ -239,7 +239,7 @@ def witness(
         sample: the name of the sample; its number from 0 if the samples have no names.
         damage: ``breakable`` for a wrong label, ``differ`` for honest nodes with different labels,
             or ``blocked`` for one that waits forever.
-        profile: the protocol, ``hardened`` or ``paper``.
+        profile: the protocol: ``hardened``, ``paper`` or ``experiments``.
         faulty_nodes: the models that lie, by name or number from 0, in place of every choice.
         workers: the number of processes; by default one for each core.
         kind: ``votes``, ``probabilities``, ``logits``, or None to infer it.

@@ -3,8 +3,11 @@
 import argparse
 from typing import NamedTuple, TypeAlias
 
+import numpy as np
+
 from poqi.evaluating.asking import add_model_options
 from poqi.evaluating.certification import (
+    ONLY_FOR_WITNESSES,
     PROFILES_TO_CERTIFY,
     CertificationRequest,
     Method,
@@ -72,9 +75,10 @@ def add_certification_options(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--profile",
-        choices=PROFILES_TO_CERTIFY,
+        choices=(*PROFILES_TO_CERTIFY, ONLY_FOR_WITNESSES),
         metavar="NAME",
-        help=f"protocol: {', '.join(PROFILES_TO_CERTIFY)} (default: all, if feasible)",
+        help=f"protocol: {', '.join(PROFILES_TO_CERTIFY)} (default: all, if feasible); with "
+        f"--witness also {ONLY_FOR_WITNESSES}",
     )
     parser.add_argument(
         "--workers",
@@ -118,17 +122,18 @@ def of_profile(request: CertificationRequest, profile: str) -> Certified:
     published = certify_published(request, readings, request.placements)
     as_read = figures_of(request, published.as_read)
     if_named = figures_of(request, published.if_named)
-    in_step, run = published.in_step(request.liars), None
+    in_step = published.in_step(request.liars)
+    runs: list[WholeRun] = []
     if in_step < request.outputs.samples:
-        with TaskProgress("playing an attack on all samples"):
-            run = AttackedSequence(request, config).whole_run()
+        with TaskProgress("playing attacks on all samples"):
+            runs = AttackedSequence(request, config).whole_runs()
     only_if_named = if_named.harm.certified & ~as_read.harm.certified
     return as_read._replace(
         quorum=config.quorum,
         if_named=if_named,
-        known_to_break=only_if_named & (False if run is None else run.broken),
+        known_to_break=only_if_named & np.any([run.broken for run in runs], axis=0),
         in_step=in_step,
-        run=run,
+        run=next((run for run in runs if run.broken.any()), None),
         undetermined=why_estimated(request, readings),
     )
 

@@ -44,6 +44,9 @@ from poqi_runner.voting.tally import Integers
 PROFILES_TO_CERTIFY = ("paper", "hardened", "synchronous")
 """Profiles that ``poqi certify`` supports."""
 
+ONLY_FOR_WITNESSES = "experiments"
+"""The profile that ``poqi certify`` takes only with ``--witness``."""
+
 MOST_PLACEMENTS = 1000
 """Maximum number of choices of liars that are listed one by one."""
 

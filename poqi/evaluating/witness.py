@@ -11,20 +11,24 @@ import numpy as np
 
 import poqi_traces
 from poqi.checking.api import Counterexample
+from poqi.evaluating import searched_attacks
 from poqi.evaluating.certification import (
     MOST_SEARCHED_NODES,
     CertificationRequest,
     certify_protocol,
+    why_estimated,
 )
 from poqi.evaluating.harm import Placement, number_of
 from poqi.evaluating.whole_run import AttackedSequence, Piece
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.adversary.player import up_to_violation
+from poqi_checker.poqi_protocol.adversary.splitting import Split
 from poqi_checker.poqi_protocol.analyses.attacks import (
     DAMAGES,
     AttackedSample,
     AttackPlan,
     PlayedAttack,
+    by_a_lying_primary,
     damages_of,
     damages_of_labels,
     play,
@@ -42,7 +46,7 @@ from poqi_traces.counterfactuals.needed_faults import cause_of
 from poqi_traces.itf.legacy_steps import recorded_steps
 
 PROFILES_WITH_WITNESSES = ("paper", "hardened")
-"""The profiles that ``poqi certify --witness`` attacks."""
+"""The profiles that ``poqi certify --witness`` attacks by default."""
 
 _WITNESS_RUNS = 40
 """How many attacks of a kind are played on one sample."""
@@ -140,7 +144,9 @@ class Witnesses:
         if outputs.nodes > MOST_SEARCHED_NODES:
             raise QuestionError(f"a witness takes at most {MOST_SEARCHED_NODES} models")
         if self._config.has_broadcast:
-            raise QuestionError(f"the profile {profile} has no witnesses; take paper or hardened")
+            raise QuestionError(
+                f"the profile {profile} has no witnesses; take paper, experiments or hardened"
+            )
         self._request, self._reading, self._profile = request, reading, profile
         self._class_names = reading.answers.classes or classes
         self._sequence = AttackedSequence(request, self._config)
@@ -177,11 +183,12 @@ class Witnesses:
             attack, trace = found
             return SampleWitness(*about, "violated", self._in_words(trace, attack, damage), trace)
         harm = _HARMS[damage].format(name)
-        if piece := self._long_piece(sample, damage):
-            return SampleWitness(
-                *about, "violated", *self._abridged(piece, sample, damage, command)
-            )
-        verdict, remark = self._without_run(sample, damage, harm)
+        if abridged := self._of_a_long_run(sample, damage, command):
+            return SampleWitness(*about, "violated", *abridged)
+        verdict, remark, suspects = self._without_run(sample, damage, harm)
+        if found := self._first_trace(self._searched(sample, damage, suspects), damage, command):
+            attack, trace = found
+            return SampleWitness(*about, "violated", self._in_words(trace, attack, damage), trace)
         if verdict != "holds" or not self._config.has_ballots:
             return SampleWitness(*about, verdict, remark)
         attack = next(self._within_the_sample(sample, "breakable"))
@@ -190,6 +197,18 @@ class Witnesses:
         return SampleWitness(
             *about, verdict, f"{self._in_words(trace, attack, damage)} {remark}", trace
         )
+
+    def _of_a_long_run(
+        self, sample: int, damage: str, command: str
+    ) -> tuple[str, poqi_traces.Trace | None] | None:
+        """Return the sentence and the trace for a long run, if possible for one with an excerpt."""
+        without_trace = None
+        for piece in self._long_pieces(sample, damage):
+            sentence, trace = self._abridged(piece, sample, damage, command)
+            if trace is not None:
+                return sentence, trace
+            without_trace = without_trace or (sentence, None)
+        return without_trace
 
     def _abridged(
         self, piece: Piece, sample: int, damage: str, command: str
@@ -246,8 +265,11 @@ class Witnesses:
         known = self._class_names
         return str(known[label]) if label < len(known) else f"class {label}"
 
-    def _without_run(self, sample: int, damage: str, harm: str) -> tuple[str, str]:
-        """Return the verdict on a sample that has withstood all attacks, and its reason."""
+    def _without_run(self, sample: int, damage: str, harm: str) -> tuple[str, str, list[Placement]]:
+        """Return the verdict on a sample that has withstood all plans, and its reason.
+
+        The third value has the liars for whom the damage is not ruled out.
+        """
         request = self._request
         # No figure of a sample depends on later ones.
         outputs = request.outputs._replace(
@@ -257,16 +279,43 @@ class Witnesses:
             after_gaps=tuple(one for one in request.outputs.after_gaps if one <= sample),
         )
         request = replace(request, outputs=outputs)
+        placements = [*request.placements]
         try:
             method = certify_protocol(request, self._config.readings, request.placements)
         except QuestionError as error:
-            return "undetermined", f"No known attack can {harm}, but {error}."
+            return "undetermined", f"No known attack can {harm}, but {error}.", placements
         if not getattr(method(request.liars), damage)[sample]:
-            return "holds", f"No lies can {harm}."
+            if (gap := why_estimated(request, self._config.readings)) is not None:
+                return "undetermined", f"No known attack can {harm}, but {gap}.", []
+            return "holds", f"No lies can {harm}.", []
         unknown = f"No known attack can {harm}; it counts only in the upper bound."
         if ABSTAINS in self._sequence.votes[sample] and not self._config.uses_evidence:
             unknown += " The published protocol has no run in which an honest model has no answer."
-        return "undetermined", unknown
+        suspects = [liars for liars in placements if getattr(method(liars), damage)[sample]]
+        return "undetermined", unknown, suspects
+
+    def _searched(self, sample: int, damage: str, suspects: list[Placement]) -> Iterator[_Attack]:
+        """Yield what a search finds around a sample, if there are few models."""
+        config, sequence, most = self._config, self._sequence, searched_attacks.MOST_SAMPLES
+        if (
+            damage == "blocked"
+            or config.uses_evidence
+            or config.nodes > searched_attacks.MOST_NODES
+        ):
+            return
+        classes = np.setdiff1d(np.append(sequence.votes, sequence.truth), [ABSTAINS]).tolist()
+        for liars in suspects:
+            stretch = sequence.stretch_with(sample, liars)
+            # The window has the next sample too, whose decision a node that is behind takes.
+            start = max(stretch.start, min(sample + 2, stretch.stop) - most)
+            samples = range(start, min(start + most, stretch.stop))
+            if sample in samples:
+                predicted = tuple(sequence.pattern(number, liars) for number in samples)
+                plan = AttackPlan(predicted, sample - start, int(sequence.truth[sample]))
+                if found := searched_attacks.searched_attack(
+                    config, plan, damage, classes, is_thorough=samples == stretch
+                ):
+                    yield _Attack(found, samples)
 
     @property
     def _most_samples(self) -> int:
@@ -293,43 +342,54 @@ class Witnesses:
         return None
 
     def _short_attacks(self, sample: int, damage: str) -> Iterator[_Attack]:
+        """Yield the attacks that a trace holds whole, those first that rest on fewest readings."""
         yield from islice(self._within_the_sample(sample, damage), _WITNESS_RUNS)
-        for piece in self._pieces(sample, damage):
+        yield from self._short_pieces(sample, damage, Split.BEHIND)
+        for target in self._targets(sample) if damage != "blocked" else ():
+            yield from (
+                _Attack(plan, [sample]) for plan in by_a_lying_primary(self._config, target)
+            )
+        yield from self._short_pieces(sample, damage, Split.AHEAD)
+
+    def _short_pieces(self, sample: int, damage: str, split: Split) -> Iterator[_Attack]:
+        for piece in self._pieces(sample, damage, split):
             if len(piece.samples) <= self._most_samples:
                 yield self._attack_of(piece, sample)
 
-    def _long_piece(self, sample: int, damage: str) -> Piece | None:
-        """Return a run that does the damage, and has more samples than a trace should."""
-        for piece in self._pieces(sample, damage):
-            if len(piece.samples) > self._most_samples:
-                if damage in damages_of(self._config, self._sequence.plan(piece, sample)):
-                    return piece
-        return None
+    def _long_pieces(self, sample: int, damage: str) -> Iterator[Piece]:
+        """Yield for each split a run that does the damage, and is longer than a trace should be."""
+        for split in Split:
+            for piece in self._pieces(sample, damage, split):
+                if len(piece.samples) > self._most_samples:
+                    if damage in damages_of(self._config, self._sequence.plan(piece, sample)):
+                        yield piece
+                        break
 
-    def _pieces(self, sample: int, damage: str) -> Iterator[Piece]:
+    def _pieces(self, sample: int, damage: str, split: Split) -> Iterator[Piece]:
         if damage != "blocked" and not self._config.uses_evidence:
-            yield from islice(self._sequence.pieces_before(sample), _WITNESS_RUNS)
-            yield from self._sequence.piece_of_whole_run(sample)
+            yield from islice(self._sequence.pieces_up_to(sample, split), _WITNESS_RUNS)
+            yield from self._sequence.piece_of_whole_run(sample, split)
 
     def _attack_of(self, piece: Piece, sample: int) -> _Attack:
         return _Attack(self._sequence.plan(piece, sample), piece.samples)
 
     def _within_the_sample(self, sample: int, damage: str) -> Iterator[_Attack]:
+        for plan in chain.from_iterable(
+            within_the_sample(self._config, target, damage) for target in self._targets(sample)
+        ):
+            first = sample - plan.target
+            yield _Attack(plan, range(first, first + len(plan.predicted)))
+
+    def _targets(self, sample: int) -> Iterator[AttackedSample]:
+        """Yield the sample as each choice of liars sees it."""
         is_right = self._sequence.votes[sample] == self._sequence.truth[sample]
         strongest = np.argsort(~is_right, kind="stable")[: number_of(self._request.liars)]
         placements = self._request.placements or [tuple(sorted(strongest.tolist()))]
         if self._config.has_ballots:  # Liars do most harm in the place of models that are right.
             placements = sorted(placements, key=lambda liars: -is_right[[*liars]].sum())
-        targets = (
-            self._target(sample, liars)
-            for liars in placements
-            if self._sequence.stretch_with(sample, liars)
-        )
-        for plan in chain.from_iterable(
-            within_the_sample(self._config, target, damage) for target in targets
-        ):
-            first = sample - plan.target
-            yield _Attack(plan, range(first, first + len(plan.predicted)))
+        for liars in placements:
+            if self._sequence.stretch_with(sample, liars):
+                yield self._target(sample, liars)
 
     def _target(self, sample: int, liars: Placement) -> AttackedSample:
         sequence, reach = self._sequence, self._config.nodes - 1

@@ -1,6 +1,7 @@
 """``poqi certify`` is true of the sequence of samples, and its claims of damage have witnesses."""
 
 import json
+import re
 import shlex
 from io import BytesIO
 from pathlib import Path
@@ -43,7 +44,7 @@ def test_a_sample_after_a_split_is_broken_by_the_command_that_ends_the_report(
     assert main(shlex.split(report.splitlines()[-1])[1:]) == 1
     assert "answer dog (3), and bob decides cat" in " ".join(capsys.readouterr().out.split())
     assert main(["trace", "replay", "out.itf.json"]) == 0
-    assert "node 1 (bob) decided label A (cat) for sample" in capsys.readouterr().out
+    assert "node 1 (bob) decided cat for sample" in capsys.readouterr().out
     assert main(["show", "--svg", "slide.svg", "--html", "page.html", "out.itf.json"]) == 0
     assert all("bob" in Path(name).read_text("utf-8") for name in ("slide.svg", "page.html"))
 
@@ -122,7 +123,9 @@ def test_witnesses_run_on_the_real_scores_and_stay_within_the_figures(
         ("paper", 0, "differ", "violated", "agreement"),
         ("paper", 1, "differ", "violated", "agreement"),  # Through the sample before.
         ("paper", 1, "blocked", "violated", "termination"),
-        ("paper", 2, "breakable", "undetermined", None),
+        pytest.param("paper", 2, "breakable", "undetermined", None, marks=pytest.mark.slow),
+        ("experiments", 2, "breakable", "violated", "true-label"),  # Nodes obey a lying primary.
+        ("experiments", 2, "differ", "violated", "agreement"),
         ("hardened", 1, "blocked", "holds", None),
     ],
 )
@@ -137,7 +140,14 @@ def test_each_damage_has_its_run_or_is_called_an_upper_bound(
 
 
 @pytest.mark.parametrize(
-    "options", ["--witness 2", "--trace out.json", "--witness 0 --html a.html", "--damage differ"]
+    "options",
+    [
+        "--witness 2",
+        "--trace out.json",
+        "--witness 0 --html a.html",
+        "--damage differ",
+        "--profile experiments",
+    ],
 )
 def test_a_witness_needs_a_sample_that_exists(options: str, tmp_path: Path, capsys) -> None:
     assert certify(SPLIT_THEN_UNANIMOUS, tmp_path, capsys, *options.split()) == (2, "")
@@ -158,12 +168,12 @@ def after_a_split(samples: int) -> tuple[dict[str, list[str]], list[str]]:
 @pytest.mark.parametrize(
     ("sample", "damage", "traced"),
     [
-        (3, "breakable", "0 1 2 3"),
-        (3, "differ", "0 1 2 3"),  # The nodes differ on sample 1 already.
-        pytest.param(38, "breakable", "0 37 38", marks=pytest.mark.slow),
+        (3, "breakable", "0 1 2 3 4"),
+        (3, "differ", "0 1 2 3 4"),  # The nodes differ on sample 1 already.
+        pytest.param(38, "breakable", "0 38 39", marks=pytest.mark.slow),
     ],
 )
-def test_a_node_stays_ahead_and_the_trace_has_the_damage_on_the_sample_asked_for(
+def test_a_node_stays_behind_and_the_trace_has_the_damage_on_the_sample_asked_for(
     sample: int, damage: str, traced: str, tmp_path: Path
 ) -> None:
     votes, truth = after_a_split(40)
@@ -245,3 +255,41 @@ def test_a_model_that_sends_its_own_answer_has_not_lied(liar: str, deed: str) ->
     assert f"({liar}) is cat: node" in text
     assert "No fault is needed if the real answer of node" in text
     assert "lied" not in text
+
+
+@pytest.mark.slow
+def test_the_last_sample_is_left_to_a_node_that_goes_ahead() -> None:
+    votes, truth = after_a_split(3)
+    middle, last = (poqi.witness(votes, truth, sample=at, profile="paper") for at in (1, 2))
+    assert "bob decides c" in middle.sentence
+    assert "bob decides b" in last.sentence
+
+
+@pytest.mark.slow
+def test_every_view_of_a_witness_has_its_names(tmp_path: Path, capsys) -> None:
+    rows = "1,cat,dog,cat,cat,cat", "0,cat,cat,cat,cat,cat", "7,dog,dog,dog,dog,dog"
+    table = "\n".join(["id,ann,bob,eve,joe,truth", *rows])
+    file = str(tmp_path / "run.json")
+    assert certify(table, tmp_path, capsys, "--witness", "0", "--trace", file)[0] == 1
+    trace = poqi_traces.read(Path(file))
+    assert main(["trace", "replay", file]) == 0
+    assert main(["trace", "replay", file, "--property", "true-label"]) == 0
+    with exploring(file) as explorer:
+        explored = explorer.page(str(trace.steps - 1)) + explorer.page(str(trace.steps))
+    views = {
+        "replay": capsys.readouterr().out,
+        "text": poqi_traces.show(trace, everything=True),
+        "slide": poqi_traces.svg(trace),
+        "drawing": poqi_traces.svg(trace, everything=True),
+        "page": poqi_traces.html(trace),
+        "explorer": explored,
+    }
+    for name, view in views.items():
+        words = " ".join(re.sub(r"<(script|style)>.*?</\1>|<[^>]+>", " ", view, flags=re.S).split())
+        assert re.search(r"node 1 (\(bob\) )?decided dog for sample 0,", words), name
+        assert not re.findall(r"(?:as|label|commit|prepare|predicts|decided) [AB]\b", words), name
+        assert "sample 2" not in words, name
+        assert "true-label is violated" not in words, name
+        if name not in ("replay", "slide"):
+            # These names are numbers too, and must not be replaced a second time.
+            assert "node 1 classifies sample 1 as dog" in words, name

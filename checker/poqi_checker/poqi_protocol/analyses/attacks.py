@@ -4,8 +4,8 @@ A plan only says what the liars try.  Whether it does any damage is decided by p
 protocol's code (:func:`play`), so a wrong plan can hide damage, but never claim any.
 
 The published protocol is attacked in the lock-step rounds that it assumes, from a view that the
-liars choose.  They relay only prepares that the primary has sent in an earlier round.  ``hardened``
-is attacked in the asynchronous network, where answers can be late.
+liars choose.  They plan to relay only prepares that the primary has sent in an earlier round.
+``hardened`` is attacked in the asynchronous network, where answers can be late.
 """
 
 from collections import Counter
@@ -15,11 +15,13 @@ from itertools import chain, combinations, count, product
 from random import Random
 from typing import NamedTuple
 
+from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance, Pattern, faulty_in
 from poqi_checker.poqi_protocol.adversary.inputs import Inputs
 from poqi_checker.poqi_protocol.adversary.phases import Adversary, Timing, play_by_phases
 from poqi_checker.poqi_protocol.adversary.player import Player
-from poqi_checker.poqi_protocol.analyses.running_ahead import RunAhead, Scores, certain
+from poqi_checker.poqi_protocol.adversary.split_run import Scores, SplitRun
+from poqi_checker.poqi_protocol.adversary.splitting import Split, certain
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_content import (
@@ -30,6 +32,7 @@ from poqi_core.messages.message_content import (
 )
 from poqi_core.messages.message_types import (
     Commit,
+    Decision,
     Message,
     NodePrediction,
     Prepare,
@@ -37,11 +40,15 @@ from poqi_core.messages.message_types import (
     SignedPrediction,
     ViewChange,
 )
-from poqi_core.messages.prediction import ABSTAINS, Label, Softmax
+from poqi_core.messages.prediction import ABSTAINS, Label, Softmax, label_of
 from poqi_core.node.state import NodeState, finished
 from poqi_core.node.step_outputs import Send
+from poqi_core.properties import property_named
 from poqi_core.runs.possible_events import ExecutedStep
-from poqi_core.runs.run import Run
+from poqi_core.runs.run import Delivery, Run
+from poqi_traces.poqi_run import PoqiRun
+from poqi_traces.shrinking.guided_replay import GuidedReplay
+from poqi_traces.shrinking.renaming import Renaming, labels_in
 
 DAMAGES = {"breakable": "true-label", "differ": "agreement", "blocked": "termination"}
 """Column of ``poqi certify`` -> the property that a run with this damage violates."""
@@ -87,7 +94,8 @@ class AttackPlan(NamedTuple):
         truth: its true label.
         views: the plan of each view from ``start_view`` on; later the liars are silent.
         evidence: for each sample, the labels that reach the leader of ``hardened``, by node.
-        runs_ahead: True for the attack of :mod:`.running_ahead`, which needs no plan of its views.
+        split: how :class:`.SplittingLiars` attack, who need no plan of their views; else None.
+        steps: a run with bare labels that a search has found; it takes the place of all plans.
     """
 
     predicted: tuple[Pattern, ...]
@@ -96,13 +104,15 @@ class AttackPlan(NamedTuple):
     start_view: int = 0
     views: tuple[ViewPlan, ...] = ()
     evidence: tuple[Mapping[int, Label], ...] = ()
-    runs_ahead: bool = False
+    split: Split | None = None
+    steps: tuple[Delivery, ...] = ()
 
     @property
     def labels(self) -> list[Label]:
         """The labels that occur in the plan, in ascending order."""
         by_node = *chain.from_iterable(self.views), *self.evidence
         found = {self.truth, *chain(*self.predicted, *(each.values() for each in by_node))}
+        found.update(label for delivery in self.steps for label in labels_in(delivery.event))
         return sorted(label for label in found if label is not None and label != ABSTAINS)
 
     def renamed(self, labels: Mapping[Label, Label]) -> "AttackPlan":
@@ -119,6 +129,7 @@ class AttackPlan(NamedTuple):
             truth=labels[self.truth],
             views=tuple(ViewPlan(*map(each, plan)) for plan in self.views),
             evidence=tuple(map(each, self.evidence)),
+            steps=tuple(map(Renaming(labels=labels).delivery, self.steps)),
         )
 
 
@@ -140,10 +151,12 @@ def play(config: Config, attack: AttackPlan, scores: Scores | None = None) -> Pl
     instance = Instance(config, attack.predicted, config.conflict_after, attack.start_view, ballots)
     run = instance.run("asynchronous" if config.has_ballots else "rounds", ())
     run = replace(run, truth=((attack.target, attack.truth),))
-    if attack.runs_ahead:
-        ahead = RunAhead(config, attack.predicted, attack.start_view, scores)
-        run = replace(run, deliveries=tuple(ahead.steps()))
-        return PlayedAttack(run, _damages_in(ahead.decided, attack))
+    if attack.split is not None:
+        split = SplitRun(config, attack.predicted, attack.start_view, attack.split, scores)
+        run = replace(run, deliveries=tuple(split.steps()))
+        return PlayedAttack(run, _damages_in(split.decided, attack))
+    if attack.steps:
+        return _replayed(run, attack, scores)
     player = Player(run, ())
     kind = _LateAnswers if config.has_ballots else _PlannedViews
     play_by_phases(player, kind(instance, _Answers(instance, scores), attack))
@@ -156,11 +169,39 @@ def play(config: Config, attack: AttackPlan, scores: Scores | None = None) -> Pl
     return PlayedAttack(replace(run, deliveries=tuple(player.deliveries)), damages)
 
 
+def _replayed(run: Run, attack: AttackPlan, scores: Scores | None) -> PlayedAttack:
+    """Take the ``steps`` of an attack, with the models' scores in place of their labels."""
+
+    def with_scores(delivery: Delivery) -> Delivery:
+        node, event, _ = delivery
+        if scores is None:
+            return delivery
+        if isinstance(event, Sample):
+            return delivery._replace(event=Sample(event.index, scores(event.index, node)))
+        own = scores(0, node)
+        if not isinstance(event, Received) or event.sender in run.honest:
+            return delivery
+        if not (isinstance(event.message, NodePrediction) and isinstance(own, Softmax)):
+            return delivery
+        claim = certain(Softmax(label_of(event.message.prediction), own.vector))
+        message = with_value(event.message, "prediction", claim)
+        return delivery._replace(event=Received(event.sender, message))
+
+    # Honest nodes now send other scores, so the steps are only a plan.  No property ends it early.
+    plan = replace(run, deliveries=tuple(map(with_scores, attack.steps)))
+    ongoing = PoqiRun(plan, [property_named("integrity")])
+    GuidedReplay(plan, ongoing, check_budget).play(len(attack.steps))
+    decided = {node: dict(record.history) for node, record in ongoing.records.items()}
+    deliveries = tuple(executed.delivery for executed in ongoing.executed_steps)
+    return PlayedAttack(replace(run, deliveries=deliveries), _damages_in(decided, attack))
+
+
 def damages_of(config: Config, attack: AttackPlan) -> frozenset[str]:
     """Return the ``damages`` of :func:`play`, without keeping the steps of a long run."""
-    if not attack.runs_ahead:
+    if attack.split is None:
         return play(config, attack).damages
-    return _damages_in(RunAhead(config, attack.predicted, attack.start_view).decisions(), attack)
+    run = SplitRun(config, attack.predicted, attack.start_view, attack.split)
+    return _damages_in(run.decisions(), attack)
 
 
 def _damages_in(decided: Mapping[int, Mapping[int, Label]], attack: AttackPlan) -> frozenset[str]:
@@ -185,6 +226,14 @@ def within_the_sample(config: Config, target: AttackedSample, damage: str) -> It
     else:
         yield from _small_quorums(config, target, damage)
         yield from _conflict(config, target, damage)
+
+
+def by_a_lying_primary(config: Config, target: AttackedSample) -> Iterator[AttackPlan]:
+    """Yield the attack on nodes that obey: a lying primary announces a wrong and a true label."""
+    first, *others = _honest(target.pattern)
+    deciding = {**dict.fromkeys(others[:1], target.truth), first: target.wrong}
+    for liar in faulty_in(target.pattern)[:1] if config.readings.decide == "obey" else ():
+        yield AttackPlan((target.pattern,), 0, target.truth, liar, (ViewPlan(deciding),))
 
 
 def _honest(pattern: Pattern) -> list[int]:
@@ -348,6 +397,7 @@ class _PlannedViews(Adversary):
             yield MessageContent(Prepare, (own, own))
         if node in plan.deciding:
             yield MessageContent(Commit, (plan.deciding[node],))
+            yield MessageContent(Decision, (plan.deciding[node],))
         elif all(self._views[one] > state.view for one in plan.deciding):
             yield MessageContent(ViewChange, objects=True)
 

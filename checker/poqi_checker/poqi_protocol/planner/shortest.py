@@ -18,6 +18,7 @@ from poqi_checker.poqi_protocol.compositional.counterexamples import shorten
 from poqi_checker.poqi_protocol.compositional.replay import in_rounds
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.planner.small_bounds import within_small_bounds
+from poqi_checker.poqi_protocol.planner.timely_liars import with_timely_liars
 from poqi_checker.poqi_protocol.results.counterexamples import (
     confirm,
     first_steps,
@@ -56,6 +57,8 @@ def shortened(
     budget = Budget(seconds=None if left is None else max(left, _GRACE))
     budget.stop(Resource.CTRL_C if found.exhausted is Resource.CTRL_C else None)
     found = shrunk(question, found, budget)
+    if limits.shortest_work == 0:  # Nobody has asked for a shortest run.
+        found = with_timely_liars(question, found)
     if limits.shows_runs and limits.shortest_work and budget.exhausted is None:
         found = within_small_bounds(question, found, budget)
     found = replace(found, seconds=time.monotonic() - started)
