@@ -14,9 +14,10 @@ import dis
 import logging
 import sys
 from collections.abc import Iterable, Iterator, Sequence
-from enum import Enum
+from enum import Enum, EnumType
 from fractions import Fraction
 from functools import cached_property
+from itertools import pairwise
 from types import (
     FunctionType,
     GetSetDescriptorType,
@@ -239,11 +240,25 @@ class _Body:
             raise UnsupportedError("uses the syntax Import")
         if isinstance(node, ast.Attribute):
             self._read_attribute(node)
+        if isinstance(node, ast.Compare):
+            self._check_identities(node)
         if self._is_set(node):
             self._check_without_order(node)
         value = self._resolved(node)
         if value is not _UNKNOWN:
             self._read_global(node, value)
+
+    def _check_identities(self, node: ast.Compare) -> None:
+        """Refuse ``is`` between two variables: equal values can be one object at only one node."""
+        for operator, sides in zip(node.ops, pairwise([node.left, *node.comparators]), strict=True):
+            if isinstance(operator, ast.Is | ast.IsNot) and not any(map(self._is_singleton, sides)):
+                raise _differs("asks whether two values are one object")
+
+    def _is_singleton(self, node: ast.expr) -> bool:
+        if isinstance(node, ast.Constant):
+            return type(node.value) in (NoneType, bool)
+        is_member = isinstance(node, ast.Attribute) and type(self._resolved(node.value)) is EnumType
+        return is_member or isinstance(self._resolved(node), type | Enum)
 
     def _resolved(self, node: ast.AST | None) -> object:
         """Return the value of a global name, or of an attribute of a module."""

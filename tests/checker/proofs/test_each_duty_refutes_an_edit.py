@@ -13,7 +13,7 @@ from edited_functions import edit
 from poqi_checker.poqi_protocol.conformance import duty_check, summaries
 from poqi_checker.poqi_protocol.conformance.buffer_duties import check_buffer
 from poqi_checker.poqi_protocol.conformance.check import missed_duty
-from poqi_checker.poqi_protocol.conformance.concrete_checks import wrong_first_state
+from poqi_checker.poqi_protocol.conformance.concrete_checks import refused_label, wrong_first_state
 from poqi_checker.poqi_protocol.conformance.kinds import BufferKind, Proved, StepKind
 from poqi_checker.poqi_protocol.conformance.retry_duties import check_retries
 from poqi_checker.poqi_protocol.proofs.duty_formulas import all_duties
@@ -431,6 +431,12 @@ def test_the_leaders_must_take_turns(monkeypatch):
     notice_edits()
     found = missed_duty(Config(4, 1, HARDENED))
     assert (found.reason, found.is_confirmed) == (f"misses its duty to {LEADERS}", True)
+
+
+def test_termination_is_about_all_labels(monkeypatch):
+    assert refused_label(Config(4, 1, HARDENED)) is None
+    monkeypatch.setattr("poqi_core.config.LARGEST_LABEL", 2**31 - 2)
+    assert "ignores its input" in missed_duty(Config(4, 1, HARDENED)).reason
 
 
 @pytest.mark.parametrize("name", OF_STEP)

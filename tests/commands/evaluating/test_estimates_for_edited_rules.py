@@ -16,7 +16,7 @@ from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.question import Question, properties_named
 from poqi_core import Config
 from poqi_core.protocols import hardened, plurality, published
-from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
+from poqi_core.readings import HARDENED, PAPER, PROFILES, SYNCHRONOUS
 
 RENAMES = hardened, "_leader", "    return ", "    pass\n    return "
 BREAKS_TIES = plurality, "plurality", "-one)", "one)"
@@ -111,6 +111,14 @@ def test_a_broadcast_needs_no_duties(proved, monkeypatch):
     edited(monkeypatch, RENAMES)
     monkeypatch.setattr(check, "missed_duty", None)
     assert check.gap_in_certificate(Config(4, 1, SYNCHRONOUS)) is None
+    monkeypatch.setattr("poqi_core.config.LARGEST_LABEL", 15)
+    assert "label above 15" in check.gap_in_certificate(Config(4, 1, SYNCHRONOUS))
+
+
+def test_an_edited_profile_is_an_edit(monkeypatch):
+    monkeypatch.setitem(PROFILES, "hardened", replace(HARDENED, timeout="none"))
+    notice_edits()
+    assert shipped.is_edited(Config(4, 1, HARDENED))
 
 
 @pytest.fixture

@@ -15,6 +15,7 @@ from typing import NamedTuple, TypeAlias
 from poqi_checker.budget import bounded_by, check_budget
 from poqi_checker.poqi_protocol.conformance.concrete_checks import (
     impure_function,
+    refused_label,
     wrong_first_state,
     wrong_threshold,
 )
@@ -191,7 +192,7 @@ def gap_in_certificate(config: Config, workers: int = 1) -> str | None:
         return gap_in_size(config, smallest_config(config))
     # A broadcast ends by its obligations.  Nodes in ballots meet theirs even if they never decide.
     buffered = replace(config, proofs=MOST_PROOFS if config.has_ballots else 0)
-    missed = missed_duty(buffered, workers) if config.has_ballots else None
+    missed = missed_duty(buffered, workers) if config.has_ballots else refused_label(config)
     if (step := missed or forbidden_step(buffered, workers)) is not None:
         return f"these edited rules are not proved to decide: node {step.start.node} {step.reason}"
     return gap_in_size(buffered, proved_config(buffered))
@@ -205,6 +206,8 @@ def missed_duty(config: Config, workers: int = 1) -> ForbiddenStep | None:
     Raises:
         ExhaustedError: the budget of the running search is used up.
     """
+    if (refused := refused_label(config)) is not None:
+        return refused
     general = replace(config, samples=None, keep_early=True)
     for name in HANDLE, RETRY:
         if not hasattr(STEP_MODULE, name):

@@ -14,6 +14,17 @@ from poqi_core.messages.valid_evidence import is_quorum
 from poqi_core.node.state import initial
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
 
+_LARGEST_LABEL = (1 << 31) - 1
+"""Termination is promised for the labels up to this one."""
+
+
+def refused_label(config: Config) -> ForbiddenStep | None:
+    """Return a label that nodes do not take, though the formulas follow the core's own limit."""
+    if config.largest_label >= _LARGEST_LABEL:
+        return None
+    reason = f"ignores its input if that has a label above {config.largest_label}"
+    return ForbiddenStep(config, initial(config, 0), (), reason)
+
 
 def wrong_first_state(config: Config) -> ForbiddenStep | None:
     """Return an initial state that is not among those from which the duties are proved."""

@@ -10,6 +10,8 @@ one message exactly, so what is proved of it is proved of each message of each b
 about the *followed* message, whose sender, kind, sample and ballot are arbitrary.
 """
 
+from functools import reduce
+from operator import or_ as union
 from typing import NamedTuple
 
 from poqi_checker.poqi_protocol.conformance import duties
@@ -48,7 +50,6 @@ from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import (
     EVIDENCE_MESSAGES,
     EvidenceCommit,
-    EvidenceMessage,
     EvidencePrepare,
     Proposal,
     SignedPrediction,
@@ -113,7 +114,7 @@ class StandInFormula(Formulas):
 
     def any_kept(self) -> Struct:
         """Return any message that a buffer can hold: one of the protocol, from any sender."""
-        return self.inputs.event(EvidenceMessage)
+        return self.inputs.event(reduce(union, EVIDENCE_MESSAGES))
 
     def _block(self) -> ItemSlot:
         item = self.any_kept()
@@ -273,7 +274,8 @@ class StandInFormula(Formulas):
 
 
 def _is_a(x: Value, cls: type) -> Bool:
-    return or_(*(applies for applies, case in cases_of(x) if getattr(case, "cls", None) is cls))
+    records = [(applies, case) for applies, case in cases_of(x) if isinstance(case, Struct)]
+    return or_(*(applies for applies, record in records if issubclass(record.cls, cls)))
 
 
 def _is_foreign(event: Value) -> bool:

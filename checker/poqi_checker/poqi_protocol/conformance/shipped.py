@@ -25,10 +25,10 @@ from poqi_core.node.step_outputs import Output
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
 from poqi_core.protocols.protocol_choice import protocol_of
 from poqi_core.protocols.running_timers import collection_timer, round_end, time_out
-from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS, Readings
+from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS, Readings, profile_named
 from poqi_core.step import step
 
-DIGEST = "f82f6da958efd34ff13a3f8441799c9a2dafe0c2065c1e0075a1415e8d6f636e"
+DIGEST = "56a3c31f5802b0e5c0d7717fe26aab43324d8ba0689fbbc0ea20e09a7d7edf80"
 """The digest of the shipped rules of the repaired protocols."""
 PUBLISHED_DIGEST = "7b475f5f2af2bd90917951efdf844efc6df8bb5812bd10b4b438c47f76700d06"
 """The same for the published protocol, whose reductions the tests compare with a plain search."""
@@ -47,12 +47,13 @@ def running_rules() -> SourceFingerprint:
         UnsupportedError: a function's code is not that of its source.
     """
     repaired = resumed, compute_outcome, quoted, statements, Statement, PROVED_READINGS
-    return _rules_of((HARDENED, SYNCHRONOUS), repaired)
+    profiles = profile_named("hardened"), profile_named("synchronous")
+    return _rules_of((HARDENED, SYNCHRONOUS), (*repaired, *profiles))
 
 
 def running_published_rules() -> SourceFingerprint:
     """Return :func:`running_rules` for the published protocol."""
-    return _rules_of((PAPER,), (PAPER,))
+    return _rules_of((PAPER,), (profile_named("paper"),))
 
 
 def running_outcome() -> SourceFingerprint:
