@@ -63,6 +63,16 @@ def test_adaptive_is_the_enumeration_and_no_attack_ends_below_a_certificate(
     assert [row for row in bounded if row.accuracy < row.certified] == []
 
 
+@pytest.mark.parametrize("trigger", range(3))
+def test_adaptive_finds_the_only_label_that_misleads(trigger: int, drawn, experiment) -> None:
+    _, truth = drawn()
+
+    def with_a_trigger(scores):
+        return (truth + (scores[-1, :, trigger] == 1)) % 3
+
+    assert accuracies(experiment(methods=with_a_trigger, liars=[0, 1])) == [1, 0]
+
+
 def test_against_a_protocol_adaptive_sends_the_strongest_honest_rival(experiment) -> None:
     # Two liars win the first sample only with label 2; their own answers must not count.
     votes = np.array([[0, 0], [0, 0], [2, 0], [2, 0], [1, 1], [1, 1], [1, 1]])
