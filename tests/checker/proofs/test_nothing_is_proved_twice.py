@@ -100,7 +100,10 @@ def takes_the_lock(key: str, seconds: float) -> bool:
         return False
 
 
-def test_a_second_process_waits_for_a_stronger_proof_that_has_begun(formulas, monkeypatch) -> None:
+@pytest.mark.parametrize(("first", "second"), [(1, 0), (1, 1), (0, 1)])
+def test_a_second_process_waits_for_a_proof_that_serves_it(
+    first, second, formulas, monkeypatch
+) -> None:
     is_waiting = FORK.Event()
 
     def prove_slowly(begun) -> None:
@@ -110,12 +113,13 @@ def test_a_second_process_waits_for_a_stronger_proof_that_has_begun(formulas, mo
             return Proved(NOTHING_READ)
 
         monkeypatch.setattr(start, "check_start", check_start)
-        prove_afresh(proofs=1)
+        prove_afresh(proofs=first)
 
     # A budget reports progress while its process waits.
     with other_process(prove_slowly), bounded_by(Budget(progress=lambda *_: is_waiting.set())):
-        prove_afresh()
-    assert not formulas
+        prove_afresh(proofs=second)
+        assert is_waiting.is_set() == (first >= second)
+    assert bool(formulas) == (first < second)
 
 
 @pytest.mark.parametrize("fate", [signal.SIGKILL, signal.SIGSTOP])

@@ -357,9 +357,10 @@ def _all_of(
 
     if (together := recalled_together()) is not None:
         return together
-    # A proof and those that are stronger share one lock.
-    config = kinds[0].config
-    with proof_lock((type(kinds[0]).__name__, config.nodes, config.faults, config.readings)):
+    for listed in stronger:
+        with proof_lock(listed[0]):
+            pass  # Only wait for a process that is making this proof.
+    with proof_lock(kinds[0]):
         return recalled_together() or _each_of(kinds, workers)
 
 
