@@ -1,12 +1,18 @@
 """A protocol gets the same verdict with ``Rebuilt(C)`` as with a live ``C()``, or none."""
 
 import copy
+import csv
+import inspect
+import io
 import sqlite3
 import subprocess
 import sys
+import weakref
 from collections import defaultdict
+from functools import partial
 from random import Random
 from textwrap import dedent
+from types import FunctionType
 
 import numpy as np
 import pytest
@@ -375,6 +381,7 @@ def test_a_copy_has_a_history_of_its_own() -> None:
         other.append(2)
         assert (list(first), list(other)) == ([1], [1, 2])
     assert not callable(first)
+    assert (first == (1,)) is False
 
 
 @pytest.mark.slow
@@ -410,3 +417,147 @@ def test_discarded_copies_print_nothing(tmp_path) -> None:
     """
     ran = subprocess.run([sys.executable, "-c", dedent(source)], capture_output=True, text=True)
     assert (ran.stdout, ran.stderr) == ("holds\n[] True\n", "WARNING:root:heard\n")
+
+
+class Holder:
+    def __init__(self, *held):
+        self.held = held
+
+    def use(self, function):
+        return function(*self.held)
+
+    def fetch(self):
+        self.held[0]()
+
+
+@pytest.mark.parametrize(
+    "nest",
+    [
+        lambda disk: Rebuilt(csv.writer, disk),
+        lambda disk: Rebuilt(Holder, {"files": [disk]}),
+        lambda disk: Rebuilt(Holder, 1).use(function=disk),
+        lambda disk: setattr(Rebuilt(Holder), "disk", disk),
+        lambda disk: Rebuilt(Holder, lambda: disk).fetch(),
+        lambda disk: Rebuilt(lambda: csv.writer(disk)),
+        lambda disk: Rebuilt(disk.write, "x"),
+        lambda disk: Rebuilt(list) == disk,
+    ],
+)
+def test_another_rebuilt_object_is_refused(nest) -> None:
+    with pytest.raises(ModelError, match=r"Rebuilt\(StringIO\) gets into a rebuilt object"):
+        nest(Rebuilt(io.StringIO))
+
+
+def test_rebuilt_objects_that_share_nothing_can_work_together() -> None:
+    class Journal:
+        def __init__(self, report):
+            self.own, self.report = Rebuilt(list), report
+
+        def write(self, line):
+            self.own.append(line)
+            self.report(line)
+
+    class Node(Process):
+        def start(self):
+            self.disk, self.mirror = Rebuilt(list), Rebuilt(list)
+            self.journal = Rebuilt(Journal, self.disk.append)
+
+        @timer
+        def writes(self):
+            if len(self.disk) < 2:
+                self.journal.write("x")
+                self.mirror.append("x")
+
+    never = {
+        "apart": lambda all: list(all[0].disk) != list(all[0].mirror),
+        "full": lambda all: len(all[0].disk) == 2,
+    }
+    assert verdicts(Protocol([Node], never=never).check()) == {"apart": "holds", "full": "violated"}
+
+
+class Listener:
+    priority = 1
+
+    def __call__(self, *, times=1):
+        return times
+
+    def __len__(self):
+        return 0
+
+    def hears(self):
+        pass
+
+
+def using(use, callback):
+    """Return what a rebuilt library gets if it uses a callback so."""
+
+    class Library:
+        def take(self, given):
+            self.result = use(given)
+            return self.result
+
+    return Rebuilt(Library).take(callback)
+
+
+@pytest.mark.parametrize(
+    ("use", "callback"),
+    [
+        (lambda it: getattr(it, "priority", 0), Listener()),
+        (lambda it: hasattr(it, "__self__"), Listener().hears),
+        (lambda it: setattr(it, "is_known", True), Listener()),
+        (lambda it: delattr(it, "priority"), Listener()),
+        (bool, Listener()),
+        (str, using),
+        (dir, using),
+        (inspect.signature, using),
+        (inspect.iscoroutinefunction, using),
+        (copy.copy, using),
+        (weakref.ref, Listener().hears),
+    ],
+)
+def test_any_other_use_of_a_callback_is_refused(use, callback) -> None:
+    with pytest.raises(ModelError, match=r"Rebuilt\(Library\) has only a stand-in"):
+        using(use, callback)
+
+
+@pytest.mark.parametrize(
+    "use",
+    [
+        bool,
+        callable,
+        lambda it: it(times=2),
+        lambda it: it != 3 and it in {it},
+        lambda it: [isinstance(it, kind) for kind in (str, FunctionType, partial)],
+        lambda it: getattr(it, "func", None),
+    ],
+)
+def test_a_stand_in_answers_as_its_function_does(use) -> None:
+    def callback(times):
+        return times
+
+    assert using(use, callback) == use(callback)
+
+
+def test_a_refusal_that_the_library_catches_still_lets_nothing_hold() -> None:
+    class Careful:
+        def __init__(self, callback):
+            self.callback = callback
+
+        def owner_is_known(self):
+            try:
+                return self.callback.__self__ is not None
+            except Exception:
+                return False
+
+    class Node(Process):
+        def start(self):
+            self.library, self.digits, self.is_known = Rebuilt(Careful, self.send), 0, False
+
+        @timer
+        def dials(self):
+            self.digits = self.digits + 1 if self.choose(*range(9)) == self.digits < 7 else 0
+            self.is_known = self.digits == 7 and self.library.owner_is_known()
+
+    found = Protocol([Node], never={"known": lambda all: all[0].is_known}).check("full")
+    assert verdicts(found) == {"known": "undetermined"}
+    assert any("something reads __self__ of it" in note for note in found.notes)

@@ -6,6 +6,10 @@ other part is *lent* as it is, and a change of it is a blind spot (:mod:`.blind_
 
 A process can keep a lent part beyond its step.  The rebuilt object then has a *twin* of it, which
 does as well until either is changed, unless the part equals only itself.
+
+Two things cannot be passed on, and are refused where they arise.  One is another ``Rebuilt``, since
+a rebuilt object would get a copy of it, or repeat its calls on it.  The other is any use of a
+callback but calling and comparing it, since the library has only a *stand-in*.
 """
 
 import weakref
@@ -17,7 +21,7 @@ from inspect import getattr_static
 from itertools import groupby
 from operator import attrgetter
 from types import CellType, CoroutineType, FunctionType, GeneratorType, MemberDescriptorType
-from typing import NamedTuple, Self, cast
+from typing import NamedTuple, NoReturn, Self, cast
 
 from poqi_checker.actors.processes.blind_spots import note_blind_spot
 from poqi_checker.actors.processes.discarded import OPEN_FILES, discard, expect_garbage
@@ -25,6 +29,7 @@ from poqi_checker.actors.processes.freeze import (
     Strict,
     UncopyableError,
     freeze,
+    freeze_together,
     hides_state,
     outline,
 )
@@ -50,9 +55,12 @@ _SPECIAL = (
     *(f"__{name}__" for name in _OTHERS.split()),
 )
 """The special methods that are forwarded; Python looks for them in the class alone."""
+_OF_A_STAND_IN = "__call__", "__eq__", "__ne__", "__hash__"
 
 _LIVE: ContextVar[list[object] | None] = ContextVar("live", default=None)
 _IS_OBSERVING = ContextVar("is_observing", default=False)
+_RUNNING: ContextVar[int | None] = ContextVar("running", default=None)
+"""The ``id`` of the history whose library's code is running; None in the code of a process."""
 
 
 @contextmanager
@@ -73,6 +81,21 @@ def without_rebuilding(made: list[object] | None) -> Iterator[None]:
         yield
     finally:
         _LIVE.reset(token)
+
+
+@contextmanager
+def _running(history: "_History | None") -> Iterator[None]:
+    token = _RUNNING.set(None if history is None else id(history))
+    try:
+        yield
+    finally:
+        _RUNNING.reset(token)
+
+
+def _refuse(note: str) -> NoReturn:
+    """Raise an error; the blind spot stays if the library catches that."""
+    note_blind_spot(note)
+    raise ModelError(note)
 
 
 class _Callback(NamedTuple):
@@ -120,10 +143,18 @@ class _Answer(NamedTuple):
     is_error: bool = False
 
 
+def _refuse_histories(values: Sequence[object], owner: object, met: Mapping[int, object]) -> bool:
+    """Refuse a value that has a :class:`Rebuilt` among its mutable objects ``met``."""
+    for part in met.values():
+        if type(part) is _History:
+            _refuse(_nested_as_text(part.maker))
+    return False
+
+
 def _copied(value: object) -> object:
     """Return a copy of an argument, or of the result of a callback."""
     try:
-        return thaw(freeze(value))
+        return thaw(freeze_together([value], prepare=_refuse_histories)[0])
     except UncopyableError as error:
         note = (
             f"Rebuilt cannot keep an object of the class {type(error.objects[0]).__name__}; give "
@@ -143,25 +174,75 @@ def _is_like(part: object, other: object) -> bool:
 
 def _has_identity(part: object) -> bool:
     """Return whether no copy equals a part; what a function holds is a part of its own."""
-    return equals_only_itself(type(part)) and not isinstance(
-        part, FunctionType | partial | CellType
+    return equals_only_itself(type(part)) and not isinstance(part, _FUNCTION_PARTS)
+
+
+class _StandIn:
+    """What the library gets for a function of the process; it compares as that function does."""
+
+    __slots__ = ("__weakref__", "_poqi_hash", "_poqi_instance", "_poqi_number")
+    _poqi_hash: int
+    _poqi_instance: "_Instance"
+    _poqi_number: int
+
+    def __call__(self, /, *arguments: object, **named: object) -> object:
+        return self._poqi_instance.call_back(self._poqi_number, *arguments, **named)
+
+    def __eq__(self, other: object) -> bool:
+        if isinstance(other, _StandIn):
+            return self is other or self == _function_of(other)
+        return bool(_function_of(self) == other)
+
+    def __hash__(self) -> int:
+        return self._poqi_hash
+
+    def __getattribute__(self, name: str) -> object:
+        if name.startswith("_poqi_") or name in _OF_A_STAND_IN:
+            return object.__getattribute__(self, name)
+        if name == "__class__":  # Each ``isinstance`` that fails on the type asks for it.
+            return type(_function_of(self))
+        if hasattr(_function_of(self), name):
+            _refuse_use(self, f"reads {name} of")
+        raise AttributeError(name)
+
+    def __setattr__(self, name: str, value: object) -> None:
+        if not name.startswith("_poqi_"):
+            _refuse_use(self, f"sets {name} of")
+        object.__setattr__(self, name, value)
+
+    def __delattr__(self, name: str) -> None:
+        _refuse_use(self, f"deletes {name} of")
+
+
+_FUNCTION_PARTS = FunctionType, partial, CellType, _StandIn
+
+
+def _function_of(stand_in: _StandIn) -> object:
+    return stand_in._poqi_instance.function(stand_in._poqi_number)
+
+
+def _refuse_use(stand_in: _StandIn, use: str) -> NoReturn:
+    _refuse(
+        f"Rebuilt({stand_in._poqi_instance.maker}) has only a stand-in for a function, which can "
+        f"be called and compared, but something {use} it; give Rebuilt a class that hands the "
+        "library a function of its own"
     )
 
 
-class _Function(partial[object]):
-    """What the library gets for a function of the process; it compares as that function does."""
+def _refusing(name: str) -> AnyCall:
+    def refuse(self: _StandIn, /, *arguments: object) -> NoReturn:
+        _refuse_use(self, f"calls {name} of")
 
-    instance: "_Instance"
-    number: int
-    hash: int
+    return cast("AnyCall", refuse)
 
-    def __eq__(self, other: object) -> bool:
-        if isinstance(other, _Function):
-            return self is other or self == other.instance.function(other.number)
-        return bool(self.instance.function(self.number) == other)
 
-    def __hash__(self) -> int:
-        return self.hash
+@once_per_class
+def _stand_in_for(kind: type) -> type[_StandIn]:
+    """Return a class of stand-ins that refuses the other special methods of ``kind``."""
+    defined = {name for base in kind.__mro__[:-1] for name in vars(base)}
+    names = defined.intersection((*_SPECIAL, "__get__")).union(["__repr__", "__dir__"])
+    methods = {name: _refusing(name) for name in names.difference(_OF_A_STAND_IN)}
+    return type("_StandIn", (_StandIn,), {"__slots__": (), "__module__": __name__, **methods})
 
 
 class Rebuilt:
@@ -171,6 +252,9 @@ class Rebuilt:
     that have changed it, and each step makes a new object and repeats these.  A function among the
     arguments, such as ``self.send``, is not called again; its result is kept.  A check replays runs
     with ``Parser(1024)`` itself, and gives no verdict if a step diverges.
+
+    The object cannot use another ``Rebuilt``, and can only call and compare a function that it is
+    given.  Anything else raises a :class:`.ModelError`.
     """
 
     __slots__ = ("_poqi_history",)
@@ -263,6 +347,7 @@ class _Instance:
 
     Attributes:
         objects: the targets of calls.
+        inside: the ``id`` of the history whose library has made this one, if one has.
         replay: the calls that are left while the objects are rebuilt, and otherwise None.
         passed: the arguments and results of callbacks, which the library may keep later.
         twins: the ``id`` of each part that the process has kept from earlier steps -> its twin.
@@ -271,11 +356,13 @@ class _Instance:
     def __init__(self, history: "_History") -> None:
         self.objects: list[object] = []
         self.replay: Iterator[_Call | _Answer] | None = None
-        self._history, self._maker = weakref.ref(history), history.maker
+        self.inside: int | None = None
+        self.maker = history.maker
+        self._history = weakref.ref(history)
         self.passed: list[object] = []
         self.twins: dict[int, object] = {}
         self.lent: list[object] = []
-        self._functions: dict[int, _Function] = {}
+        self._functions: dict[int, _StandIn] = {}
         self._content_of_lent: Hashable = None
         expect_garbage()
         OPEN_FILES.limit()
@@ -297,7 +384,7 @@ class _Instance:
         return next((number for number, one in enumerate(self.objects) if one is value), None)
 
     def needs_wrapping(self, value: object) -> bool:
-        if type(value) in PLAIN:
+        if type(value) in PLAIN or value is NotImplemented:
             return False
         return type(value) in (GeneratorType, CoroutineType) or snapshot([value], self).is_opaque
 
@@ -314,7 +401,7 @@ class _Instance:
         """Note a blind spot if the process has changed a part since :meth:`lend`."""
         if self.lent and snapshot(self.lent, self).content != self._content_of_lent:
             note_blind_spot(
-                f"a method changes a part of Rebuilt({self._maker}) directly, which is lost when "
+                f"a method changes a part of Rebuilt({self.maker}) directly, which is lost when "
                 "the object is rebuilt; give Rebuilt a class with a method that makes the change"
             )
 
@@ -331,21 +418,28 @@ class _Instance:
 
     def note_shared(self, part: object) -> None:
         if not _IS_OBSERVING.get():
-            note_blind_spot(_shared_as_text(self._maker, part))
+            note_blind_spot(_shared_as_text(self.maker, part))
 
     def function(self, number: int) -> object:
         """Return a function of the process; a discarded object has none that equals another."""
         history = self._history()
         return object() if history is None else history.functions[number]
 
-    def stand_in(self, number: int) -> _Function:
+    def stand_in(self, number: int) -> _StandIn:
         """Return the one object that stands for a function of the process."""
         if number not in self._functions:
-            made = self._functions[number] = _Function(self.call_back, number)
             function = self.function(number)
-            made.instance, made.number = self, number
-            made.hash = hash(function) if isinstance(function, Hashable) else 0
+            made = self._functions[number] = _stand_in_for(type(function))()
+            made._poqi_instance = self
+            made._poqi_number = number
+            made._poqi_hash = hash(function) if isinstance(function, Hashable) else 0
         return self._functions[number]
+
+    def check_stand_ins(self) -> None:
+        """Refuse a weak reference to a stand-in, which lives longer than a bound method does."""
+        for stand_in in self._functions.values():
+            if weakref.getweakrefcount(stand_in):
+                _refuse_use(stand_in, "keeps a weak reference to")
 
     def forget_functions(self, first: int) -> None:
         self._functions = {number: it for number, it in self._functions.items() if number < first}
@@ -369,6 +463,7 @@ class _History:
         self.calls: tuple[_Call | _Answer, ...] = ()
         self.functions: tuple[AnyCall, ...] = ()
         self._instance = _Instance(self)
+        self._instance.inside = _RUNNING.get()
 
     @property
     def maker(self) -> str:
@@ -385,6 +480,9 @@ class _History:
 
     def instance(self) -> _Instance:
         """Return the objects, after repeating their calls if this is a copy."""
+        inside = self._instance.inside if hasattr(self, "_instance") else None
+        if _RUNNING.get() not in (None, id(self), inside):
+            _refuse(_nested_as_text(self.maker))
         if not hasattr(self, "_instance"):
             self._instance = _Instance(self)
             self._instance.replay = calls = iter(self.calls)
@@ -430,9 +528,7 @@ class _History:
             if place is None:
                 instance = self._instance
                 twin, whole = instance.twins.get(id(part), part), whole or instance.snapshot()
-                if id(twin) not in whole.parts or isinstance(
-                    part, FunctionType | partial | CellType
-                ):
+                if id(twin) not in whole.parts or isinstance(part, _FUNCTION_PARTS):
                     continue
                 if _has_identity(part):
                     instance.note_shared(part)
@@ -458,7 +554,7 @@ class _History:
         instance = self.instance()
         one = instance.objects[target]
         found = getattr_static(one, name, None)
-        is_stored = not hasattr(found, "__get__") or isinstance(found, MemberDescriptorType)
+        is_stored = not hasattr(type(found), "__get__") or isinstance(found, MemberDescriptorType)
         is_computed = hasattr(type(one), "__getattr__") if found is None else not is_stored
         if is_computed and not callable(found):
             value = self.call(target, _GET, name)
@@ -488,6 +584,7 @@ class _History:
                 list(map(self._given, call.arguments, arguments)),
                 {name: self._given(it, named[name]) for name, it in keywords},
             )
+            instance.check_stand_ins()
             return self._wrapped(result)
         finally:
             after = instance.snapshot()
@@ -526,8 +623,8 @@ class _History:
             return (
                 self._instance.place_of(argument, whole) if id(argument) in whole.parts else copied
             )
-        if isinstance(argument, _Function) and argument.instance is self._instance:
-            return _Callback(argument.number)
+        if isinstance(argument, _StandIn) and argument._poqi_instance is self._instance:
+            return _Callback(argument._poqi_number)
         for number, function in enumerate(self.functions):
             if function is argument:
                 return _Callback(number)
@@ -548,14 +645,15 @@ class _History:
 
     def _apply(self, call: _Call, arguments: list[object], named: dict[str, object]) -> object:
         instance = self._instance
-        if call.method == _MAKE:
-            instance.objects.append(made := self.make(*arguments, **named))
-            return made
-        one = instance.objects[call.target]
-        if call.method in _BUILT_IN:
-            result = cast("AnyCall", _BUILT_IN[call.method])(one, *arguments)
-        else:
-            result = getattr(one, call.method)(*arguments, **named)
+        with _running(self):
+            if call.method == _MAKE:
+                instance.objects.append(made := self.make(*arguments, **named))
+                return made
+            one = instance.objects[call.target]
+            if call.method in _BUILT_IN:
+                result = cast("AnyCall", _BUILT_IN[call.method])(one, *arguments)
+            else:
+                result = getattr(one, call.method)(*arguments, **named)
         is_method = call.method == _GET and _is_function(result)
         if not is_method and instance.number_of(result) is None and instance.needs_wrapping(result):
             instance.objects.append(result)
@@ -586,7 +684,8 @@ class _History:
             return _copied(answer.value)
         instance.lend([*arguments, *named.values()])
         try:
-            result = self.functions[number](*map(self._wrapped, arguments), **named)
+            with _running(None):
+                result = self.functions[number](*map(self._wrapped, arguments), **named)
         except Exception as error:
             self.calls += (_Answer(_copied(error), is_error=True),)
             raise
@@ -628,6 +727,13 @@ def _shared_as_text(maker: str, part: object) -> str:
     return (
         f"a process shares a {name} with Rebuilt({maker}), and one of them changes it, which the "
         "other does not see once the object is rebuilt; let only one keep it, or hand over a copy"
+    )
+
+
+def _nested_as_text(maker: str) -> str:
+    return (
+        f"Rebuilt({maker}) gets into a rebuilt object, which would not have the object itself; "
+        "hand over plain data, or give one Rebuilt a class that makes and holds both"
     )
 
 
