@@ -12,6 +12,13 @@ from dataclasses import dataclass, replace
 
 _ALONE = "searches", "random_runs", "proof"
 
+WITHOUT_SYNCHRONY = 2
+"""How many times the work of all other methods goes to the check in which no timer waits.
+
+Synchrony must not double the time of a verdict that does not need it (paxos.py:repaired).  That
+takes more than equal parts, as the check begins only after ``search_patience``.
+"""
+
 
 @dataclass(frozen=True)
 class Shares:

@@ -332,6 +332,29 @@ def test_a_proof_without_synchrony_is_one_with_it() -> None:
 
 
 @slow
+def test_synchrony_costs_a_proof_of_safety_at_most_twice_its_work() -> None:
+    names = runpy.run_path(str(MODELS / "flaws" / "paxos.py"))
+    processes, never = [names["Acceptor"]] * 3 + [names["Proposer"]] * 3, names["repaired"].never
+    work = []
+    for synchronous in False, True:
+        # With these shares the proof comes early, so that the test is short.
+        shares = Shares(short_search=300_000, proof_without_liars=1, search_patience=100_000)
+        budget = Budget(shares=shares)
+        assert Protocol(processes, never=never, synchronous=synchronous).check(budget=budget)
+        work.append(budget.work.done)
+    assert 1.2 * work[0] < work[1] < 2 * work[0]
+
+
+def test_the_work_of_a_search_includes_that_of_the_network() -> None:
+    budget = alone("searches", states=300)
+    found = Protocol([Sleeper, *[Beater] * 3], never=GIVES_UP, synchronous=True).check(
+        "full", budget
+    )
+    # With less, the search would be counted like a compiled one, which is far faster.
+    assert budget.work.done > 200 * found.states
+
+
+@slow
 def test_the_states_that_synchrony_adds_lose_no_verdict() -> None:
     never = {"odd": lambda all: all[0].is_awake is None}
     plain, waiting = (

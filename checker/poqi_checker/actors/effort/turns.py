@@ -28,6 +28,7 @@ from poqi_checker.actors.fuzzing.series import CheckRuns
 from poqi_checker.actors.properties.safety import Kind
 from poqi_checker.actors.runs.result import Findings, ModelResult
 from poqi_checker.budget import Budget, Resource
+from poqi_checker.shares import WITHOUT_SYNCHRONY
 
 ONLY_WHOLE = (
     "the verdicts are for liars that repeat whole messages, as the search with replaced parts "
@@ -124,6 +125,8 @@ class CheckTurns(Generic[Kind]):
 
     def _share(self, method: RacingMethod) -> float:
         """Return the weight by which a method gets work now; 0 if it has to wait."""
+        if method is self._asynchronous:
+            return self._share_without_synchrony()
         shares, sweep = self._shares, self._sweep
         is_short = sweep in self._methods and sweep.work < shares.short_search
         is_early = is_short and not (method.work or self._has_stalled(sweep))
@@ -132,14 +135,21 @@ class CheckTurns(Generic[Kind]):
             share = shares.stalled / shares.advancing
         elif method is self._proof and not sweep.has_liars:
             share = 0 if is_short else shares.proof_without_liars
-        elif method is self._asynchronous and not sweep.has_liars:
-            share = 0 if is_short else 1
-        elif isinstance(method, Proof | GoalSearch | AsynchronousCheck) and is_early:
+        elif isinstance(method, Proof | GoalSearch) and is_early:
             share = 0
         if not self._has_stalled(method):
             return share * shares.advancing if method.advanced_at else share
         # Without liars there is often only one choice, so a search cannot advance before its end.
         return share if method is sweep and not sweep.has_liars else share * shares.stalled
+
+    def _share_without_synchrony(self) -> float:
+        """Return the weight of the asynchronous check, which shares its work among its methods."""
+        others = [method for method in self._methods if method is not self._asynchronous]
+        if self._sweep not in others:
+            return 1
+        if self._sweep.work + self._random.work < self._shares.search_patience:
+            return 0
+        return WITHOUT_SYNCHRONY * sum(map(self._share, others))
 
     def _has_stalled(self, method: RacingMethod) -> bool:
         shares, is_search = self._shares, isinstance(method, Sweep | GoalSearch)

@@ -22,6 +22,7 @@ from poqi_checker.actors.properties.history import Event, Histories
 from poqi_checker.actors.properties.refinement import Refinement
 from poqi_checker.actors.search.dead_messages import DeadMessages
 from poqi_checker.actors.steps.step import HandlerSystem
+from poqi_checker.budget import count_work
 from poqi_checker.engine.cells import Cell, CellFacts, Coupling, Taken
 from poqi_checker.system import LearnedError
 
@@ -142,6 +143,10 @@ def _arranged(network: NetworkKind, copies: Iterable[MessageCopy]) -> Transit:
     return tuple(copies) if network.name == "fifo" else Unordered(sorted(copies))
 
 
+_WORK_OF_A_CHANGE, _WORK_OF_A_MESSAGE = 30, 4
+"""The units of work for a change of a synchronous network, and for each message in it."""
+
+
 class _SynchronousNetwork:
     """All messages in transit; it offers the timeouts while none between correct processes is."""
 
@@ -158,6 +163,8 @@ class _SynchronousNetwork:
     def after(self, value: Hashable, change: Hashable) -> Hashable:
         content, step = cast("_NetworkContent", value), cast("_NetworkChange", change)
         network, transit = self._network, content.transit
+        # Nearly each state has a value of its own, so this is most of the work of a search.
+        count_work(_WORK_OF_A_CHANGE + _WORK_OF_A_MESSAGE * len(transit))
         if step.taken is not None:
             transit = network.after_arrival(transit, step.taken, lost=step.is_lost)
         crashed = content.crashed | step.crashed
