@@ -172,6 +172,7 @@ def _coverage_fields(findings: Findings) -> dict[str, object] | None:
         "depth": coverage.depth,
         "depths": dict(coverage.depths),
         "unreached": lines,
+        "unwatched": [lines._asdict() for lines in coverage.unwatched],
     }
 
 

@@ -42,8 +42,9 @@ from poqi_checker.actors.processes.lint import (
     waiting_timers,
 )
 from poqi_checker.actors.processes.literals import Reader, UnreadableError
-from poqi_checker.actors.processes.probes import Probes
+from poqi_checker.actors.processes.probes import Probes, SourceLines
 from poqi_checker.actors.processes.process import Process, is_timeout, timer_methods
+from poqi_checker.actors.processes.user_code import functions_of
 from poqi_checker.actors.processes.variables import Reachable, add_constants
 from poqi_checker.actors.properties.history import Histories, history_rule
 from poqi_checker.actors.properties.refinement import Abstraction, abstraction_of
@@ -383,7 +384,8 @@ class Protocol(Runnable, Generic[Kind]):
         def with_whole() -> Sweep[Kind]:
             return Sweep(self._runs(tested, Lies(assembles=False)), engine, budget)
 
-        probes = Probes(kinds, restarts=bool(self.crashes and self._restarts))
+        restarts = bool(self.crashes and self._restarts)
+        probes = Probes(functions_of(self._prototypes, self._functions(), restarts=restarts))
         random = CheckRuns(self._apart()._target(), probes)
         asynchronous = None
         if self._network.is_synchronous:
@@ -449,9 +451,9 @@ class Protocol(Runnable, Generic[Kind]):
         )
         # A search ends once each property has its run, whatever else can happen.
         has_seen_all = found.complete and (Verdict.HOLDS in verdicts or not verdicts)
-        unreached = None
+        unreached, unwatched = None, tuple[SourceLines, ...]()
         if probes is not None and (has_seen_all or Verdict.UNDETERMINED in verdicts):
-            unreached = probes.unreached(random.probes)
+            unreached, unwatched = probes.unreached(random.probes), probes.unwatched
         return Coverage(
             choices=found.instances,
             settled=tuple(names[runs] for runs in settled),
@@ -467,6 +469,7 @@ class Protocol(Runnable, Generic[Kind]):
                 sorted(random.handlers - random.effective, key=lambda it: (" " not in it, it))
             ),
             unreached=unreached,
+            unwatched=unwatched,
         )
 
     def _asynchronous_turns(

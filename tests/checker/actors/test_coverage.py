@@ -4,14 +4,15 @@ import json
 import re
 import runpy
 import sys
+from importlib import import_module
 from pathlib import Path
-from textwrap import wrap
+from textwrap import indent, wrap
 
 import pytest
 from drawn_protocols import DrawnProtocol
 from soaking import seed_range
 
-from poqi import Protocol
+from poqi import Process, Protocol, timer
 from poqi.main import main
 from poqi_checker.actors.processes.probes import SourceLines
 from poqi_checker.actors.runs.coverage import Coverage
@@ -84,7 +85,8 @@ def test_an_undetermined_check_says_what_it_has_covered(tmp_path: Path) -> None:
     assert coverage.random_runs > 0
     assert found.coverage_as_text[1:] == (
         "random runs saw no effect from 'Node receives new-view'",
-        "never executed: counters.py:4-5 (doubled), 24-25 (Node.counts), 30-31 (Node.receive)",
+        "never executed: counters.py:4-5 (doubled), 19 (following), 24-25 (Node.counts), "
+        "30-31 (Node.receive)",
     )
     assert f"covered: every run of up to {coverage.depth} steps; " in str(found)
 
@@ -104,6 +106,7 @@ def test_the_command_has_it_in_text_and_json(tmp_path: Path, capsys) -> None:
         "last": 5,
         "function": "doubled",
     }
+    assert coverage["unwatched"] == []
 
 
 def test_holds_names_lines_and_leaves_the_code_and_a_debugger_as_they_were(tmp_path: Path) -> None:
@@ -123,7 +126,7 @@ def test_holds_names_lines_and_leaves_the_code_and_a_debugger_as_they_were(tmp_p
         sys.settrace(before)
     assert names["Node"].receive.__code__ is code
     assert [line.partition(":")[0] for line in found.coverage_as_text] == ["never executed"]
-    assert unreached(found) == {4, 5, 30, 31}
+    assert unreached(found) == {4, 5, 19, 30, 31}
     assert {21, 23, 29} <= executed
     assert not executed & unreached(found)
 
@@ -140,7 +143,181 @@ def test_no_line_is_named_after_a_search_that_has_not_seen_all(tmp_path: Path) -
 def test_a_file_that_was_edited_since_its_import_is_not_run(tmp_path: Path) -> None:
     protocol = loaded(counters(tmp_path, 2))
     counters(tmp_path, 2, COUNTERS.replace("self.count = following()", "self.count = -100"))
-    assert protocol.check().verdict.value == "holds"
+    found = protocol.check()
+    assert found.verdict.value == "holds"
+    assert found.coverage.unwatched == (
+        SourceLines(str(tmp_path / "counters.py"), 15, 25, "Node.counts"),
+    )
+    assert unreached(found) == {4, 5, 30, 31}
+    assert found.coverage_as_text[-1] == "could not be watched: counters.py:15-25 (Node.counts)"
+
+
+def test_code_without_a_source_is_not_taken_for_reached() -> None:
+    names = {"__name__": "typed", "LIMIT": 2}
+    exec(COUNTERS, names)
+    coverage = names["protocol"].check().coverage
+    assert coverage.unreached is None
+    functions = [lines.function for lines in coverage.unwatched]
+    assert functions == ["doubled", "Node.start", "Node.counts", "Node.receive"]
+
+
+HANDLER = """\
+def on_vote(self):
+    self.votes += 1
+    if self.votes > 5:
+        self.votes = 0  # dead
+def on_veto(self):
+    self.votes = 0  # dead
+"""
+
+LEADER = """\
+import functools, sys
+from poqi import Process, Protocol
+{before}
+class Leader({base}):
+    def start(self):
+        self.votes = 0
+        self.send(0, "vote")
+{members}
+    def receive(self, sender, kind):
+{receive}
+def is_odd(all):
+    if all[0].votes < 0:
+        return True
+    return False
+def made():
+    return Protocol([Leader], network="once", never={{"odd": is_odd}})
+protocol = made()
+"""
+
+
+def indented(text: str, depth: int = 1) -> str:
+    return indent(text, "    " * depth)
+
+
+TABLE = 'TABLE = {"vote": on_vote, "veto": on_veto}\n'
+REGISTRY = """\
+class Registry:
+    def __init__(self):
+        self.table = {}
+    def on(self, function):
+        self.table[function.__name__] = function
+REGISTRY = Registry()
+"""
+DISPATCH = {
+    "getattr": {"members": HANDLER, "receive": "getattr(self, 'on_' + kind)()"},
+    "mixin": {
+        "before": "class Mixin:\n" + indented(HANDLER),
+        "base": "Mixin, Process",
+        "receive": "getattr(self, 'on_' + kind)()",
+    },
+    "table": {"before": HANDLER + TABLE, "receive": "TABLE[kind](self)"},
+    "globals": {"before": HANDLER, "receive": "globals()['on_' + kind](self)"},
+    "nested": {"receive": HANDLER + "locals()['on_' + kind](self)"},
+    "factory": {
+        "before": f"def table():\n{indented(HANDLER + TABLE)}    return TABLE\nTABLE = table()",
+        "receive": "TABLE[kind](self)",
+    },
+    "registry": {
+        "before": REGISTRY + HANDLER.replace("def ", "@REGISTRY.on\ndef "),
+        "receive": "REGISTRY.table['on_' + kind](self)",
+    },
+    "partialmethod": {
+        "before": HANDLER,
+        "members": "vote, veto = map(functools.partialmethod, (on_vote, on_veto))",
+        "receive": "getattr(self, kind)()",
+    },
+    "module": {"before": "import handlers", "receive": "getattr(handlers, 'on_' + kind)(self)"},
+    "late import": {"receive": "import handlers\n[handlers.on_vote, handlers.on_veto][0](self)"},
+}
+
+
+def leader(folder: Path, monkeypatch, **parts: str) -> Protocol:
+    """Return a protocol whose leader has these parts, beside the module ``handlers``."""
+    (folder / "handlers.py").write_text(HANDLER)
+    monkeypatch.syspath_prepend(folder)
+    monkeypatch.setitem(sys.modules, "handlers", None)
+    del sys.modules["handlers"]
+    import_module("handlers")
+    source = LEADER.format(
+        before=parts.get("before", ""),
+        base=parts.get("base", "Process"),
+        members=indented(parts.get("members", "")),
+        receive=indented(parts["receive"], 2),
+    )
+    (folder / "leader.py").write_text(source)
+    return loaded(folder / "leader.py")
+
+
+def texts_of(blocks: tuple[SourceLines, ...]) -> list[str]:
+    return [Path(it.file).read_text().split("\n")[it.first - 1].strip() for it in blocks]
+
+
+@pytest.mark.parametrize("style", DISPATCH)
+def test_a_handler_is_watched_however_it_is_called(style: str, tmp_path: Path, monkeypatch) -> None:
+    coverage = leader(tmp_path, monkeypatch, **DISPATCH[style]).check().coverage
+    texts = texts_of(coverage.unreached)
+    if style == "globals":  # Any function of the file can be a handler.
+        texts = texts[:2]
+    if style == "registry":  # That method has run only before the check.
+        texts.remove("self.table[function.__name__] = function")
+    assert (texts, coverage.unwatched) == (["self.votes = 0  # dead"] * 2, ())
+
+
+def test_a_function_that_no_name_leads_to_is_watched_once_it_runs(tmp_path, monkeypatch) -> None:
+    before = f"class Role: pass\nclass Chair(Role):\n{indented(HANDLER)}"
+    receive = "Role.__subclasses__()[0].on_vote(self)"
+    (lines,) = (
+        leader(tmp_path, monkeypatch, before=before, receive=receive).check().coverage.unreached
+    )
+    assert lines.function == "Chair.on_vote"
+
+
+def test_a_function_that_a_cache_answers_for_is_not_called_unreached(tmp_path, monkeypatch) -> None:
+    before = "@functools.cache\ndef quorum(): return 1"
+    protocol = leader(tmp_path, monkeypatch, before=before, receive="self.votes = quorum()")
+    first, second = protocol.check().coverage, protocol.check().coverage
+    assert (first.unreached, first.unwatched, second.unreached) == ((), (), ())
+    assert [lines.function for lines in second.unwatched] == ["quorum"]
+
+
+def test_a_function_in_a_state_is_watched_in_each_check_and_keeps_its_docstring() -> None:
+    class Node(Process):
+        def start(self):
+            step = 1
+
+            def following(number):
+                """Count."""
+                if number > 5:
+                    return 0
+                return number + step
+
+            def limit():
+                return 2
+
+            self.count, self.following, self.limit = 0, following, limit
+            self.name = following.__doc__
+
+        @timer
+        def counts(self):
+            assert self.name == "Count."  # pytest rewrites this.
+            if self.count > 5:
+                self.count = -1
+            self.count = min(self.following(self.count), self.limit())
+
+    protocol = Protocol([Node], never={"negative": lambda all: all[0].count < 0})
+    protocol.simulate(1)
+    for _ in range(2):
+        found = protocol.check()
+        assert (found.verdict.value, found.states, found.coverage.unwatched) == ("holds", 3, ())
+        assert texts_of(found.coverage.unreached) == ["return 0", "self.count = -1"]
+
+
+def test_the_depth_is_that_of_the_least_searched_case() -> None:
+    depths = ("no faults", 12), ("voter 0 can crash", 5), ("voter 1 can crash", 9)
+    coverage = Coverage(3, (), depths, True, 0, (), None)
+    assert coverage.depth == 5
+    assert "up to 5 steps in 3 open cases" in next(coverage.statements(is_undetermined=True))
 
 
 @slow
@@ -152,7 +329,7 @@ def test_what_only_a_second_process_has_executed_is_reached(tmp_path: Path) -> N
     shares = Shares(methods=("random_runs",), random_first_with_liars=-1)
     alone, beside = (protocol.check(budget=Budget(threads=it, shares=shares)) for it in (1, 2))
     assert alone.coverage == beside.coverage
-    assert unreached(beside) == {4, 5, 29, 30}
+    assert unreached(beside) == {4, 5, 19, 29, 30}
 
 
 @pytest.mark.parametrize(

@@ -49,6 +49,7 @@ from poqi_checker.actors.processes.frozen import (
     sorting_text,
 )
 from poqi_checker.actors.processes.order import STANDS_FOR, WATCHED, ReversedFrozenSet
+from poqi_checker.actors.processes.probed_code import without_probes
 from poqi_checker.actors.processes.thaw import (
     FUNCTIONS,
     METHODS,
@@ -693,21 +694,20 @@ def _freeze_function(value: FunctionType, freezing: _Freezing) -> Hashable:
 def _freeze_nested(value: FunctionType, freezing: _Freezing) -> Hashable:
     defaults = value.__defaults__, value.__kwdefaults__
     frozen: object = freezing.freeze(defaults)
+    code = without_probes(value.__code__)  # A state is the same within a check and after it.
     if not value.__closure__ and frozen is defaults:
-        return FUNCTIONS.setdefault((value.__code__, cast("Hashable", frozen)), value)
-    FUNCTIONS.setdefault(value.__code__, value)
+        return FUNCTIONS.setdefault((code, cast("Hashable", frozen)), value)
+    FUNCTIONS.setdefault(code, value)
     cells = [
         freezing.mutable(cell, _freeze_cell)
         if variable in _rebound
         else freezing.freeze(cell.cell_contents)
-        for cell, variable in zip(value.__closure__ or (), _captured(value.__code__), strict=True)
+        for cell, variable in zip(value.__closure__ or (), _captured(code), strict=True)
     ]
     if "__wrapped__" not in vars(value):
-        return Frozen(FunctionType, (frozen, *cells), value.__code__)
+        return Frozen(FunctionType, (frozen, *cells), code)
     names = [(name, getattr(value, name)) for name in WRAPPER_NAMES]
-    return Frozen(
-        FunctionType, (frozen, *cells), value.__code__, (*names, *freezing.attributes(value))
-    )
+    return Frozen(FunctionType, (frozen, *cells), code, (*names, *freezing.attributes(value)))
 
 
 def _is_found_by_name(function: FunctionType) -> bool:

@@ -16,7 +16,7 @@ from itertools import islice
 from types import CodeType, FrameType, FunctionType
 from typing import NamedTuple
 
-from poqi_checker.actors.processes.probes import codes_in, without_probes
+from poqi_checker.actors.processes.probed_code import codes_in, without_probes
 
 LOG, ATTRIBUTE = "_the_log", "_attribute_"
 """In the code of a :class:`LogQuery`: the name of the log, and the prefix for other attributes."""

@@ -11,7 +11,7 @@ from poqi_checker.actors.processes.probes import SourceLines
 from poqi_common.words import counted, joined
 
 _WIDTH, _LINES = 80, 2
-"""Each of the three statements has at most so many lines, on a terminal of this width."""
+"""Each statement has at most so many lines, on a terminal of this width."""
 _MOST_NAMED = 30
 
 
@@ -29,9 +29,11 @@ class Coverage:
         random_runs: the number of random runs.
         idle_handlers: the timers, and the kinds of messages that were sent, which had no effect in
             any of these runs.
-        unreached: the lines of handlers, and of their helpers in the same files, that nothing in
-            the check has executed.  None if that says too little: the search was resumed, or has
-            ended early with its answer.
+        unreached: the lines of the protocol's functions that nothing in the check has executed.
+            None if that says too little: the search was resumed, has ended early with its answer,
+            or could watch no function.
+        unwatched: the functions of which ``unreached`` says nothing, for example since their file
+            was edited after it was imported.
     """
 
     choices: int
@@ -41,6 +43,7 @@ class Coverage:
     random_runs: int
     idle_handlers: tuple[str, ...]
     unreached: tuple[SourceLines, ...] | None
+    unwatched: tuple[SourceLines, ...] = ()
 
     @property
     def depth(self) -> int | None:
@@ -53,15 +56,15 @@ class Coverage:
         return min((depth for _, depth in self.depths), default=None)
 
     def statements(self, *, is_undetermined: bool) -> Iterator[str]:
-        """Yield the text; beside a verdict, it has only the unreached lines."""
+        """Yield the text; beside a verdict, it has only the unreached and unwatched lines."""
         if is_undetermined:
             yield _fitting(self._searched, self.settled)
         if is_undetermined and self.idle_handlers:
             yield _fitting(_idle_as_text, [f"'{name}'" for name in self.idle_handlers])
         if self.unreached:
-            named = _unreached_as_text(_places(self.unreached, names_functions=True))
-            places = _places(self.unreached, names_functions=False)
-            yield named if _fits(named) else _fitting(_unreached_as_text, places)
+            yield _lines_as_text("never executed", self.unreached)
+        if self.unwatched:
+            yield _lines_as_text("could not be watched", self.unwatched)
 
     def _searched(self, settled: Sequence[str]) -> str:
         parts, least = list[str](), self._least_depth
@@ -83,8 +86,12 @@ def _idle_as_text(handlers: Sequence[str]) -> str:
     return f"random runs saw no effect from {joined(handlers)}"
 
 
-def _unreached_as_text(places: Sequence[str]) -> str:
-    return f"never executed: {', '.join(places)}"
+def _lines_as_text(heading: str, blocks: Sequence[SourceLines]) -> str:
+    def as_text(places: Sequence[str]) -> str:
+        return f"{heading}: {', '.join(places)}"
+
+    named = as_text(_places(blocks, names_functions=True))
+    return named if _fits(named) else _fitting(as_text, _places(blocks, names_functions=False))
 
 
 def _places(unreached: Sequence[SourceLines], *, names_functions: bool) -> list[str]:

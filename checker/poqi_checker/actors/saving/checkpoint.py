@@ -23,10 +23,11 @@ import numpy as np
 from poqi_checker.actors.processes.freeze import Strict
 from poqi_checker.actors.processes.guard import GuardedObserver
 from poqi_checker.actors.processes.observation import Seen
+from poqi_checker.actors.processes.user_code import is_installed
 from poqi_checker.actors.saving.digest import Digests
 from poqi_checker.actors.saving.fingerprint import ProtocolHash
 from poqi_checker.actors.saving.journal import FieldJournal, NumberedProcesses, SearchJournal
-from poqi_checker.actors.saving.user_files import digest_of_file, is_installed
+from poqi_checker.actors.saving.user_files import digest_of_file
 from poqi_checker.actors.search.coupling import GuardedProcesses
 from poqi_checker.actors.steps.step import HandlerSystem
 from poqi_checker.budget import Budget

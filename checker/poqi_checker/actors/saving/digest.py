@@ -11,7 +11,7 @@ from poqi_checker.actors.processes.freeze import Strict
 from poqi_checker.actors.processes.frozen import PLAIN
 from poqi_checker.actors.processes.guard import GuardedObserver
 from poqi_checker.actors.processes.observation import Seen
-from poqi_checker.actors.processes.probes import without_probes
+from poqi_checker.actors.processes.probed_code import without_probes
 from poqi_checker.actors.processes.state import ProcessEvent
 from poqi_checker.actors.saving.fingerprint import name_of
 from poqi_checker.actors.search.coupling import (

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from poqi_checker.actors.processes.process import Process
 from poqi_checker.actors.processes.text import value_in_full
-from poqi_checker.actors.saving.user_files import is_installed, is_of_poqi
+from poqi_checker.actors.processes.user_code import is_installed, is_of_poqi
 
 _MODULE = re.compile(r"^(<module '[\w.]+').*")
 """The text of a module, with its name in the group and its path after it."""

@@ -1,9 +1,7 @@
 """Note the files that a user's protocol imports or reads, since a saved search rests on them."""
 
 import os
-import site
 import sys
-import sysconfig
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cache
@@ -11,8 +9,7 @@ from hashlib import sha256
 from pathlib import Path
 from types import CodeType, FrameType
 
-_SYSTEM_FOLDERS = "/dev", "/proc", "/sys"
-_OWN_PACKAGES = "poqi", "poqi_checker", "poqi_common", "poqi_core", "poqi_traces"
+from poqi_checker.actors.processes.user_code import installed_folders, is_installed, is_of_poqi
 
 _noted: list[dict[str, str]] = []
 """The dictionary of the outermost :func:`noting_files`; empty outside of it."""
@@ -25,7 +22,7 @@ def noting_files() -> Iterator[dict[str, str]]:
     It maps the path to the digest of the content when it was first read, so that an edit during a
     long search is not mistaken for what was searched.  Nested blocks share one dictionary.
     """
-    _installed_folders()  # This imports modules, which must not reach the hook half done.
+    installed_folders()  # This imports modules, which must not reach the hook half done.
     _listen()
     _noted.append(_noted[0] if _noted else {})
     try:
@@ -40,25 +37,6 @@ def digest_of_file(path: str | Path) -> str:
         return sha256(Path(path).read_bytes()).hexdigest() if Path(path).is_file() else ""
     except (OSError, ValueError):
         return ""
-
-
-def is_of_poqi(module: object) -> bool:
-    """Return whether ``module`` is the name of one of the modules that check a protocol."""
-    return str(module).partition(".")[0] in _OWN_PACKAGES
-
-
-@cache
-def is_installed(path: str) -> bool:
-    """Return whether a file belongs to Python, to an installed package, or to the system."""
-    file = Path(os.path.realpath(path))
-    return "site-packages" in file.parts or any(map(file.is_relative_to, _installed_folders()))
-
-
-@cache
-def _installed_folders() -> list[str]:
-    folders = [sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib")]
-    folders += [*site.getsitepackages(), site.getusersitepackages(), *_SYSTEM_FOLDERS]
-    return [os.path.realpath(folder) for folder in folders]
 
 
 @cache
