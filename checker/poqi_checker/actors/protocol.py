@@ -54,6 +54,7 @@ from poqi_checker.actors.runs.calls import RepeatableRun
 from poqi_checker.actors.runs.coverage import Coverage
 from poqi_checker.actors.runs.reachability import reversed_result
 from poqi_checker.actors.runs.replay import replayed
+from poqi_checker.actors.runs.requests import assumed_requests, optional_requests, requests_of
 from poqi_checker.actors.runs.result import (
     LEAVES_BOUNDS,
     NOT_COPIED,
@@ -331,16 +332,8 @@ class Protocol(Runnable, Generic[Kind]):
         honest = self.only(names)
         honest.crashes = honest.liars = 0
         honest._network, honest._mid_step = replace(self._network, loses=False), False
-        shares = replace(budget.shares, short_search=0, shorter_runs=budget.shares.afterwards)
-        own = replace(budget.beside(), first=False, used=0, exhausted=None, shares=shares)
-        own.begin_check(names)
-        ends = own.work.done + max(own.work.done, shares.search_patience)
-        own.is_turn_over = lambda: own.work.done > ends
-        try:
-            with method_timeout():
-                sweep = Sweep(honest._runs(), "auto", own)
-                without = CheckTurns(sweep, None, CheckRuns(honest._target()), own).findings()
-        except ModelError:  # The check itself has ended before it got to this mistake.
+        without = honest._side_check(budget, max(budget.work.done, budget.shares.search_patience))
+        if without is None:
             return found
         better = {one.name: one for one in without.results if one.name in names and one.run}
         notes = [
@@ -350,6 +343,42 @@ class Protocol(Runnable, Generic[Kind]):
         ]
         results = tuple(better.get(one.name, one) for one in found.results)
         return replace(found, results=results, notes=(*found.notes, *notes))
+
+    def _side_check(self, budget: Budget, work: int) -> Findings | None:
+        """Check a variant of a protocol with so much ``work``, after the check of ``budget``.
+
+        Return None if that meets a mistake, before which the check itself has ended.
+        """
+        shares = replace(budget.shares, short_search=0, shorter_runs=budget.shares.afterwards)
+        own = replace(budget.beside(), first=False, used=0, exhausted=None, shares=shares)
+        own.begin_check(self.sometimes)
+        ends = own.work.done + work
+        own.is_turn_over = lambda: own.work.done > ends
+        with suppress(ModelError), method_timeout():
+            sweep = Sweep(self._runs(), "auto", own)
+            return CheckTurns(sweep, None, CheckRuns(self._target()), own).findings()
+        return None
+
+    def _notes_on_requests(self, found: Findings, budget: Budget) -> Iterator[str]:
+        """Yield what the verdicts on liveness assume about requests."""
+        kinds = dict.fromkeys(map(type, self._prototypes))
+        liveness = {*self.in_the_end, *self.leads_to, *self.settles}
+        verdicts = {result.name: result.verdict for result in found.results}
+        verdicts = {name: verdict for name, verdict in verdicts.items() if name in liveness}
+        if Verdict.VIOLATED in verdicts.values():
+            yield from optional_requests(requests_of(kinds, optional=True))
+        holding = [name for name, verdict in verdicts.items() if verdict is Verdict.HOLDS]
+        if holding and (requests := requests_of(kinds, optional=False)):
+            yield from assumed_requests(requests, self.only(holding)._without_requests(budget))
+
+    def _without_requests(self, budget: Budget) -> dict[str, Verdict]:
+        """Return the verdicts of a short check in which no request need come."""
+        unfair = copy(self)
+        unfair._network = replace(self._network, assumes_requests=False)
+        # A short check lacks the lies that liars invent, so it could hold with too few runs.
+        found = None if self.liars else unfair._side_check(budget, budget.shares.search_patience)
+        verdicts = {} if found is None else {it.name: it.verdict for it in found.results}
+        return {name: verdicts.get(name, Verdict.UNDETERMINED) for name in self.properties}
 
     def _runs(
         self, tested: set[str] | None = None, lies: Lies | None = None
@@ -402,6 +431,7 @@ class Protocol(Runnable, Generic[Kind]):
             found = CheckTurns(sweep, whole, random, budget, asynchronous).findings()
             found, searched = self._with_invented(found, engine, budget, bool(random.last.number))
             found = self._confirmed(found, repetition, budget)
+            on_requests = list(self._notes_on_requests(found, budget))
         scope = scope_of_search(
             len(self._prototypes),
             self.crashes,
@@ -431,6 +461,7 @@ class Protocol(Runnable, Generic[Kind]):
                 *(() if folder is None else dict.fromkeys(folder.notes)),
                 *self._remarks(found.results),
                 *self._waiting_timers(found, asynchronous),
+                *on_requests,
                 *found.notes,
                 *random.notes(found),
             ),

@@ -1,6 +1,7 @@
 """Small custom protocols, drawn at random as source files, with every kind of network and fault."""
 
 import runpy
+from collections.abc import Callable
 from pathlib import Path
 from random import Random
 
@@ -78,11 +79,19 @@ class DrawnProtocol:
                 lines.append(f"    self.send(self.others, {random.choice('ab')!r})")
         return "\n".join(" " * 8 + line for line in lines)
 
-    def protocol(self, *, extra: str = "", marks: bool = False, **settings: object) -> Protocol:
+    def protocol(
+        self,
+        *,
+        extra: str = "",
+        marks: bool = False,
+        edit: Callable[[str], str] = str,
+        **settings: object,
+    ) -> Protocol:
         """Return the protocol with an ``extra`` line in ``start``, and with further ``settings``.
 
         With ``marks``, the attribute ``branch`` has the number of the last branch that was taken.
+        ``edit`` changes the source.
         """
-        self.path.write_text(_SOURCE.format(extra=extra, **self._parts))
+        self.path.write_text(edit(_SOURCE.format(extra=extra, **self._parts)))
         names = {"MARKS": int(marks), "SETTINGS": self.settings | self.properties | settings}
         return runpy.run_path(str(self.path), names)["protocol"]

@@ -47,6 +47,7 @@ class RunRules:
     """The processes, the network and the properties of a protocol, for all its random runs.
 
     Attributes:
+        fair_timers: for each process, its timers without the requests that may never come.
         settled: the properties that have a counterexample, and no longer end a run.
         doubts: for each error that takes an unusual lie, the first step that raised it.
     """
@@ -60,6 +61,10 @@ class RunRules:
         self.crash = handlers.messages.timer(RESTART if settings.restarts else CRASH)
         self.start = handlers.messages.timer(START)
         self.cuts = Cuts(handlers, settings)
+        self.fair_timers = [
+            [timer for timer in timers if not self.network.may_never_come(kind, timer.timer)]
+            for kind, timers in zip(handlers.kinds, handlers.timers, strict=True)
+        ]
         self.settled: Collection[str] = ()
         self.doubts: dict[str, RandomStep] = {}
         self._conditions = conditions
@@ -340,7 +345,8 @@ class World:
     def due_steps(self, process: int) -> Iterator[RandomStep]:
         """Yield the steps of a process that fairness demands if they change something."""
         handlers = self.rules.handlers
-        for stimulus in (self.rules.start, *self.arrivals(process), *handlers.timers[process]):
+        timers = self.rules.fair_timers[process]
+        for stimulus in (self.rules.start, *self.arrivals(process), *timers):
             results = handlers.results(self.states[process], stimulus)
             if results or (stimulus.message is not None and self.rules.network.counts_arrivals):
                 for branch in range(len(results) or 1):

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import NamedTuple, TypeAlias
 
-from poqi_checker.actors.processes.process import Process, is_timeout
+from poqi_checker.actors.processes.process import Process, is_optional, is_timeout
 from poqi_checker.system import ModelError
 
 
@@ -57,6 +57,7 @@ class NetworkKind:
             exceed it are not explored further.  Ignored if ``name`` is "repeats".
         is_synchronous: whether timeouts wait for the messages between correct processes.
         has_requests: whether the protocol also has timers that do not wait.
+        assumes_requests: False if every request may never come, however it is declared.
     """
 
     name: str = "repeats"
@@ -64,6 +65,7 @@ class NetworkKind:
     capacity: int = CAPACITY
     is_synchronous: bool = False
     has_requests: bool = False
+    assumes_requests: bool = True
 
     @property
     def arrives_once(self) -> bool:
@@ -105,6 +107,10 @@ class NetworkKind:
     def waits(self, kind: type[Process], timer: str) -> bool:
         """Return whether an event of a process is a timer that waits for messages."""
         return self.is_synchronous and is_timeout(kind, timer)
+
+    def may_never_come(self, kind: type[Process], timer: str) -> bool:
+        """Return whether a timer of a process is a request that a fair run can do without."""
+        return is_optional(kind, timer) if self.assumes_requests else not is_timeout(kind, timer)
 
     def awaited(self, transit: Transit, crashed: Collection[int]) -> Transit:
         """Return the messages for which timers wait; none from or to ``crashed`` is among them."""

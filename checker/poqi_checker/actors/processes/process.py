@@ -177,26 +177,37 @@ class Process:
         return options[option]
 
 
-def timer(method: Method | None = None, *, request: bool = False, **times: object) -> Method:
+def timer(
+    method: Method | None = None, *, request: bool = False, optional: bool = False, **times: object
+) -> Method:
     """Mark a method as a timer, which can run at any time; use as the decorator ``@timer``.
 
     A timer models a timeout, or with ``@timer(request=True)`` something that comes from outside,
     such as a user's request.  The two differ only in a ``synchronous`` protocol: there a timeout
     waits for the messages on their way, and a request does not.
 
+    Liveness assumes that each timer runs again and again (weak fairness).  A request that may never
+    come is written ``@timer(request=True, optional=True)``.
+
     Raises:
-        ModelError: the decorator was given a duration, which timers do not have.
+        ModelError: the decorator was given a duration, which timers do not have, or a timeout is
+            declared optional.
     """
-    if not isinstance(request, bool):
-        raise ModelError(f"request must be True or False, not {request!r}")
+    for name, value in ("request", request), ("optional", optional):
+        if not isinstance(value, bool):
+            raise ModelError(f"{name} must be True or False, not {value!r}")
+    if optional and not request:
+        raise ModelError(
+            "only a request can be optional; write @timer(request=True, optional=True)"
+        )
     if method is None and not times:
-        return cast("Method", partial(timer, request=request))
+        return cast("Method", partial(timer, request=request, optional=optional))
     if not callable(method):
         raise ModelError(
             "@timer takes no duration, as a timer can expire at any moment; write it without "
             "arguments, or with request=True"
         )
-    method.__dict__.update(is_timer=True, is_request=request)
+    method.__dict__.update(is_timer=True, is_request=request, is_optional=optional)
     return method
 
 
@@ -211,6 +222,11 @@ def is_timeout(kind: type[Process], name: str) -> bool:
     """Return whether ``name`` is a timer but not a request, and so can wait for messages."""
     method = getattr(kind, name, None)
     return getattr(method, "is_timer", False) and not getattr(method, "is_request", False)
+
+
+def is_optional(kind: type[Process], name: str) -> bool:
+    """Return whether the timer ``name`` is declared as a request that may never come."""
+    return getattr(getattr(kind, name, None), "is_optional", False)
 
 
 def initial_attributes(one: Process) -> dict[str, object]:

@@ -43,6 +43,7 @@ class ProcessEvent(NamedTuple):
         branch: which of the handler's possible results occurs, as an index.  A handler has several
             results if it calls :meth:`.Process.choose`, and each result is a separate event.
         cut: whether the process crashes in the middle of the step (:mod:`.interruption`).
+        optional: whether the timer is a request that may never come.
     """
 
     timer: str = ""
@@ -51,6 +52,7 @@ class ProcessEvent(NamedTuple):
     lie: bool = False
     lost: bool = False
     cut: bool = False
+    optional: bool = False
 
     @property
     def happens_finitely(self) -> bool:
@@ -58,12 +60,17 @@ class ProcessEvent(NamedTuple):
         return self.lost or self.cut or self.timer in (RESTART, CRASH)
 
     @property
+    def is_fault(self) -> bool:
+        """True for a lie, a crash, or the loss of a message."""
+        return self.lie or self.happens_finitely
+
+    @property
     def must_happen(self) -> bool:
         """True if the event must eventually happen if it stays enabled (weak fairness).
 
-        Lies, crashes and message losses need not happen.
+        Lies, crashes, message losses and optional requests need not happen.
         """
-        return not self.lie and not self.happens_finitely
+        return not (self.is_fault or self.optional)
 
     def follows(self, other: "ProcessEvent") -> bool:
         """Return whether this event equals ``other``, except for a higher :attr:`branch`."""

@@ -3,12 +3,14 @@
 In a fair run each timer expires again and again, and so does each message that was sent arrive,
 unless it would have no effect.  So a process *rests* in a state only if each of these calls can
 leave it there.  By then its logs (:mod:`.logs`) have every entry that these calls are sure to add.
+A request that may never come is not among them.
 """
 
 from collections import defaultdict
 from collections.abc import Callable, Collection
 from typing import NamedTuple
 
+from poqi_checker.actors.network.channels import NetworkKind
 from poqi_checker.actors.proof.automata import ENTRY, Automata, Fact, LoneProcess
 from poqi_checker.actors.proof.effects import Call
 from poqi_checker.actors.proof.logs import Asked, Slot
@@ -30,13 +32,14 @@ class _Stay(NamedTuple):
 class Rest:
     """The states in which one process can rest."""
 
-    def __init__(self, automata: Automata, automaton: LoneProcess) -> None:
+    def __init__(self, automata: Automata, automaton: LoneProcess, network: NetworkKind) -> None:
         self._automata, self._automaton = automata, automaton
         self._calls = defaultdict[int, dict[object, list[Call]]](dict)
         """A fact -> each event that it enables -> its calls, one for each variant of a message."""
         for call in automaton.calls:
             if isinstance(call[0], str):
-                self._calls[_ALWAYS][call] = [call]
+                if not network.may_never_come(automaton.kind, call[0]):
+                    self._calls[_ALWAYS][call] = [call]
             elif call[0] not in automata.lying:
                 (fact,) = automata.needs(automaton.process, call)
                 self._calls[fact].setdefault(None, []).append(call)

@@ -120,7 +120,8 @@ class Looks(Generic[Kind]):
             causes = yield from self._where(cause)
             ends = yield from self._after([it for it in causes if it in ends], ends, graph)
         may_cycle = graph.may_cycle()
-        rests = [Rest(self._automata, automaton) for automaton in self._automata.automata]
+        network = self._runs.network
+        rests = [Rest(self._automata, automaton, network) for automaton in self._automata.automata]
 
         def rest(
             state: int, required: Collection[int], is_possible: Callable[[int], bool]

@@ -304,13 +304,15 @@ class SingleRun(
                 self._sent_in.pop(number, None)
             is_new = self._sent_in.setdefault(number, count) == count
             (new if is_new else again).extend(filter(None, [system.tell_message(message)]))
-        progress = system.is_progress(event)
+        is_fault = (
+            event.is_fault if isinstance(event, ProcessEvent) else not system.is_progress(event)
+        )
         told = ToldStep(
             system.name(process),
             system.tell(process, before, event),
             tuple(new),
             shows,
-            not progress,
+            is_fault,
             (*records, *system.tell_changes(process, before, outcome.state)),
             upon,
             tuple(system.liars_in(event)),
@@ -378,7 +380,7 @@ class SingleRun(
         return self._system.is_progress(delivery.event)
 
     def is_resting(self) -> bool:
-        """Return whether a fair run can end here, as only a fault could change anything."""
+        """Return whether a fair run can end here, as nothing that must happen has an effect."""
         return not any(map(self._is_progress, self.next_steps())) and self.is_in_scope()
 
     @property

@@ -80,7 +80,7 @@ def calls_of(
 
     for process, state in states.items():
         add(MethodCall(process, START), (), None, Outcome(state, state.unsent, None))
-    for process, (timer, packet, _, lie, lost, cut), outcome in steps:
+    for process, (timer, packet, _, lie, lost, cut, _), outcome in steps:
         before, states[process] = states[process], outcome.state
         if lost or before.crashed or (timer == START and not cut):
             continue

@@ -59,9 +59,10 @@ class Digests:
                 )
             case frozenset() | Unordered():
                 parts = sorted(map(self._text, value))
-            case ProcessEvent(cut=False):
-                # Checkpoints from before the last field existed have this digest.
-                parts = list(map(self._text, value[:-1]))
+            case ProcessEvent():
+                # Older checkpoints have ``cut`` only if it is set.  ``optional`` follows from the
+                # timer and its process.
+                parts = list(map(self._text, value[: -1 if value.cut else -2]))
             case tuple():
                 parts = list(map(self._text, value))
             case _ if is_dataclass(value):

@@ -179,6 +179,11 @@ class ProtocolRuns(Generic[Kind]):
         return [*self._conditions.never, *self._settings.history_properties, *self.liveness_names]
 
     @property
+    def network(self) -> NetworkKind:
+        """How messages arrive, and when timers run."""
+        return self._settings.network
+
+    @property
     def liveness_names(self) -> Sequence[str]:
         """The names of the properties about what must happen."""
         _, *liveness = self._conditions

@@ -171,7 +171,13 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         """
         self.prototypes = prototypes
         self._kinds = [type(one) for one in prototypes]
-        self._timers = {kind: timer_methods(kind) for kind in set(self._kinds)}
+        self._timers = {
+            kind: [
+                ProcessEvent(name, optional=network.kind.may_never_come(kind, name))
+                for name in timer_methods(kind)
+            ]
+            for kind in set(self._kinds)
+        }
         self._tracker, self.facts = tracker, method_facts
         self._processes, self.network = processes, network
         self._crashing, self._restarts, self._within = crashing, restarts, within
@@ -246,7 +252,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
 
     def events(self, process: int, sent: Collection[Packet]) -> Iterable[ProcessEvent]:
         """Yield the events at a process: its start, timers, crash, and messages from ``sent``."""
-        found = [ProcessEvent(name) for name in (START, *self._timers[self._kinds[process]])]
+        found = [ProcessEvent(START), *self._timers[self._kinds[process]]]
         if process in self._crashing:
             found.append(ProcessEvent(RESTART if self._restarts else CRASH))
         found += self.network.arrivals(process, sent)
@@ -622,7 +628,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         """
         for process in self._processes:
             for timer in self._timers[self._kinds[process]]:
-                yield self.handler(process, ProcessEvent(timer))
+                yield self.handler(process, timer)
         for packet in sent:
             for process in set(packet.to).intersection(self._processes):
                 if hasattr(self._kinds[process], "receive"):
