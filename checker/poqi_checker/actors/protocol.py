@@ -49,7 +49,14 @@ from poqi_checker.actors.processes.variables import Reachable, add_constants
 from poqi_checker.actors.properties.history import Histories, history_rule
 from poqi_checker.actors.properties.refinement import Abstraction, abstraction_of
 from poqi_checker.actors.properties.safety import Condition, Conditions, Kind
-from poqi_checker.actors.regression import Fate, Follower, with_fields_swapped
+from poqi_checker.actors.regression import (
+    Fate,
+    Follower,
+    misfit,
+    require_fixed,
+    still_violates,
+    with_fields_swapped,
+)
 from poqi_checker.actors.runs.calls import RepeatableRun
 from poqi_checker.actors.runs.coverage import Coverage
 from poqi_checker.actors.runs.reachability import reversed_result
@@ -69,6 +76,7 @@ from poqi_checker.actors.runs.runnable import Answering, Runnable, first_of
 from poqi_checker.actors.search.explore import ProcessRunSetup, ProtocolRuns, ProtocolSettings
 from poqi_checker.budget import Budget
 from poqi_checker.random_runs import RunSource
+from poqi_checker.shares import Shares
 from poqi_checker.system import ModelError, require_known
 from poqi_checker.verdict import Verdict
 from poqi_common.words import joined
@@ -685,10 +693,13 @@ class Protocol(Runnable, Generic[Kind]):
     def assert_fixed(self, path: str | Path) -> None:
         """Assert that the run in a trace file no longer violates its property (a regression test).
 
-        The same events are replayed, but the protocol may now react to them differently.
+        The same events are replayed, but the protocol may now react to them differently.  A run
+        that ended in a deadlock or a loop is played on in every fair way, until it rests or
+        repeats.
 
         Raises:
-            AssertionError: the run still violates the property, or now ends in an error.
+            AssertionError: the run still violates the property, now ends in an error, or cannot
+                be played on to its end.
             ValueError: the file contains no violation, or its processes, timers or lies do not
                 match the protocol.
             OSError: the file cannot be read.
@@ -697,16 +708,15 @@ class Protocol(Runnable, Generic[Kind]):
         if trace is None or trace.violated is None:
             raise ValueError(f"{path} is not a counterexample for a custom protocol")
         run, name = trace.run, trace.violated
-        still_violates = AssertionError(f"the run in {path} still violates {name!r}\n{run}")
         # The matching below is lenient, so a run that replays as it is must not depend on that.
         with suppress(DepartureError):
             self.replay(run, name)
-            raise still_violates
+            raise still_violates(path, name, run)
         alone = self.only([name])
-        fates, departures = list[Fate](), list[DepartureError]()
+        fates, departures, budget = list[Fate](), list[DepartureError](), Budget()
 
         def fate_in(make_setup: Callable[[], ProcessRunSetup]) -> Fate:
-            return Follower(make_setup(), run, name, self._lies.messages).fate()
+            return Follower(make_setup(), run, name, self._lies.messages).fate(budget)
 
         self._runs()  # Learns which messages honest processes send.
         for make_setup in self._setups_to_replay(alone._with_lies_of(run, swaps=True)):
@@ -716,21 +726,23 @@ class Protocol(Runnable, Generic[Kind]):
                 departures.append(error)
                 continue
             if fates[-1].violated == name:
-                raise still_violates
-        if any(fate.violated for fate in fates):
-            raise AssertionError(f"the run in {path} now ends in an error of a method\n{run}")
+                break
         if not fates:
-            reason = max(departures, key=lambda error: error.step).reason
-        elif all(fate.doubt for fate in fates) and not alone._holds_in_short_check():
-            reason = fates[0].doubt
-        else:
-            return
-        raise ValueError(f"{path} does not fit the protocol: {reason}; record it again")
+            raise misfit(path, max(departures, key=lambda error: error.step).reason)
+        holds = alone._holds_in_short_check if fates[0].doubt else alone._holds_in_short_search
+        require_fixed(path, run, name, fates, holds)
 
     def _holds_in_short_check(self) -> bool:
         """Check the protocol with a limited amount of work; its liars learn from that."""
-        budget = Budget()
-        budget.is_turn_over = lambda: budget.work.done > _WORK_TO_LEARN_LIES
+        return self._holds_within(Budget(), _WORK_TO_LEARN_LIES)
+
+    def _holds_in_short_search(self) -> bool:
+        """Search all runs, in compiled code if they are many; a proof is slow if they never end."""
+        budget = Budget(shares=Shares().only("searches"))
+        return self._holds_within(budget, budget.shares.short_search)
+
+    def _holds_within(self, budget: Budget, work: int) -> bool:
+        budget.is_turn_over = lambda: budget.work.done > work
         found = self.check(budget=budget)
         return found.complete and found.verdict is Verdict.HOLDS and not found.has_whole_lies
 

@@ -5,13 +5,19 @@ has no effect any more is skipped.  If a process now sends another message than 
 followed both without that message and with it.  A lie has no such successor: if it is not a
 message of this protocol, the run is not *recognised*, and nothing is known.  Fields of one type may
 have been exchanged, which no type shows, so messages are also tried with such fields swapped.
+
+For liveness, the run is then played on in every fair way (:mod:`.continuations`), since an edit can
+make it longer.  Such an edit can also put off a step, and so change the order of two.  So the run
+is played on from the first step that does less than it did, too.
 """
 
 from collections import defaultdict
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from enum import Enum, auto
+from functools import cache, partial
 from itertools import combinations, islice, permutations, product
+from pathlib import Path
 from typing import NamedTuple, TypeAlias, cast
 
 from poqi_checker.actors.network.constructors import UnmakeableError
@@ -31,6 +37,7 @@ from poqi_checker.actors.runs.replay import beginnings_of, require_processes
 from poqi_checker.actors.runs.run import SingleRun
 from poqi_checker.actors.search.explore import ProcessRunSetup
 from poqi_checker.actors.steps.step import HandlerSystem
+from poqi_checker.budget import Budget
 from poqi_checker.system import ProcessDelivery
 from poqi_core.runs.possible_events import DepartureError
 from poqi_traces.custom.trace import ToldRun, ToldStep
@@ -46,6 +53,8 @@ _MOST_RUNS = 500
 """The most ways to follow a run that are tried side by side."""
 _MOST_AWAITED = 100
 """The most messages that are delivered before a timer of a synchronous protocol."""
+_WORK_TO_PLAY_ON, _WORK_FROM_DEPARTURE = 3_000_000, 500_000
+"""The work for the ways on from the end of a run, in all choices, and from an earlier step."""
 _FEW_FIELDS = 4
 """The number of fields of one type up to which all their orders are tried."""
 
@@ -56,10 +65,52 @@ class Fate(NamedTuple):
     Attributes:
         violated: the property that it violates now, which can be ``no error``; empty for none.
         doubt: why it may violate one all the same; empty if every step was recognised.
+        longer_run: the run that violates it, if the stored one had to be played on.
+        open_end: why that has not shown how the run ends; empty if it has.
     """
 
     violated: str = ""
     doubt: str = ""
+    longer_run: ToldRun | None = None
+    open_end: str = ""
+
+
+def still_violates(path: str | Path, name: str, run: ToldRun) -> AssertionError:
+    """Return the error for a stored run that is not fixed; ``run`` is how it goes now."""
+    return AssertionError(f"the run in {path} still violates {name!r}\n{run}")
+
+
+def misfit(path: str | Path, reason: str) -> ValueError:
+    """Return the error for a stored run that cannot be followed."""
+    return ValueError(f"{path} does not fit the protocol: {reason}; record it again")
+
+
+def require_fixed(
+    path: str | Path, stored: ToldRun, name: str, fates: Sequence[Fate], holds: Callable[[], bool]
+) -> None:
+    """Check that a stored run no longer violates ``name``, given its fate in each setup.
+
+    If no fate is certain, ``holds`` is asked whether the property holds in all runs.
+
+    Raises:
+        AssertionError: the run violates a property, or its end is unknown.
+        ValueError: its steps were not recognised.
+    """
+    for fate in fates:
+        if fate.violated == name:
+            raise still_violates(path, name, fate.longer_run or stored)
+    for fate in fates:
+        if fate.violated:
+            run = fate.longer_run or stored
+            raise AssertionError(f"the run in {path} now ends in an error of a method\n{run}")
+    if not all(fate.doubt or fate.open_end for fate in fates) or holds():
+        return
+    if fates[0].doubt:
+        raise misfit(path, fates[0].doubt)
+    raise AssertionError(
+        f"cannot tell whether the run in {path} still violates {name!r}: when it is played on, "
+        f"{fates[0].open_end}; let the processes stop by themselves, or widen the bounds"
+    )
 
 
 class _Matching(Enum):
@@ -83,11 +134,13 @@ class _Way(NamedTuple):
     """One way to follow the stored run.
 
     Attributes:
+        first: the initial state of each process.
         origins: for each step of ``run``, the number of the stored step that it stands for.
         deliveries: the steps of ``run``.
     """
 
     run: _Run
+    first: tuple[ProcessState, ...]
     origins: tuple[int, ...] = ()
     deliveries: tuple[ProcessDelivery[ProcessEvent], ...] = ()
 
@@ -186,26 +239,82 @@ class Follower:
         elif step.event.startswith(_LOST) and not self._system.network.kind.loses:
             raise DepartureError(number, "no message can be lost any more")
 
-    def fate(self) -> Fate:
-        """Follow the run in every way that fits it."""
+    def fate(self, budget: Budget) -> Fate:
+        """Follow the run in every way that fits it; ``budget`` has the work of playing it on."""
         system, begins = self._system, dict(self._stored.begins)
         states = [
             beginnings_of(system, it, begins) or system.initial(it) for it in system.processes
         ]
+        ways = list[_Way]()
         for first, matching in product(product(*states), _Matching):
-            self._follow(SingleRun(self._setup, first), matching)
+            ways += self._follow(_Way(SingleRun(self._setup, first), first), matching)
             if self._violated == self._name:
                 break
-        return Fate(self._violated, self._doubt)
+        if self._violated or self._name not in self._setup.liveness:
+            return Fate(self._violated, self._doubt)
+        return self._played_on(ways, budget)
 
-    def _follow(self, run: _Run, matching: _Matching) -> None:
+    def _played_on(self, ways: Sequence[_Way], budget: Budget) -> Fate:
+        """Return the fate of the ways through the stored steps, which are not at their end yet."""
+        # Lazy import: NumPy is slow to load, and only a violation of liveness needs it.
+        from poqi_checker.actors.search.continuations import Continuations, RunSoFar
+
+        steps, cycle = self._stored.steps, self._stored.for_ever
+        most = max(len(set(way.origins) - {0}) for way in ways)
+        closest = [way for way in ways if len(set(way.origins) - {0}) == most]
+        # A skipped lie is no message of the protocol, which is a doubt already, or has no effect.
+        skipped = [
+            step
+            for number, step in enumerate(steps, 1)
+            if not step.liars and any(number not in way.origins for way in closest)
+        ]
+        continuations = Continuations(self._setup, self._name, budget)
+        sequel = continuations.sequel(
+            (RunSoFar(way.first, way.deliveries) for way in closest),
+            cache(partial(self._is_among, (*skipped, *cycle))),
+            _WORK_TO_PLAY_ON - budget.work.done,
+        )
+        departures = [(way, self._departure(way)) for way in ways]
+        departures = [(way, number) for way, number in departures if number <= len(steps)]
+        if departures and not sequel.violated:
+            later = steps[min(number for _, number in departures) - 1 :]
+            earlier = continuations.sequel(
+                (RunSoFar(way.first, _steps_up_to(way, number)) for way, number in departures),
+                cache(partial(self._is_among, (*later, *cycle))),
+                _WORK_FROM_DEPARTURE,
+            )
+            sequel = earlier if earlier.violated else sequel
+        return Fate(sequel.violated, self._doubt, sequel.run, sequel.doubt)
+
+    def _departure(self, way: _Way) -> int:
+        """Return the number of the first stored step that a way skips, or that does less in it.
+
+        If there is none, that is the number after the last one.
+        """
+        taken = dict(zip(way.origins, way.run.told_steps, strict=True))
+        for number, step in enumerate(self._stored.steps, 1):
+            if number not in taken or not _effects(step) <= _effects(taken[number]):
+                return number
+        return len(self._stored.steps) + 1
+
+    def _is_among(
+        self, steps: Collection[ToldStep], delivery: ProcessDelivery[ProcessEvent]
+    ) -> bool:
+        """Return whether a step is one of the stored ``steps``, apart from its message."""
+        process = self._system.name(delivery.process)
+        own = (step for step in steps if step.process == process)
+        return any(self._fits(delivery.event, step) for step in own)
+
+    def _follow(self, start: _Way, matching: _Matching) -> list[_Way]:
+        """Note what the stored run violates, and return the ways up to its cycle or its end."""
         steps, name = self._stored.steps, self._name
-        ways = self._after(_Way(run), steps, 1, matching)
+        ways = self._after(start, steps, 1, matching)
         for way in ways:
             cycles = self._after(way, self._stored.for_ever, len(steps) + 1, matching)
             for cycle in {(), *(it.deliveries[len(way.deliveries) :] for it in cycles)}:
                 if way.run.violates_in_the_end(name, cycle):
                     self._violated = name
+        return ways
 
     def _after(
         self, way: _Way, steps: Sequence[ToldStep], first: int, matching: _Matching
@@ -286,7 +395,7 @@ class Follower:
         for event in events:
             run, delivery = way.run.fork(), ProcessDelivery(process, event)
             if run.take(delivery):
-                yield _Way(run, (*way.origins, number), (*way.deliveries, delivery))
+                yield _Way(run, way.first, (*way.origins, number), (*way.deliveries, delivery))
 
     @staticmethod
     def _senders(way: _Way) -> tuple[int, ...]:
@@ -325,6 +434,17 @@ class Follower:
         lie = self._terms.of(cast("Packet", event.packet).message)
         sent = (_outline(self._terms.of(packet.message)) for packet in run.sent)
         return _outline(lie) <= self._outline.union(*sent)
+
+
+def _effects(step: ToldStep) -> set[str]:
+    """Return a key for each message that a step sends, and for each change that it makes."""
+    return {"".join(_letters(text)) for text in (*step.sends, *step.again, *step.changes)}
+
+
+def _steps_up_to(way: _Way, number: int) -> Sequence[ProcessDelivery[ProcessEvent]]:
+    """Return the steps of a way up to the stored step with this number."""
+    lengths = (length for length, origin in enumerate(way.origins, 1) if 0 < origin <= number)
+    return way.deliveries[: max(lengths, default=0)]
 
 
 def _is_swapped(event: ProcessEvent, step: ToldStep) -> bool:

@@ -10,7 +10,7 @@ The graph is held in arrays (:mod:`.graph_functions`), which the plain and the c
 
 from abc import ABC, abstractmethod
 from array import array
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import cache, partial
 from typing import Generic, NamedTuple, TypeAlias
 
@@ -26,7 +26,7 @@ from poqi_checker.engine.graph_functions import (
     REPEATABLE,
     UNREACHED,
 )
-from poqi_checker.engine.transition_table import Processes, Vector
+from poqi_checker.engine.transition_table import Move, Processes, Vector
 from poqi_checker.system import Event, Message, Seen, Shown, State
 
 _SORTED_AT_ONCE = 1 << 18
@@ -258,10 +258,14 @@ class PlainStateGraph(StateGraph[State, Event, Message, Shown, Seen]):
         processes: Processes[State, Event, Message, Shown, Seen],
         occurs_finitely: Callable[[Event], bool],
         is_last: Condition = lambda vector: False,
+        *,
+        moves: Callable[[Vector], Iterable[Move]] | None = None,
+        in_scope: Condition | None = None,
     ) -> None:
         """Build the graph; ``levels`` has the states at each distance from the initial states.
 
-        ``is_last`` tells whether the search has left out the steps from a state.
+        ``is_last`` tells whether the search has left out the steps from a state.  A search of only
+        some runs gives its own ``moves`` and ``in_scope``, in place of those of ``processes``.
 
         Raises:
             ExhaustedError: the budget is exhausted.
@@ -273,7 +277,7 @@ class PlainStateGraph(StateGraph[State, Event, Message, Shown, Seen]):
             cache(self._label),
         )
         first, targets, labels = array("q", [0]), array("i"), array("i")
-        moves = processes.moves
+        moves = moves or processes.moves
         for vector in states:
             check_budget()
             for index, event, _, progress, target in () if is_last(vector) else moves(vector):
@@ -282,7 +286,7 @@ class PlainStateGraph(StateGraph[State, Event, Message, Shown, Seen]):
                     labels.append(label(index, event, progress))
             first.append(len(targets))
         self._first, self._targets, self._labels = map(np.asarray, (first, targets, labels))
-        self._in_scope = np.fromiter(map(processes.in_scope, states), np.uint8)
+        self._in_scope = np.fromiter(map(in_scope or processes.in_scope, states), np.uint8)
         self._classes = np.arange(len(states), dtype=np.int32)
 
     def _vectors(self, states: Sequence[int]) -> list[Vector]:

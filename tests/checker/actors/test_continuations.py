@@ -1,0 +1,270 @@
+"""``assert_fixed`` plays a stored deadlock or loop on, and passes only if that ends well."""
+
+from functools import partial
+from pathlib import Path
+
+import pytest
+from drawn_protocols import DrawnProtocol
+from soaking import seed_range
+
+from poqi import Process, Protocol, timer
+from poqi_checker.actors import protocol as protocol_module
+from poqi_checker.actors import regression
+from poqi_checker.shares import Shares
+from poqi_traces import OwnTrace, write_own
+
+slow = pytest.mark.slow
+
+
+def is_done(all):
+    return all[0].is_done
+
+
+DONE = {"done": is_done}
+LIVENESS = {
+    "in_the_end": DONE,
+    "settles": DONE,
+    "leads_to": {"done": (lambda all: all[-1].is_asked, is_done)},
+}
+
+
+@pytest.fixture
+def trace(tmp_path: Path) -> Path:
+    return tmp_path / "run.itf.json"
+
+
+def store(protocol: Protocol, trace: Path) -> None:
+    (result,) = protocol.check("full").results
+    trace.write_text(write_own(OwnTrace(result.run, result.name, "", "")), encoding="utf-8")
+
+
+def service(answer: str, *, hops: int = 0, early_hops: int = 0, **settings: object) -> Protocol:
+    """Return a client, and a server that first sends itself some messages."""
+
+    class Client(Process):
+        def start(self):
+            self.is_done = False
+            self.send(1, -early_hops)
+
+        def receive(self, server, message):
+            assert message != "nonsense"
+            self.is_done |= message == "answer"
+
+    class Server(Process):
+        def start(self):
+            self.is_asked = False
+
+        def receive(self, sender, hop):
+            self.is_asked |= hop == 0
+            if hop < hops:
+                self.send(1, hop + 1)
+            else:
+                self.send(0, answer)
+
+    return Protocol([Client, Server], **settings)
+
+
+@pytest.mark.parametrize("network", ["repeats", "fifo"])
+@pytest.mark.parametrize("kind", LIVENESS)
+@pytest.mark.parametrize("longer", [{"hops": 3}, {"early_hops": 3}])
+def test_a_longer_run_to_the_same_deadlock_is_no_fix(longer, kind, network, trace: Path) -> None:
+    settings = {kind: LIVENESS[kind], "network": network}
+    store(service("anser", **settings), trace)
+    with pytest.raises(AssertionError, match=r"(?s)still violates 'done'.* -?3 from"):
+        service("anser", **longer, **settings).assert_fixed(trace)
+    service("answer", **longer, **settings).assert_fixed(trace)
+
+
+def test_an_error_after_the_stored_steps_is_no_fix(trace: Path) -> None:
+    store(service("anser", in_the_end=DONE), trace)
+    with pytest.raises(AssertionError, match=r"(?s)now ends in an error.*receives \"nonsense"):
+        service("nonsense", hops=3, in_the_end=DONE).assert_fixed(trace)
+
+
+def test_a_loss_that_the_longer_run_has_skipped_can_still_happen(trace: Path) -> None:
+    class Client(Process):
+        def start(self):
+            self.is_done = False
+
+        def receive(self, server, answer):
+            self.is_done = True
+
+    def lossy(*, waits: int, repeats: bool = False) -> Protocol:
+        class Server(Process):
+            def start(self):
+                self.waited = 0
+
+            @timer
+            def answers(self):
+                if self.waited == waits or (repeats and self.waited > waits):
+                    self.send(0, "answer")
+                self.waited = min(self.waited + 1, waits + 1)
+
+        return Protocol([Client, Server], in_the_end=DONE, loses=True)
+
+    store(lossy(waits=0), trace)
+    with pytest.raises(AssertionError, match="still violates"):
+        lossy(waits=2).assert_fixed(trace)
+    lossy(waits=2, repeats=True).assert_fixed(trace)
+
+
+def retrying(most: float, *, finishes: bool = False, **settings: object) -> Protocol:
+    class Client(Process):
+        def start(self):
+            self.is_done, self.server, self.backoff = False, 0, 0
+
+        @timer
+        def retries(self):
+            self.server = 1 - self.server
+            self.backoff = min(self.backoff + 1, most)
+            self.is_done = finishes and self.backoff == most
+
+    return Protocol([Client], in_the_end=DONE, **settings)
+
+
+@pytest.mark.parametrize("synchronous", [False, True])
+def test_a_later_loop_is_no_fix(synchronous: bool, trace: Path) -> None:
+    store(retrying(0, synchronous=synchronous), trace)
+    with pytest.raises(AssertionError, match=r"(?s)still violates.*backoff = 9.*again and again"):
+        retrying(9, synchronous=synchronous).assert_fixed(trace)
+    retrying(9, finishes=True, synchronous=synchronous).assert_fixed(trace)
+
+
+def test_a_run_whose_end_is_not_seen_does_not_pass(trace: Path, monkeypatch) -> None:
+    monkeypatch.setattr(regression, "_WORK_TO_PLAY_ON", 20_000)
+    monkeypatch.setattr(protocol_module, "Shares", partial(Shares, short_search=20_000))
+    store(retrying(0), trace)
+    with pytest.raises(AssertionError, match=r"cannot tell .* neither rests nor repeats"):
+        retrying(float("inf")).assert_fixed(trace)
+    with pytest.raises(AssertionError, match=r"cannot tell .* leaves the bounds"):
+        retrying(9, within=lambda client: client.backoff < 9).assert_fixed(trace)
+    # A whole check can answer where the run alone is too long.
+    monkeypatch.setattr(regression, "_WORK_TO_PLAY_ON", 0)
+    retrying(3, finishes=True).assert_fixed(trace)
+
+
+def test_a_run_in_which_time_stands_still_does_not_pass(trace: Path) -> None:
+    def sleeping(*, echoes: bool) -> Protocol:
+        class Sleeper(Process):
+            def start(self):
+                self.is_done = self.is_awake = False
+                self.send(0, "echo")
+
+            @timer
+            def wakes(self):
+                self.is_awake = echoes
+
+            def receive(self, sender, message):
+                if echoes:
+                    self.send(0, message)
+
+        return Protocol([Sleeper], in_the_end=DONE, network="fifo", synchronous=True)
+
+    store(sleeping(echoes=False), trace)
+    with pytest.raises(AssertionError, match=r"cannot tell .* never cease"):
+        sleeping(echoes=True).assert_fixed(trace)
+
+
+def test_a_step_that_is_put_off_can_still_win_its_race(trace: Path) -> None:
+    def racing(*, puts_off: bool) -> Protocol:
+        class Door(Process):
+            def start(self):
+                self.is_done = self.is_locked = self.has_heard = False
+
+            def receive(self, sender, message):
+                if message == "open":
+                    self.is_done, self.has_heard = not self.is_locked, True
+                elif puts_off and sender:
+                    self.send(0, message)
+                else:
+                    self.is_locked = True
+
+        class Guest(Process):
+            def start(self):
+                self.send(0, ("lock", "open")[self.me - 1])
+
+        return Protocol([Door, Guest, Guest], in_the_end=DONE, network="once")
+
+    store(racing(puts_off=False), trace)
+    with pytest.raises(AssertionError, match="still violates"):
+        racing(puts_off=True).assert_fixed(trace)
+
+
+def test_a_fix_passes_although_another_run_has_another_flaw(trace: Path) -> None:
+    def choosing(known: str) -> Protocol:
+        class Node(Process):
+            def start(self):
+                self.is_done, self.wish = False, None
+
+            @timer
+            def asks(self):
+                if self.wish is None:
+                    self.wish = self.choose("read", "write")
+                    self.send(0, self.wish)
+
+            def receive(self, sender, wish):
+                self.is_done = wish == known
+
+        return Protocol([Node], in_the_end=DONE, network="once")
+
+    store(choosing("write"), trace)
+    assert choosing("read").check().verdict.value == "violated"
+    choosing("read").assert_fixed(trace)
+
+
+def with_counter(source: str) -> str:
+    """Let the timer count to two."""
+    counting = "self.count = min(getattr(self, 'count', 0) + 1, 2)"
+    return source.replace("def expires(self):", f"def expires(self):\n        {counting}")
+
+
+def with_ignored_message(source: str) -> str:
+    """Let each process send a message without an effect at its start."""
+    return source.replace("def start(self):", "def start(self):\n        self.send(0, 'hello')")
+
+
+def with_warm_up(source: str) -> str:
+    """Let the timer do nothing the first time."""
+    waiting = (
+        "if not hasattr(self, 'is_warm'):\n            self.is_warm = True\n            return"
+    )
+    return source.replace("def expires(self):", f"def expires(self):\n        {waiting}")
+
+
+HARMLESS_EDITS = with_counter, with_ignored_message, with_warm_up
+
+
+def outcome(protocol: Protocol, trace: Path) -> str:
+    """Return the verdict that ``assert_fixed`` stands for."""
+    try:
+        protocol.assert_fixed(trace)
+    except (AssertionError, ValueError) as error:
+        return "violated" if str(error).startswith("the run in") else "undetermined"
+    return "holds"
+
+
+@pytest.mark.parametrize(
+    "seed", [0, 1, *(pytest.param(it, marks=slow) for it in seed_range(4, 150, first=2))]
+)
+def test_it_agrees_with_a_check_of_drawn_protocols_and_edits(seed: int, trace: Path) -> None:
+    drawn, other = (DrawnProtocol(it, trace.parent) for it in (seed, seed + 15))
+    goal = drawn.properties["in_the_end"]["goal"]
+    kind, wanted = [
+        ("in_the_end", goal),
+        ("settles", goal),
+        ("leads_to", (lambda all: not goal(all), goal)),
+    ][seed // 2 % 3]
+    drawn.properties = other.properties = {kind: {"goal": wanted}}
+    drawn.settings["synchronous"] = other.settings["synchronous"] = seed % 4 == 3
+    (result,) = drawn.protocol().check("full").results
+    if result.run is None:
+        return
+    trace.write_text(write_own(OwnTrace(result.run, "goal", "", "")), encoding="utf-8")
+    for edit in HARMLESS_EDITS:
+        edited = drawn.protocol(edit=edit)
+        verdict = edited.check("full").verdict.value
+        assert (outcome(edited, trace) == "holds") == (verdict == "holds"), edit
+    # Another protocol may violate the property in other runs alone.
+    verdict, found = other.protocol().check("full").verdict.value, outcome(other.protocol(), trace)
+    assert found != "violated" or verdict == "violated"
+    assert found == "holds" or verdict != "holds"
