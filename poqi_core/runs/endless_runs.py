@@ -293,4 +293,5 @@ def violation_in_the_end(execution: Execution, entry: Property) -> Violation | N
     )
     later = f", each time with ballots higher by {shift.ballots}," if shift.ballots else ","
     waiting = violation.conjunct.removeprefix("no honest step is left and ")
-    return Violation(f"{loop} forever{later} and {waiting}", violation.nodes)
+    tested = ONLY_TESTED if shift.ballots else ""
+    return Violation(f"{loop} forever{later} and {waiting}{tested}", violation.nodes)

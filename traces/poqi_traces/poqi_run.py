@@ -6,7 +6,7 @@ from typing import NamedTuple, Self
 
 from poqi_core.history import Record
 from poqi_core.properties import Property, Violation
-from poqi_core.runs.endless_runs import violation_in_the_end
+from poqi_core.runs.endless_runs import ONLY_TESTED, violation_in_the_end
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep, Execution
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.ongoing import OngoingRun, StepText
@@ -84,7 +84,9 @@ class PoqiRun(Execution, OngoingRun[Delivery, RecordedStep]):
         if difference is not None:
             raise DepartureError(self.length, difference)
         for name, violation in self.violations().items():
-            if Breach(name, *violation) != breach:
+            # Traces of 0.10.0 do not say that their loop was tested.
+            as_stored = violation.conjunct.removesuffix(ONLY_TESTED)
+            if breach not in (Breach(name, *violation), Breach(name, as_stored, violation.nodes)):
                 reason = f"in the replay {name} is violated: {violation.conjunct}"
                 raise DepartureError(self.length, reason)
 

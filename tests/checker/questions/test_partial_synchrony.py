@@ -22,7 +22,13 @@ from poqi_core.messages.events import BallotTimeOut, Received, Sample
 from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.protocols import hardened
 from poqi_core.readings import HARDENED, PAPER
-from poqi_core.runs.endless_runs import TESTED_REPETITIONS, confirmed_shift, repeats, steps_of_loop
+from poqi_core.runs.endless_runs import (
+    ONLY_TESTED,
+    TESTED_REPETITIONS,
+    confirmed_shift,
+    repeats,
+    steps_of_loop,
+)
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS, SILENCE
 from poqi_core.runs.partial_synchrony import DELAY
 from poqi_core.runs.possible_events import DepartureError, Execution
@@ -194,10 +200,14 @@ def test_an_edit_that_stalls_has_a_loop_with_higher_ballots(tmp_path):
     ended = run_with(core, "poqi", "check", *ASKED.split(), "--json", "--trace", file)
     (result,) = json.loads(ended.out)["results"]
     assert "each time with ballots higher by 4" in result["conjunct"]
+    assert result["conjunct"].endswith("(tested on the first 1,000 repetitions)")
+    shown = " ".join(run_with(core, "poqi", "show", file).out.split())
+    assert "the honest leader proposes nothing" in shown
+    assert "repeat forever, as far as tested" in shown
+    # A trace of 0.10.0 does not say that its loop was tested.
+    text = Path(file).read_text(encoding="utf-8")
+    Path(file).write_text(text.replace(ONLY_TESTED, ""), encoding="utf-8")
     assert run_with(core, "poqi", "trace", "replay", file).status == 0
-    assert "the honest leader proposes nothing" in " ".join(
-        run_with(core, "poqi", "show", file).out.split()
-    )
     with pytest.raises(DepartureError):  # The shipped rules leave the loop.
         poqi_traces.replay(poqi_traces.read(Path(file)))
 

@@ -2,7 +2,7 @@
 
 from poqi_common.words import counted
 from poqi_core.properties import TRUE_LABEL
-from poqi_core.runs.endless_runs import steps_of_loop
+from poqi_core.runs.endless_runs import ONLY_TESTED, steps_of_loop
 from poqi_traces.trace import Trace
 
 _WHAT_GOES_WRONG = {
@@ -51,5 +51,6 @@ def headline(trace: Trace) -> str:
         loop = f"the steps {trace.unknown_settings['loop']} to {trace.steps} repeat forever"
         return f"{violated}: {loop}"
     if repeated := steps_of_loop(trace.run):
-        return f"{violated} after {steps}; {len(repeated)} repeat forever"
+        tested = ", as far as tested" if trace.breach.conjunct.endswith(ONLY_TESTED) else ""
+        return f"{violated} after {steps}; {len(repeated)} repeat forever{tested}"
     return f"{violated} after {steps}"
