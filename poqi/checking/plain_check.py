@@ -87,6 +87,9 @@ def _answers(question: Question, limits: Limits, report: _Report) -> list[Questi
     started = time.monotonic()
     seconds = MOST_SECONDS if limits.seconds is None else min(MOST_SECONDS, limits.seconds)
     limits = replace(limits, seconds=seconds, shortest_work=0, shrinks=limits.shows_runs)
+    # All random runs of a repaired protocol would use up the time.  The question for one sample
+    # has had them, so this one gets as many as test the verdict of a search.
+    limits = replace(limits, retests_proof=False)
 
     def part(names: Sequence[str], workers: int, report: _Report) -> QuestionResult:
         properties = tuple(entry for entry in question.properties if entry.name in names)
@@ -182,6 +185,7 @@ def _led_by(four: CheckReport, usual: CheckReport, profile: str, question: Quest
     if first is not None:
         advice = [f"to see a run that violates {first} with one sample:"]
         advice.append(f"  {command_for(profile, question, first)}")
+    has_verdict = any(row["verdict"] != "undetermined" for row in four.results)
     asked = {str(row["property"]) for row in usual.results}
     return replace(
         usual,
@@ -190,7 +194,7 @@ def _led_by(four: CheckReport, usual: CheckReport, profile: str, question: Quest
         verdicts={name: words for name, words in usual.verdicts.items() if name in asked},
         repeated=frozenset(_repeated(four, usual)),
         advice=advice,
-        limits=_limits_of_both(dict(four.limits), dict(usual.limits)),
+        limits=_limits_of_both(dict(four.limits) if has_verdict else {}, dict(usual.limits)),
         counterexample=usual.counterexample or four.counterexample,
     )
 

@@ -2,6 +2,7 @@
 
 import json
 import pickle
+import re
 import shlex
 from dataclasses import replace
 
@@ -16,6 +17,7 @@ from poqi.main import main
 from poqi_checker.answer import answer
 from poqi_checker.budget import Resource
 from poqi_checker.instance import parse_patterns
+from poqi_checker.poqi_protocol.planner import proof
 from poqi_checker.poqi_protocol.results.verdicts import unanswered
 from poqi_checker.question import Question, properties_named
 from poqi_core.properties import OF_THE_PAPER
@@ -212,3 +214,15 @@ def test_a_verdict_has_the_same_words_everywhere(capsys) -> None:
     assert repr(result) == (
         f"<CheckResult violated: termination; {summaries[0]}: agreement; vacuous: integrity>"
     )
+
+
+@pytest.mark.slow
+def test_hardened_has_four_verdicts_after_a_third_of_the_random_runs(monkeypatch, capsys) -> None:
+    monkeypatch.setattr(proof, "runs_for", lambda question: 9)
+    options = "-n 4 -f 1 --profile hardened --workers 1 --verbose"
+    status, text = checked(options, capsys)
+    assert status == 0
+    lines = verdict_lines(text)
+    assert lines[0][1].startswith("vacuous: no node broadcasts")
+    assert lines[1:4] == [(name, "holds") for name in OF_THE_PAPER[1:]]
+    assert re.findall(r"(\d+) random runs", text) == ["4", "9"]

@@ -97,7 +97,8 @@ def _step_outside_the_proof(
         step = forbidden_step(config, answer.limits.workers)
     if step is not None:
         return step
-    answer.play(question, runs, runs_for(question))
+    if answer.limits.retests_proof:
+        answer.play(question, runs, runs_for(question))
     return _contradiction(question, runs)
 
 
