@@ -10,8 +10,11 @@ from functools import cache
 import pytest
 from edited_functions import edit, run_source
 
+from poqi_checker.poqi_protocol.adversary.aim import Aim
+from poqi_checker.poqi_protocol.conformance import refutation
 from poqi_checker.poqi_protocol.conformance.check import forbidden_step, missed_duty, wrong_outcome
 from poqi_checker.poqi_protocol.conformance.concrete_checks import impure_function
+from poqi_checker.poqi_protocol.conformance.kinds import StepKind
 from poqi_checker.poqi_protocol.conformance.start import check_start
 from poqi_checker.poqi_protocol.conformance.votes import in_all_votes
 from poqi_checker.poqi_protocol.results.cache import notice_edits
@@ -21,8 +24,9 @@ from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import forget_terms, fresh
 from poqi_core import Config
 from poqi_core.messages import quoted_signatures
+from poqi_core.messages.events import BallotTimeOut
 from poqi_core.node import state
-from poqi_core.protocols import outcome_from_evidence, plurality, rules
+from poqi_core.protocols import hardened, outcome_from_evidence, plurality, rules
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 
 BALLOTS = Config(4, 1, HARDENED)
@@ -87,6 +91,18 @@ def test_a_log_call_is_refused_exactly_if_python_raises(call, caplog, monkeypatc
     executor = Executor(4)
     executor.under(True, lambda: executor.call(function, [fresh()], {}))
     assert bool(executor.problems) == raises
+
+
+@pytest.mark.slow
+def test_a_log_call_that_raises_is_refuted_and_steers_no_run(monkeypatch):
+    monkeypatch.setattr(hardened, "logging", logging, raising=False)
+    logs = "if ballot >= 3: logging.getLogger().error('late', ballot=ballot)\n    node.send(own)"
+    edit(monkeypatch, hardened, "_change_ballot", "node.send(own)", logs)
+    found = refutation.check(StepKind(Config(2, 0, HARDENED), True, BallotTimeOut), WORK)
+    assert "raises TypeError" in found.reason
+    assert Aim.of(found) is None
+    monkeypatch.undo()
+    assert Aim.of(found) is not None
 
 
 def test_a_logger_with_a_replaced_method_is_refused(monkeypatch):

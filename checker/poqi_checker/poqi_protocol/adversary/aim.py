@@ -4,7 +4,6 @@ Such a step is not a violation yet, as its node may have been told anything.  Bu
 the rules are weak: in which ballot, with which lock, and on which event.
 """
 
-from contextlib import suppress
 from typing import NamedTuple, Self
 
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
@@ -27,14 +26,16 @@ class Aim(NamedTuple):
 
     @classmethod
     def of(cls, forbidden: ForbiddenStep) -> Self | None:
-        """Return the last step of ``forbidden``; None if it has none that a run can reach."""
+        """Return the last step of ``forbidden``; None if it has none that a run can take."""
         if not forbidden.events:
             return None
         state = after = forbidden.start
         for event in forbidden.events:
             state = after
-            with suppress(Exception):  # That an edited rule raises one may be what was refuted.
+            try:
                 after = step(forbidden.config, state, event)[0]
+            except Exception:  # A run is given up at such a step, so it could violate nothing.
+                return None
         aim = cls(state, forbidden.events[-1], after, forbidden.config.nodes)
         return aim if max(aim.ballots) <= _LAST_BALLOT else None
 
