@@ -23,6 +23,7 @@ from poqi_common.errors import CommandError, Exit
 from poqi_common.terminal import fitted
 from poqi_core.runs.possible_events import DepartureError
 from poqi_traces import OwnTrace
+from poqi_traces.ongoing import CorrectedVerdictError
 from poqi_traces.text.titles import violated_in_words
 
 _MAKER = re.compile(r"(poqi|poqi_checker|checker)(\.\w+)*\.(Protocol|Model|examples\.\w+\.model)")
@@ -107,6 +108,12 @@ class RecordedRun(ABC):
     def difference(self, error: DepartureError) -> tuple[str, str]:
         """Return two sentences: where the protocol departs from the run, and what to do."""
         where = f"at step {error.step}" if error.step else "from the beginning"
+        if isinstance(error, CorrectedVerdictError):
+            check = f": {self.command}" if self.command else ""
+            return (
+                f"{self.name} {where}: {error.reason}",
+                f"for today's verdict, check again{check}",
+            )
         again = f"; to record it again: {self.command}" if self.command else ""
         return (
             f"{self.name} differs from {self.protocol} {where}: {error.reason}",

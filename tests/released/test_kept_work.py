@@ -13,6 +13,7 @@ import poqi
 import poqi_traces
 from poqi.main import main
 from poqi_checker.answer import answer
+from poqi_core.runs.possible_events import DepartureError
 
 HERE = Path(__file__).parent
 RELEASE_0_9, RELEASE_0_10 = "0c69ca82", "838adc8a"
@@ -72,3 +73,23 @@ def test_a_violation_of_todays_validity_keeps_its_name():
     assert poqi_traces.replay(result.counterexample.trace)
     (old,) = unpickled(RELEASE_0_9, "answer").results
     assert pickle.loads(pickle.dumps(replace(old, name="validity"))).name == "validity"
+
+
+@pytest.mark.parametrize(
+    ("name", "reason"),
+    [("ballots", "only used up the ballots"), ("echo", "endless messages keep a timer waiting")],
+)
+def test_a_run_whose_verdict_was_corrected_says_so(name, reason, capsys, monkeypatch):
+    monkeypatch.chdir(HERE / RELEASE_0_9)
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
+    assert main(["trace", "replay", f"{name}.itf.json"]) == 1
+    said = " ".join(capsys.readouterr().out.split())
+    assert reason in said
+    assert "that verdict was corrected for today's verdict, check again: poqi check" in said
+
+
+def test_a_run_that_can_go_on_has_no_corrected_verdict():
+    trace = poqi_traces.read(HERE / RELEASE_0_9 / "ballots.itf.json")
+    run = replace(trace.run, deliveries=trace.run.deliveries[:-1])
+    with pytest.raises(DepartureError, match="in the replay termination is not violated here"):
+        poqi_traces.replay(replace(trace, run=run, snapshots=trace.snapshots[:-1]))

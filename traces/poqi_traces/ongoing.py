@@ -74,6 +74,14 @@ class OngoingRun(ABC, Generic[Step, Recorded]):
         """
         return False
 
+    def why_only_formerly(self, name: str, cycle: Sequence[Step] = ()) -> str:
+        """Say why this end is no violation of ``name``, if it was up to release 0.9; or else ""."""
+        return ""
+
+
+class CorrectedVerdictError(DepartureError):
+    """The error for a run that takes the recorded steps, but no longer counts as a violation."""
+
 
 def replay_steps(
     run: OngoingRun[Step, Recorded],
@@ -92,5 +100,11 @@ def replay_steps(
     steps = tuple(map(run.repeat, recorded_steps))
     cycle = tuple(map(run.fork().repeat, recorded_cycle))
     if violated and violated not in run.violated() and not run.violates_in_the_end(violated, cycle):
+        if why := run.why_only_formerly(violated, cycle):
+            raise CorrectedVerdictError(
+                len(steps),
+                f"{violated} is not violated here, since {why}; releases up to 0.9.0 called such a "
+                "run a violation, and that verdict was corrected",
+            )
         raise DepartureError(len(steps), f"in the replay {violated} is not violated here")
     return steps, cycle

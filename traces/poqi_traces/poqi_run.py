@@ -105,6 +105,14 @@ class PoqiRun(Execution, OngoingRun[Delivery, RecordedStep]):
         """Return the names of the properties that the run violates now."""
         return self.violations()
 
+    def why_only_formerly(self, name: str, cycle: Sequence[Delivery] = ()) -> str:
+        """Say so if the nodes have stopped only at the run's bound on ballots."""
+        has_stopped = self.clock is None and next(self.honest_steps(), None) is None
+        entries = (entry for entry in self.properties if entry.name == name and entry.when_stuck)
+        if has_stopped and self.run.config.has_ballots and any(map(self.violation, entries)):
+            return "the nodes have only used up the ballots of the search"
+        return ""
+
     def violations(self) -> dict[str, Violation]:
         """Return how the run violates each of these properties."""
         return {

@@ -480,23 +480,37 @@ class SingleRun(
           enabled whenever it need not wait (:mod:`.waiting_events`); or
         - a process is outside the user's bounds.
         """
+        passed = self._states_of_ending(name, cycle)
+        return passed is not None and self._starved(passed) <= {*map(self._occurrence, cycle)}
+
+    def why_only_formerly(self, name: str, cycle: Sequence[ProcessDelivery[Event]] = ()) -> str:
+        """Say so if the ending is unfair only to a timer that always has to wait."""
+        passed = self._states_of_ending(name, cycle)
+        if passed and all(run._common and run._common.delays(run.states) for run in passed):
+            return "endless messages keep a timer waiting, which is not fair"
+        return ""
+
+    def _states_of_ending(
+        self, name: str, cycle: Sequence[ProcessDelivery[Event]]
+    ) -> "list[SingleRun[State, Event, Message, Shown, Seen]] | None":
+        """Return the states of a cycle that violates ``name`` if it starves no timer; or None."""
         run, made = self.fork(), set(map(self._occurrence, cycle))
         owed: set[int] | None = None
         passed: list[SingleRun[State, Event, Message, Shown, Seen]] = []
         for number, delivery in enumerate(cycle or (None,)):
             is_judged = not number or not run._pending.must_settle(name)
             if (is_judged and name not in run.violated_at_end()) or not run.is_in_scope():
-                return False
+                return None
             if owed is None or owed - made:
                 here = run._due_events()
                 owed = here if owed is None else owed & here
             passed.append(run.fork())
             if delivery is not None:
                 if not run.take(delivery) or (run._common is None and run.told_steps[-1].sends):
-                    return False
+                    return None
         if (owed or set()) - made or run._whole_state != self._whole_state:
-            return False
-        return not self._starved(passed) - made
+            return None
+        return passed
 
     def told(self) -> ToldRun:
         """Return a description of the run so far."""
