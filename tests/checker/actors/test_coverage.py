@@ -281,6 +281,7 @@ def test_a_function_that_a_cache_answers_for_is_not_called_unreached(tmp_path, m
     assert [lines.function for lines in second.unwatched] == ["quorum"]
 
 
+@pytest.mark.usefixtures("fresh_process")
 def test_a_function_in_a_state_is_watched_in_each_check_and_keeps_its_docstring() -> None:
     class Node(Process):
         def start(self):
