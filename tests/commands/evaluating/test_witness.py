@@ -9,10 +9,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 from served_explorer import exploring
-from soaking import in_soak
+from soaking import in_soak, scaled
 
 import poqi
 import poqi_traces
+from poqi.evaluating import searched_attacks
 from poqi.main import main
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_types import Prepare
@@ -87,8 +88,9 @@ def test_paper_is_certified_until_the_nodes_can_be_out_of_step(
     ],
 )
 def test_witnesses_run_on_the_real_scores_and_stay_within_the_figures(
-    nodes: int, faults: int, classes: int, tmp_path: Path
+    nodes: int, faults: int, classes: int, tmp_path: Path, monkeypatch
 ) -> None:
+    monkeypatch.setattr(searched_attacks, "MOST_NODES", scaled(ci=0, soak=5))  # It takes seconds.
     random = np.random.default_rng(0)
     truth = random.integers(classes, size=6)
     wrong = (truth + random.integers(1, min(classes, 3), (nodes, 6))) % classes
@@ -293,3 +295,17 @@ def test_every_view_of_a_witness_has_its_names(tmp_path: Path, capsys) -> None:
         if name not in ("replay", "slide"):
             # These names are numbers too, and must not be replaced a second time.
             assert "node 1 classifies sample 1 as dog" in words, name
+
+
+@pytest.mark.slow
+def test_a_search_finds_the_witness_that_no_plan_has(monkeypatch) -> None:
+    votes = [[1, 1, 0], [0, 1, 0], [0, 0, 0], [1, 1, 0]]
+    scores = {f"net{node}": 0.1 + 0.8 * np.eye(2)[own] for node, own in enumerate(votes)}
+    asked = {"sample": 2, "damage": "differ", "profile": "paper", "faulty_nodes": [3]}
+    monkeypatch.setattr(searched_attacks, "MOST_NODES", 4)
+    found = poqi.witness(scores, [1, 1, 0], **asked)
+    assert labels_for("2", found.trace) == {0, 1}
+    events = (step.delivery.event for step in poqi_traces.replay(found.trace))
+    assert {max(event.prediction.vector) for event in events if isinstance(event, Sample)} == {0.9}
+    monkeypatch.setattr(searched_attacks, "MOST_NODES", 3)
+    assert poqi.witness(scores, [1, 1, 0], **asked).verdict == "undetermined"
