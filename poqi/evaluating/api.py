@@ -79,7 +79,7 @@ class Certification:
         vote: the vote without liars, for the report; None in results of earlier releases.
         certified_if_named: for the published protocol, ``certified`` if messages name their sample
             (the reading ``name_sample=yes``); otherwise None.
-        known_to_break: those of these samples that one run over all samples has broken.
+        known_to_break: those of these samples that a run over all samples has broken.
         faulty_nodes: the names of the models that lie; None if any ``faults`` of them may.
         right_without_liars: true for samples that a vote gets right if nobody lies; liars *spoil*
             those of them that are ``breakable``.  None in results of earlier releases.
