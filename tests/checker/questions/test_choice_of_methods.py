@@ -34,6 +34,7 @@ from poqi_checker.poqi_protocol.results.verdicts import (
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
 from poqi_core.node.state import initial
+from poqi_core.properties import Violation
 from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import CRASH, NONE, PARTIALLY_SYNCHRONOUS, SILENCE
 
@@ -252,6 +253,18 @@ def test_a_refuted_proof_closes_only_its_own_properties(monkeypatch) -> None:
     found = answer(question)
     assert [bool(result) for result in found.results] == [False, True, True]
     assert "no property can hold by it" in next(failure_notes(question, found))
+
+
+def test_beside_an_unsafe_edit_termination_gets_only_its_first_runs(monkeypatch) -> None:
+    agreement, ending = properties_named(["agreement", "termination"])
+    broken = agreement._replace(violation=lambda records, predicted: Violation("always", ()))
+    monkeypatch.setattr(proof, "holding_by_counts", lambda *_: {})
+    question = Question(4, 1, HARDENED, properties=(broken, ending))
+    assert [bool(result) for result in answer(question, LIMITS).results] == [False, True]
+    refute_every_proof(monkeypatch)
+    unsafe, result = answer(question, LIMITS).results
+    assert (unsafe.verdict, result.verdict) == (Verdict.VIOLATED, Verdict.UNDETERMINED)
+    assert "if it is checked alone" in result.reason
 
 
 @has_endless_search

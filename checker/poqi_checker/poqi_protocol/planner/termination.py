@@ -53,7 +53,12 @@ def obstacle(question: Question, entry: Property) -> str | None:
 
 def by_duties(answer: PartialAnswer, question: Question) -> None:
     """Try the proof, with random runs before it, and more of them if it fails."""
-    found = _Termination(question, answer.limits_left(), answer.teller, has_proof=True).answer()
+    # After an unsafe edit the proof cannot succeed, and the user waits for a known counterexample.
+    is_unsafe = answer.found.forbidden_step is not None and answer.found.verdict is Verdict.VIOLATED
+    limits = answer.limits_left()
+    found = _Termination(
+        question, limits, answer.teller, has_proof=True, is_brief=is_unsafe
+    ).answer()
     answer.take_unsearched(question, found)
 
 
@@ -73,9 +78,11 @@ class _Termination:
         report: Callable[[Progress], None] | None,
         *,
         has_proof: bool,
+        is_brief: bool = False,
     ) -> None:
         self._question, self._limits, self._report = question, limits, report
         self._has_proof = has_proof
+        self._is_brief = is_brief
         self._runs = RandomRuns(replace(question, drawn=True), question.properties)
         self._proved: list[Property] = []
         self._missed: ForbiddenStep | None = None
@@ -115,6 +122,9 @@ class _Termination:
     def _settle(self) -> None:
         question, usual = self._question, runs_for(self._question)
         if self._play(1 + usual // _FEWER_RUNS):
+            return
+        if self._is_brief:
+            self._lack = f"{NOT_COVERED}, and more runs are played if it is checked alone"
             return
         if self._has_proof and self._is_proved():
             # An outcome does not depend on the sample, so one sample stands for all.
