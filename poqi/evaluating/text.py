@@ -142,7 +142,7 @@ def _accuracy_of_methods(accuracy: Accuracy, protocol: str) -> Iterator[str]:
         nodes_with.setdefault(tuple(map(_figure, shares.values())), []).append(node)
     of_all = tuple(map(_figure, accuracy.of_all.values()))
     are_alike = [*nodes_with] == [of_all]
-    head = (*_COLUMNS, protocol)
+    head: tuple[str, ...] = (*_COLUMNS, protocol)
     rows = [("accuracy in %", head)]
     if not are_alike:
         rows += [(_in_ranges(nodes), figures) for figures, nodes in nodes_with.items()]
