@@ -190,7 +190,8 @@ class DrawnRun:
         for _ in range(2):
             await self._ask(self._new_inputs(1, 2), self._random)
         await asyncio.sleep(_CHORES_EVERY + 5)
-        self._promises.check_problems()
+        silent = [number for number, member in self._members.items() if member.habits]
+        self._promises.check_problems(silent=silent)
         self._promises.check_histories()
 
     # The clients

@@ -293,14 +293,19 @@ class Promises:
                 how = f"sample {sample} stays open at node {number} for {seconds:.1f} s"
                 self.expect(seconds <= limit, "duties", how)
 
-    def check_problems(self, lasting=()):
-        """Check that the nodes are healthy, and have no problem but those that are ``lasting``."""
+    def check_problems(self, lasting=(), silent=()):
+        """Check that the nodes are healthy, and have no problem but those that are ``lasting``.
+
+        They may name the ``silent`` members, which have just let their turns pass again.
+        """
         for machine in self._mishaps.machines.values():
             service, node = self._lab.services[machine.number], machine.node
             problems = service.detector.problems | health.problems_of(node)
             differing = node.history._heads.differing
             if differing and differing <= set(self._faulty):  # It has not taken its head back.
                 problems.pop("history", None)
+            if node.slow_leaders and node.slow_leaders.keys() <= set(silent):
+                del problems["leader"]
             told = [problems[name] for name in problems if name not in lasting]
             self.expect(not told, "problems end", f"node {node.number} says {told}")
             waiting, said = node.status().waiting, health.health_of(node, ())
