@@ -12,7 +12,7 @@ from poqi_core.messages.events import Received, RoundEnded
 from poqi_core.messages.message_types import Message, NodePrediction, SignedPrediction
 from poqi_core.node.state import NodeState, initial
 from poqi_core.node.step_outputs import Send
-from poqi_core.runs.possible_events import ExecutedStep
+from poqi_core.runs.possible_events import ExecutedStep, Execution
 from poqi_core.runs.run import Delivery, Run
 from poqi_core.step import step
 from poqi_traces.counterfactuals.trials import Trials
@@ -177,6 +177,7 @@ def awaited_messages(run: Run, steps: Sequence[ExecutedStep]) -> list[Sequence[M
     Each group has messages of one kind and round, from the same senders to all its receivers.
     """
     states = {taken.delivery.node: taken.after for taken in steps}
+    is_lost = _losses(run, steps)
     found: dict[tuple[int, Received], Missing] = {}
     for (sender, _, sent_in), _, _, outputs, _ in steps:
         sends = (output for output in outputs if isinstance(output, Send))
@@ -184,7 +185,7 @@ def awaited_messages(run: Run, steps: Sequence[ExecutedStep]) -> list[Sequence[M
             event, due = Received(sender, send.message), sent_in + run.has_rounds
             for node in sorted(states.keys() & send.recipients & {*run.honest}):
                 state, end = states[node], (len(steps), len(steps))
-                if run.is_within_limits(state) and step(run.config, state, event)[0] != state:
+                if is_lost(node, event, sent_in) and step(run.config, state, event)[0] != state:
                     lost = Missing(sender, node, send.message, Absence.LOST, due, end, due)
                     found.setdefault((node, event), lost)
     groups: dict[Hashable, list[Missing]] = {}
@@ -192,6 +193,20 @@ def awaited_messages(run: Run, steps: Sequence[ExecutedStep]) -> list[Sequence[M
         senders = frozenset(lost.sender for lost in group)
         groups.setdefault((_subject(group[0]), senders), []).extend(group)
     return list(groups.values())
+
+
+def _losses(run: Run, steps: Sequence[ExecutedStep]) -> Callable[[int, Received, int], bool]:
+    """Return a test whether the message to a node that was sent in some round is lost."""
+    arrived = {taken.delivery[:2] for taken in steps}
+    if run.loop is not None:  # Only before the network is timely, at time 0.
+        return lambda node, event, sent_in: sent_in == 0 and (node, event) not in arrived
+    if not run.losses and run.partition is None:
+        return lambda node, event, sent_in: False
+    execution = Execution(run)
+    for delivery in run.deliveries:
+        execution.perform(delivery)
+    lost = set(execution.rounds.lost_messages() if execution.rounds else ())
+    return lambda node, event, sent_in: (node, event.message) in lost
 
 
 def _subject(missing: Missing) -> Hashable:

@@ -84,7 +84,7 @@ class _EndlessTable:
 
     def _steps_of_columns(self) -> list[list[ExecutedStep]]:
         """Return the steps of each column of the loop; its last ballot is its first once more."""
-        columns: list[list[ExecutedStep]] = [[] for _ in self._ballots or [None]]
+        columns: list[list[ExecutedStep]] = [[] for _ in range(max(1, len(self._ballots)))]
         for step in self._repeated:
             key = step.before.sample, step.before.ballots.ballot
             columns[self._ballots.index(key) if key in self._ballots else 0].append(step)
