@@ -275,7 +275,8 @@ def _is_cut_off(execution: Execution) -> bool:
 
 def violation_in_the_end(execution: Execution, entry: Property) -> Violation | None:
     """Return how the run violates ``entry`` by never ending; None if it may still end well."""
-    violation, run = execution.violation(entry), execution.run
+    violation = execution.violation(entry)
+    run = execution.run
     if violation is None:
         return None
     if execution.clock is None:

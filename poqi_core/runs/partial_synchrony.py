@@ -72,7 +72,8 @@ class Clock:
     def fork(self) -> Self:
         """Return a copy, which can continue with other events."""
         other = copy(self)
-        other.in_flight, other.timers = list(self.in_flight), dict(self.timers)
+        other.in_flight = list(self.in_flight)
+        other.timers = dict(self.timers)
         return other
 
     def why_impossible(self, node: int, event: Event) -> str | None:
@@ -107,7 +108,8 @@ class Clock:
         self._set_timers(after, event)
 
     def _set_timers(self, state: NodeState, event: Event | None) -> None:
-        config, node = self._run.config, state.node
+        config = self._run.config
+        node = state.node
         if state.prediction is None:
             self.timers.pop(node, None)
             return

@@ -147,8 +147,10 @@ def with_timely_end(run: Run, length: int | None, random: Random, aim: Aim | Non
 class _TimelyRun:
     def __init__(self, run: Run, length: int, habits: Habits) -> None:
         self._player = Player(replace(run, deliveries=(), ballots=None, views=None), ())
-        self._execution, self._habits = self._player.execution, habits
-        self._run, self._states = self._execution.run, self._execution.states
+        self._execution = self._player.execution
+        self._habits = habits
+        self._run = self._execution.run
+        self._states = self._execution.states
         assert self._execution.clock is not None
         self._clock = self._execution.clock
         self._seen: dict[GlobalState, list[tuple[int, list[int]]]] = {}
@@ -173,7 +175,8 @@ class _TimelyRun:
 
     def _closes_loop(self, node: int) -> bool:
         """Return whether the run is at an earlier state again; if so, give it that loop."""
-        timers, now = self._clock.timers.get(node), self._clock.time
+        timers = self._clock.timers.get(node)
+        now = self._clock.time
         is_new = now % TIMEOUT == 0 if timers is None else timers.started == now - 1
         if now <= TIMEOUT or not is_new:
             return False
@@ -235,13 +238,16 @@ class _TimelyRun:
         return habits.is_leader_quick and sent.node in leaders
 
     def _place(self, due: tuple[int, Event]) -> tuple[int, int]:
-        event, order = due[1], self._habits.order
+        event = due[1]
+        order = self._habits.order
         assert isinstance(event, Received)
         places = order.index(event.sender), order.index(type(event.message))
         return places if isinstance(order[0], int) else places[::-1]
 
     def _ballot_changes(self, state: NodeState) -> Iterator[Received]:
-        habits, config, sample = self._habits, self._run.config, state.sample
+        habits = self._habits
+        config = self._run.config
+        sample = state.sample
         ballot = state.ballots.ballot + habits.lead
         is_leader = habits.tells_leader and config.leader(sample, ballot) == state.node
         if ballot == 0 or state.prediction is None or not (is_leader or state.node in habits.told):

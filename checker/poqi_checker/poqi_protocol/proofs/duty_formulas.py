@@ -73,7 +73,8 @@ def some_honest(body: Callable[[z3.ExprRef], z3.BoolRef]) -> z3.BoolRef:
 
 def some_group(body: Callable[[z3.ExprRef], z3.BoolRef]) -> z3.BoolRef:
     """Return the formula that ``body`` is true of f+1 honest nodes."""
-    group, node = z3.Const("group", Group), z3.Const("member", Node)
+    group = z3.Const("group", Group)
+    node = z3.Const("member", Node)
     is_member = in_group(node, group)
     of_member = z3.Implies(is_member, z3.And(honest(node), body(node)))
     of_all = z3.ForAll([node], of_member, patterns=[is_member])
@@ -96,7 +97,8 @@ def _unknown(hint: type, path: str, lists: dict[int, tuple[str, type]]) -> Value
 @cache
 def _terms(function: Function) -> dict[str, Bool]:
     """Return the duties that ``function`` yields, by their words."""
-    formulas, lists = Formulas(1), dict[int, tuple[str, type]]()
+    formulas = Formulas(1)
+    lists = dict[int, tuple[str, type]]()
     executor = formulas.executor
 
     def threshold(name: str, summary: Struct, test: Value) -> Bool:
@@ -180,9 +182,11 @@ class DutyFormulas:
             return self._thresholds[key]
         is_met = self._thresholds[key] = z3.Bool(f"{name}_{len(self._thresholds)}")
         if name == "more_than_f":
-            sufficient, necessary = some_group(passes), some_honest(passes)
+            sufficient = some_group(passes)
+            necessary = some_honest(passes)
         else:  # The honest nodes are N-f or more, and a quorum.  Both have f+1 honest members.
-            sufficient, necessary = each_honest(passes), some_group(passes)
+            sufficient = each_honest(passes)
+            necessary = some_group(passes)
         self.sufficient.append(z3.Implies(sufficient, is_met))
         self.necessary.append(z3.Implies(is_met, necessary))
         return is_met

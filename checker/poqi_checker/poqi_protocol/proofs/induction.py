@@ -43,7 +43,8 @@ class QuantifiedLemma:
 
     def answer(self, seconds: float | None) -> LemmaResult:
         """Check the lemma, with a timeout of ``seconds`` for each call to z3, unless None."""
-        started, context = time.monotonic(), z3.Context()
+        started = time.monotonic()
+        context = z3.Context()
         solver = z3.SimpleSolver(ctx=context)
         solver.set("auto_config", False, "mbqi", False, "arith.solver", 2, "case_split", 3)
         if seconds is None:
@@ -69,7 +70,8 @@ def _nothing(*_: object) -> Iterator[z3.BoolRef]:
 _Part = tuple[list[z3.BoolRef], list[z3.BoolRef]]
 """The premises and the conclusions of a query."""
 
-_STATE, _MESSAGE = any_state(), any_message("message")
+_STATE = any_state()
+_MESSAGE = any_message("message")
 _N, _M, _AUTHOR = z3.Consts("any_n any_m author", Node)
 
 
@@ -164,10 +166,8 @@ class TimedInvariant:
         return premises, [*self.claim(_STATE, _N, _M)]
 
     def _time_passes(self, formulas: DutyFormulas) -> _Part:
-        nodes, later = (
-            (_N, *self.named),
-            _STATE.changed({"now": z3.Function("later", z3.RealSort())}),
-        )
+        nodes = (_N, *self.named)
+        later = _STATE.changed({"now": z3.Function("later", z3.RealSort())})
         premises = [*self._known(formulas, *nodes), *self.assumed(_STATE, nodes)]
         premises += *self.of_sent(_STATE, _AUTHOR, _MESSAGE), *can_pass(_STATE, later.now())
         return premises, self._goal(later)
@@ -176,6 +176,7 @@ class TimedInvariant:
         premises = [*self._known(formulas, move.node), *self.assumed(_STATE, (_N, move.node))]
         premises += map(in_focus, self.named)
         premises += *move.is_possible(), *move.does_duties(formulas), *self.during(move.after)
+        # Channels authenticate the sender.  Of a liar's message, nothing is known.
         is_honest = z3.And(honest(move.sender), move.got["kind"] != NO_MESSAGE)
         for lemma in self, *self.given:
             was_sent = z3.And([*lemma.of_sent(_STATE, move.sender, move.got)])
@@ -193,11 +194,13 @@ class TimedInvariant:
         return premises, goal
 
     def _sends(self, formulas: DutyFormulas) -> _Part:
-        move, sent = AnyMove(_STATE), any_message("sent")
+        move = AnyMove(_STATE)
+        sent = any_message("sent")
         premises = self._of_move(formulas, move)
         premises.append(formulas.shown(duties.of_message, move=move.summary, sent=sent))
         premises.append(z3.Or([sent["kind"] == kind for kind in KINDS.values()]))
         goals = [*self.of_sent(move.after, move.node, sent)]
+        # The model notes a sent message by its kind alone, so it must be the followed one.
         for kind in *BUFFERED, "change":
             is_noted = z3.And(sent["kind"] == KINDS[kind], move.is_due(kind))
             goals.append(z3.Implies(is_noted, is_followed(kind, sent)))

@@ -344,7 +344,8 @@ def _is_used_or_kept(
 
 
 def _decide_of_pairs(s: State, n: z3.ExprRef, m: z3.ExprRef) -> Clauses:
-    is_there, is_proposed = s.ballot(n) == BALLOT, _has_prepared(s, LEADER)
+    is_there = s.ballot(n) == BALLOT
+    is_proposed = _has_prepared(s, LEADER)
     yield s.ballot(n) <= BALLOT
     # All nodes learn the same lock of each honest node.
     yield Implies(And(is_there, Not(s.prepared(n))), s.lock(n) == s.report(n))
@@ -360,7 +361,8 @@ def _decide_of_pairs(s: State, n: z3.ExprRef, m: z3.ExprRef) -> Clauses:
         "commit": _has_committed(s, m),
     }
     for kind in BUFFERED:
-        is_sent, time = s[f"sent_{kind}"](m, n), _SENT_BY[kind]
+        is_sent = s[f"sent_{kind}"](m, n)
+        time = _SENT_BY[kind]
         yield Implies(And(must_send[kind], n != m), _is_sent_by(s, kind, m, n, time))
         yield Implies(is_sent, And(s.ballot(m) == BALLOT, s[f"at_{kind}"](m, n) <= s.now()))
         yield Implies(s[f"arrived_{kind}"](m, n), And(n != m, is_sent))
@@ -471,8 +473,11 @@ LATE = TimedInvariant(
 
 def _input(dropped: str | None) -> QuantifiedLemma:
     """Return the lemma that a node takes its input, and keeps it until it decides."""
-    formulas, move = DutyFormulas(dropped), AnyMove(any_state())
-    before, after, node = move.before, move.after, move.node
+    formulas = DutyFormulas(dropped)
+    move = AnyMove(any_state())
+    before = move.before
+    after = move.after
+    node = move.node
     has_input = Or(move.flags["is_input"], before.has_input(node))
     stays = And(after.has_input(node), after.sample(node) == before.sample(node))
     premises = *move.does_duties(formulas), has_input, Not(move.flags["decides"])
@@ -480,7 +485,8 @@ def _input(dropped: str | None) -> QuantifiedLemma:
 
 
 def _turns(dropped: str | None) -> QuantifiedLemma:
-    formulas, leads = DutyFormulas(dropped), z3.Function("leads", Node, z3.BoolSort())
+    formulas = DutyFormulas(dropped)
+    leads = z3.Function("leads", Node, z3.BoolSort())
     turns = {"known": lambda node: {"node": node, "leads": leads(node)}}
     duty = formulas.shown(duties.of_turns, turns=turns)
     return QuantifiedLemma("turns", (duty, *formulas.necessary), [some_honest(leads)])
@@ -522,11 +528,13 @@ class _AllQueries:
     name = "the duties lead to a decision"
 
     def answer(self, seconds: float | None) -> LemmaResult:
-        started, count = time.monotonic(), 0
+        started = time.monotonic()
+        count = 0
         for query in queries():
             result, count = query.answer(seconds), count + 1
             if result.verdict is not ProofVerdict.PROVED:
-                spent, reason = time.monotonic() - started, f"{query.name}: {result.reason}"
+                spent = time.monotonic() - started
+                reason = f"{query.name}: {result.reason}"
                 return LemmaResult(self.name, result.verdict, spent, reason=reason)
         spent = time.monotonic() - started
         return LemmaResult(self.name, ProofVerdict.PROVED, spent, f"{count} queries")

@@ -7,9 +7,10 @@ time, the timers, and the messages on their way.  Two things can happen:
   allow.  Nothing else is assumed of the node.  A liar's message can be anything;
 - a *tick*: time passes, but not beyond the latest arrival of a message or the end of a timer.
 
-The network is timely from time 0 on.  Older messages may arrive at any time or never, and older
-timers may expire early.  The model follows only the messages about one ballot of one sample,
-:data:`BALLOT` and :data:`SAMPLE`, which are arbitrary; all others may be lost.
+The network is timely from time 0 on, the global stabilization time (GST).  Older messages may
+arrive at any time or never, and older timers may expire early.  The model follows only the messages
+about one ballot of one sample, :data:`BALLOT` and :data:`SAMPLE`, which are arbitrary; all others
+may be lost.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -56,7 +57,9 @@ leader = z3.Function("leader", z3.IntSort(), z3.IntSort(), Node)
 LEADER = leader(SAMPLE, BALLOT)
 
 in_focus = z3.Function("in_focus", Node, z3.BoolSort())
-_INT, _BOOL, _REAL = z3.IntSort(), z3.BoolSort(), z3.RealSort()
+_INT = z3.IntSort()
+_BOOL = z3.BoolSort()
+_REAL = z3.RealSort()
 _OF_SUMMARY = {
     **dict.fromkeys(("sample", "ballot", "evidence", "lock"), _INT),
     **dict.fromkeys(("has_input", "begun", "prepared", "committed"), _BOOL),
@@ -176,7 +179,8 @@ class AnyMove:
         self._gets = {kind: z3.Function(f"gets_{kind}", Node, _BOOL) for kind in KINDS}
         self._moved = before.changed(self._new_summary())
         self.after = self._moved.changed({**self._new_history(), **self._new_messages()})
-        sample, ballot = before.sample(self.node), before.ballot(self.node)
+        sample = before.sample(self.node)
+        ballot = before.ballot(self.node)
         self.summary = {
             **self.flags,
             "old": before.summary(self.node),
@@ -193,11 +197,13 @@ class AnyMove:
         """Let the node's summary be anything, unless the event has no effect."""
 
         def of_pair(name: str, sort: z3.SortRef) -> Function:
-            new, old = z3.Function(f"new_{name}", Node, sort), self.before[name]
+            new = z3.Function(f"new_{name}", Node, sort)
+            old = self.before[name]
             return lambda node, peer: z3.If(self._changes(node), new(peer), old(node, peer))
 
         def of_node(name: str, sort: z3.SortRef) -> Function:
-            new, old = z3.Const(f"new_{name}", sort), self.before[name]
+            new = z3.Const(f"new_{name}", sort)
+            old = self.before[name]
             return lambda node: z3.If(self._changes(node), new, old(node))
 
         functions = {name: of_node(name, sort) for name, sort in _OF_SUMMARY.items()}
@@ -210,10 +216,15 @@ class AnyMove:
 
     def _new_history(self) -> dict[str, Function]:
         """Return the timers after the move, and what the model notes about it."""
-        before, moved, node, flags = self.before, self._moved, self.node, self.flags
+        before = self.before
+        moved = self._moved
+        node = self.node
+        flags = self.flags
+        # A caller starts both timers anew when they change, and when the timeout has expired.
         restarts = z3.Or(flags["restarts"], flags["is_time_out"])
         closed = z3.And(z3.Not(restarts), z3.Or(before.closed(node), flags["is_collection"]))
         is_later = z3.And(flags["decides"], before.sample(node) > SAMPLE)
+        # The first honest node whose timer runs in the followed ballot opens it.
         is_first = z3.And(moved.ballot(node) == BALLOT, moved.begun(node))
         report = z3.If(before.ballot(node) < BALLOT, moved.lock(node), before.report(node))
         values = {
@@ -253,7 +264,8 @@ class AnyMove:
 
     def _new_messages_of(self, kind: str) -> dict[str, Function]:
         before = self.before
-        was_sent, kept = before[f"sent_{kind}"], z3.Function(f"new_kept_{kind}", Node, _BOOL)
+        was_sent = before[f"sent_{kind}"]
+        kept = z3.Function(f"new_kept_{kind}", Node, _BOOL)
 
         def sent(sender: z3.ExprRef, node: z3.ExprRef) -> z3.BoolRef:
             gets = z3.And(node != self.node, self._gets[kind](node))
@@ -273,6 +285,7 @@ class AnyMove:
 
         def tried(sender: z3.ExprRef, node: z3.ExprRef) -> z3.BoolRef:
             waits = z3.And(self._is_this(kind, sender, node), self.flags["waits"])
+            # Any effect may make a kept message due, so it has to be tried again.
             was_tried = before[f"tried_{kind}"](sender, node)
             return z3.And(z3.Not(self._changes(node)), z3.Or(was_tried, waits))
 
@@ -281,8 +294,11 @@ class AnyMove:
 
     def is_possible(self) -> Iterator[z3.BoolRef]:
         """Yield what the caller and the meaning of the summaries say about the move."""
-        before, node, flags = self.before, self.node, self.flags
+        before = self.before
+        node = self.node
+        flags = self.flags
         yield honest(node)
+        # A move has one event, and a node sends itself no message.
         has_message = self.got["kind"] != NO_MESSAGE
         is_timer = z3.Or(flags["is_time_out"], flags["is_collection"])
         yield z3.Implies(has_message, z3.Not(z3.Or(is_timer, flags["is_input"])))
@@ -294,14 +310,19 @@ class AnyMove:
         yield z3.Implies(before.sample(node) < SAMPLE, self.after.sample(node) <= SAMPLE)
         # A new event waits until ``step`` has returned.
         yield z3.If(self._is_retry, has_message, before.rests(node))
-        started, now = before.started(node), before.now()
+        # Only a timer from before GST can expire early.
+        started = before.started(node)
+        now = before.now()
         is_old = started < 0
         yield z3.Implies(flags["is_time_out"], z3.Or(is_old, now >= started + SHORTEST_TIMEOUT))
         yield z3.Implies(flags["is_collection"], z3.Or(is_old, now > started + 2 * DELAY))
 
     def does_duties(self, formulas: DutyFormulas) -> Iterator[z3.BoolRef]:
         """Yield the duties, but for those about sent messages.  This is all that code must do."""
-        before, after, node, move = self.before, self.after, self.node, self.summary
+        before = self.before
+        after = self.after
+        node = self.node
+        move = self.summary
         yield formulas.shown(duties.of_state, node=move["new"])
         yield formulas.shown(duties.of_move, move=move)
         proof = {
@@ -322,10 +343,14 @@ class AnyMove:
             yield each_honest(partial(self._buffers, formulas, kind))
 
     def _buffers(self, formulas: DutyFormulas, kind: str, sender: z3.ExprRef) -> z3.BoolRef:
-        before, after, node, waits = self.before, self.after, self.node, self.flags["waits"]
+        before = self.before
+        after = self.after
+        node = self.node
+        waits = self.flags["waits"]
         is_this = self._is_this(kind, sender, node)
         # No node sends a message about a sample or ballot that it has not reached.
         is_ahead = z3.Or(before.sample(sender) > SAMPLE, before.ballot(sender) > BALLOT)
+        # A node that decides may do with its buffer as it likes.
         is_open = z3.And(before.sample(node) == SAMPLE, after.sample(node) == SAMPLE)
         kept = {
             "arrives_early": z3.And(is_this, self.got["is_valid"], waits, z3.Not(self._is_retry)),
@@ -350,6 +375,7 @@ def can_pass(state: State, time: z3.ExprRef) -> Iterator[z3.BoolRef]:
         timers = z3.And(time <= started + TIMEOUT, collects)
         return z3.And(state.rests(node), z3.Implies(state.has_input(node), timers))
 
+    # Steps take no time, since their retries end, and no timer is overdue.
     yield each_honest(has_no_event_due)
 
     def is_in_time(sender: z3.ExprRef, node: z3.ExprRef) -> z3.BoolRef:
