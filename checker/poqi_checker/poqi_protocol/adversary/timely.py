@@ -44,6 +44,8 @@ _WORK_OF_A_TICK = 100
 _REPETITIONS_OF_A_CANDIDATE = 30
 """How far a loop is tested as it is found; only the one that is reported is tested in full."""
 
+_MOST_FALSE_LOOPS = 2
+"""A run is given up after so many loops that end in a later repetition; each takes a replay."""
 _MOST_WAVES = 8
 """How many messages, each caused by the one before, can arrive within one unit of time."""
 
@@ -155,6 +157,7 @@ class _TimelyRun:
         self._clock = self._execution.clock
         self._seen: dict[GlobalState, list[tuple[int, list[int]]]] = {}
         """Each global state so far without its ballots -> its times, each with these ballots."""
+        self._false_loops = 0
         for delivery in run.deliveries[:length]:
             self._perform(delivery)
 
@@ -169,6 +172,8 @@ class _TimelyRun:
             self._player.next_round()
             waiting = [one for one in self._states.values() if not finished(config, one)]
             if not waiting or self._closes_loop(waiting[0].node):
+                break
+            if self._false_loops >= _MOST_FALSE_LOOPS:
                 break
             self._tick()
         return self._player
@@ -190,6 +195,7 @@ class _TimelyRun:
                 if confirmed_shift(whole, _REPETITIONS_OF_A_CANDIDATE):
                     self._execution.run = run
                     return True
+                self._false_loops += 1
         self._seen[shape].append((now, ballots))
         return False
 
