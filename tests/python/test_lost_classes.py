@@ -52,3 +52,21 @@ def test_a_few_denials_lose_no_class(lost, kept, is_named):
 )
 def test_replies_without_a_leaning_lose_no_class(unread, classes):
     assert not said_about([[reply] for reply in [*unread, *classes]], classes)
+
+
+@pytest.mark.parametrize(
+    ("unread", "negative", "positive", "is_named"),
+    [(2, 0, 16, True), (2, 0, 17, False), (1, 0, 2, False), (2, 1, 2, False)],
+)
+def test_a_regex_can_lose_a_class(unread, negative, positive, is_named):
+    replies = ["Label - negative"] * unread + ["Label: negative"] * negative
+    replies += ["Label: positive"] * positive
+    options = {"kind": "texts", "classes": SENTIMENTS, "extract": r"Label: (\w+)"}
+    said = " ".join(vote_and_warnings({"ann": replies}, **options)[1])
+    assert ("is extracted, and no vote is for 'negative'" in said) == is_named
+
+
+def test_several_classes_without_a_vote_are_simply_rare():
+    options = {"kind": "texts", "classes": [*SENTIMENTS, "mixed"], "extract": r"Label: (\w+)"}
+    said = vote_and_warnings({"ann": ["Hm", "Hm", "Label: positive"]}, **options)[1]
+    assert "is extracted" not in " ".join(said)

@@ -260,14 +260,24 @@ def sample_columns(
     ]
     if ranks:
         best = min(ranks, key=ranks.__getitem__)
+        # A count of tokens can differ in each row by chance, and then makes several samples of one.
+        is_doubtful = ranks[best].has_other_name and _splits_samples(best, unique)
+        if is_doubtful and (joint := _joint_columns(own, names)).is_whole:
+            return paths_of(*joint.names)
         # Beside a "question" that repeats, names that the models do not share only number answers.
         if not (ranks[best].is_unshared and repeated and own[0].role != "scores"):
             return paths_of(best)
-    joint, is_reordered = _joint_columns(own, names)
+    joint = _joint_columns(own, names)
     # Rows in the same order need no key, but one that repeats alone cannot name scores.
-    if is_reordered or (own[0].role == "scores" and not {*joint}.isdisjoint(repeated)):
-        return paths_of(*joint)
+    if joint.is_reordered or (own[0].role == "scores" and not {*joint.names}.isdisjoint(repeated)):
+        return paths_of(*joint.names)
     return _repeated_key(own[0], repeated)
+
+
+def _splits_samples(name: str, unique: Sequence[Mapping[str, Coded]]) -> bool:
+    """Return whether a column gives more samples than any model has rows."""
+    cells = [texts_of(columns[name]) for columns in unique if name in columns]
+    return len(set[str]().union(*cells)) > max(map(len, cells))
 
 
 class _Rank(NamedTuple):
@@ -396,16 +406,25 @@ def _is_shared(columns: Sequence[Coded], others: Sequence[Sequence[Coded]]) -> b
     return most(found)
 
 
-def _joint_columns(
-    models: Sequence[ModelAnswers], names: Sequence[str]
-) -> tuple[Sequence[str], bool]:
-    """Find columns that name the samples together, such as patient and visit.
+class _JointKey(NamedTuple):
+    """Columns that name the samples together, such as patient and visit.
 
-    A column that differs between the models, such as ``correct``, splits samples.  So those columns
-    win that give the fewest samples.
+    Attributes:
+        samples: the number of samples that they give.
+        is_whole: True if one model has all these samples.
+        is_reordered: True if the models have their rows in different orders.
+    """
 
-    Returns:
-        The columns, or none; and whether the models have their rows in different orders.
+    names: tuple[str, ...] = ()
+    samples: int = 0
+    is_whole: bool = False
+    is_reordered: bool = False
+
+
+def _joint_columns(models: Sequence[ModelAnswers], names: Sequence[str]) -> _JointKey:
+    """Return the columns that give the fewest samples; none if no columns name them.
+
+    A column that differs between the models, such as ``correct``, gives more.
     """
     plain = [name for name in names if role_by_name(name) in (None, ColumnRole.SAMPLE)][:_MANY]
     cells = {name: [cell for one in models if (cell := one.field(name))] for name in plain}
@@ -416,10 +435,9 @@ def _joint_columns(
         if len({*own[0]}) > 1
         and most(10 * len({*one} & {*own[0]}) > 9 * len({*one}) for one in own)
     ]
-    found: dict[tuple[str, ...], tuple[int, bool]] = {}
-    """Columns -> the number of samples that they give, and whether the order of rows differs."""
+    found: list[_JointKey] = []
     for group in (*combinations(shared, 2), *combinations(shared, 3), (*shared,)):
-        if len(group) < 2 or any({*fewer} <= {*group} for fewer in found):
+        if len(group) < 2 or any({*key.names} <= {*group} for key in found):
             continue
         rows = [
             [*zip(*own, strict=True)] for own in zip(*map(texts.__getitem__, group), strict=True)
@@ -435,11 +453,10 @@ def _joint_columns(
         is_split = samples > max(map(len, sets))
         if is_split and any(_are_in_step(texts[name]) for name in group):
             continue
-        found[group] = samples, any(own != rows[0] for own in rows)
+        found.append(_JointKey(group, samples, not is_split, any(own != rows[0] for own in rows)))
         if not is_split:
             break
-    best = min(found, key=lambda group: found[group][0], default=())
-    return best, bool(best) and found[best][1]
+    return min(found, key=lambda key: key.samples, default=_JointKey())
 
 
 def _are_in_step(columns: Sequence[Sequence[str]]) -> bool:

@@ -16,7 +16,7 @@ from poqi_runner.guessing.statistics import agreement_of_models, argmax_of, scor
 from poqi_runner.kinds.assembly import Found
 from poqi_runner.kinds.checks import SIGNIFICANT
 from poqi_runner.reading.answers import ModelAnswers, most
-from poqi_runner.reading.names import ColumnRole, role_by_name
+from poqi_runner.reading.names import ColumnRole, names_samples, role_by_name
 
 _EXAMINED = 7
 """Number of models, those with the most rows, that are compared."""
@@ -41,7 +41,9 @@ def other_keys(found: Found, samples: int) -> Iterator[Objection]:
     # An id, or any key in a long table, is meant to differ: annotators get different tasks.
     is_meant = found.schemas[0].model or all(role_by_name(one) is ColumnRole.SAMPLE for one in key)
     chosen = ", ".join(key) or _POSITION
-    for name, cells in _keys(found, models, with_position=may_split):
+    # A column such as a rank can have the same values for all models, but in other samples.
+    is_unsure = len(key) == 1 and not found.schemas[0].model and not names_samples(key[0])
+    for name, cells in _keys(found, models, with_position=may_split or is_unsure):
         moved = {
             (one, other): _moved(models[one], models[other], cells[one], cells[other])
             for one, other in combinations(range(len(models)), 2)
@@ -54,7 +56,7 @@ def other_keys(found: Found, samples: int) -> Iterator[Objection]:
                 most(pair.is_better for ends, pair in moved.items() if one in ends)
                 for one in range(len(models))
             )
-            if is_better and paths and not any(map(_is_sorted_by, models, cells)):
+            if is_better and (paths or is_unsure) and not any(map(_is_sorted_by, models, cells)):
                 doubt = f"the models agree far better if {name} names the samples, and not {chosen}"
                 yield Objection(doubt, rivals)
         elif may_split and any(pair.rows for pair in moved.values()):

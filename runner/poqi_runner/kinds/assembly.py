@@ -18,7 +18,7 @@ from poqi_runner.formats.csv import lines_in
 from poqi_runner.formats.registry import table_in
 from poqi_runner.formats.table import LEAST_ROWS_READ, Table, TableOptions
 from poqi_runner.kinds.aligned import AlignedAnswers
-from poqi_runner.kinds.checks import warnings_about_authors
+from poqi_runner.kinds.checks import some_votes, warnings_about_authors
 from poqi_runner.kinds.classes.encoding import turned
 from poqi_runner.kinds.copies import Repetitions
 from poqi_runner.kinds.encoding import Encoding, usual_role
@@ -123,6 +123,8 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
     complaints.warn(*repetitions.warnings(files.authors.keys()))
     complaints.warn(*_warnings_about_true_voters(selected, search))
     complaints.warn(*_warnings_about_fields(selected, models, schema, request))
+    if classes or request.options:
+        complaints.warn(*_warnings_about_extracted(reading, sum(model.unread for model in models)))
     return _with_findings(reading, selected, models, search, complaints)
 
 
@@ -235,6 +237,21 @@ def _warnings_about_fields(
                 f"extract matches different parts in {model.doubtful:,} of the texts of "
                 f"{model.name}, and the first counts; for the last, begin the regex with (?s).*"
             )
+
+
+def _warnings_about_extracted(reading: LoadedAnswers, unread: int) -> Iterator[str]:
+    """Yield a warning if ``unread`` texts lack the wanted part, and so may be all of a class."""
+    if unread < 2 or not reading.has_classes:
+        return
+    classes, (_, labels) = reading.answers.classes, some_votes(reading.answers.votes)
+    voted = {*np.unique(labels).tolist()}
+    silent = [name for number, name in enumerate(classes) if number not in voted]
+    # With few unread texts, or several classes without a vote, a class is simply rare.
+    if len(silent) == 1 and 4 * unread * len(classes) >= len(labels):
+        yield (
+            f"{unread:,} texts lack the part that is extracted, and no vote is for {silent[0]!r}; "
+            f"if they mean that class, change {setting('extract')} or {setting('json_field')}"
+        )
 
 
 def _warnings_about_true_voters(selected: Found, search: TruthSearch) -> Iterator[str]:

@@ -115,14 +115,14 @@ class Batches:
             if isinstance(value, np.ndarray | np.generic):
                 form = None if self._model.resizes else (value.shape, value.dtype)
                 size += value.nbytes
-            loop_form = None
+            loop_form: object = None
             if self._forms and inputs.loop and inputs.loop.has_tensors:
                 loop_form = form_of(inputs.arguments_of(position))
             batches.setdefault((form, loop_form), {})[position] = value
             if size > _BATCH_BYTES:
                 break
-        for (form, _), values in batches.items():
-            self._answer_alike([*values], [*values.values()], answers, are_arrays=form is not None)
+        for (shape, _), values in batches.items():
+            self._answer_alike([*values], [*values.values()], answers, are_arrays=shape is not None)
         return taken
 
     def _input(self, position: int) -> object:

@@ -3,7 +3,7 @@
 import numpy as np
 import pandas as pd
 import pytest
-from read_files import vote_on
+from read_files import offered_for, vote_on
 from soaking import seed_range
 
 
@@ -57,3 +57,39 @@ def test_visits_in_another_order_are_matched_though_the_patients_are_in_step(tmp
         own.to_csv(tmp_path / f"{model}.csv", index=False)
     result = vote_on(tmp_path)
     assert (result.support == 3).sum() >= 57
+
+
+def write_votes(folder, columns, *, shuffles):
+    """Write three models' votes on 120 samples, beside the ``columns`` that each one draws."""
+    random = np.random.default_rng(0)
+    truth = random.integers(3, size=120)
+    for model in ("cnn", "mlp", "vit"):
+        votes = np.where(random.random(120) < 0.9, truth, random.integers(3, size=120))
+        table = pd.DataFrame(columns(random)).assign(pred=np.array(["ant", "bee", "fly"])[votes])
+        table = table.sample(frac=1, random_state=random) if shuffles else table
+        table.to_csv(folder / f"{model}.csv", index=False)
+
+
+@pytest.mark.parametrize("shuffles", [False, True])
+def test_a_count_that_differs_in_each_row_names_no_sample(shuffles, tmp_path):
+    keys = {"fold": np.arange(120) // 40, "doc": [f"d{row % 40}" for row in range(120)]}
+    write_votes(
+        tmp_path,
+        lambda random: {"tokens": random.permutation(500)[:120], **keys},
+        shuffles=shuffles,
+    )
+    result = vote_on(tmp_path)
+    assert (len(result.answers), result.support.mean() > 2.6) == (120, True)
+
+
+def test_a_rank_is_doubted_if_the_rows_agree_better_in_their_order(tmp_path):
+    write_votes(tmp_path, lambda random: {"rank": random.permutation(120)}, shuffles=False)
+    assert offered_for(tmp_path, "far better if the order of the rows names the samples")
+
+
+@pytest.mark.parametrize("rows", [slice(None), slice(110)])
+def test_a_key_under_an_unknown_name_still_names_the_samples(rows, tmp_path):
+    write_votes(tmp_path, lambda random: {"code": np.arange(120) * 7}, shuffles=True)
+    pd.read_csv(tmp_path / "cnn.csv")[rows].to_csv(tmp_path / "cnn.csv", index=False)
+    result = vote_on(tmp_path)
+    assert (len(result.answers), result.support.mean() > 2.6) == (120, True)
