@@ -5,9 +5,10 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from soaking import seed_range
+from soaking import scaled, seed_range
 
 import poqi
+from poqi.evaluating import searched_attacks
 from poqi.main import main
 from poqi_core.messages.events import Sample
 from poqi_core.messages.prediction import label_of
@@ -33,7 +34,10 @@ def drawn(seed: int) -> tuple[np.ndarray, np.ndarray]:
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
 @pytest.mark.parametrize("seed", [*seed_range(ci=2, soak=24), A_LIAR_HAS_NO_ANSWER])
-def test_all_commands_count_the_votes_of_agree(seed: int, tmp_path: Path, capsys) -> None:
+def test_all_commands_count_the_votes_of_agree(
+    seed: int, tmp_path: Path, capsys, monkeypatch
+) -> None:
+    monkeypatch.setattr(searched_attacks, "MOST_NODES", scaled(ci=0, soak=5))  # It takes seconds.
     scores, truth = drawn(seed)
     answers = {f"net{node}": own for node, own in enumerate(scores)}
     agreed = poqi.agree(answers)
