@@ -10,6 +10,7 @@ import time
 from array import array
 from collections import Counter as Votes
 from collections import OrderedDict, defaultdict, deque
+from contextlib import nullcontext
 from copy import copy
 from dataclasses import dataclass
 from enum import Enum
@@ -19,7 +20,8 @@ from types import SimpleNamespace
 import pytest
 
 from poqi import Process, Protocol, timer
-from poqi_checker.budget import Budget
+from poqi_checker.actors.processes.errors import method_timeout
+from poqi_checker.budget import Budget, bounded_by
 from poqi_checker.model import ModelError
 from poqi_checker.shares import Shares
 
@@ -642,6 +644,16 @@ def test_a_method_that_never_returns_is_ended_and_reported(monkeypatch: pytest.M
         Protocol([Counter], never={"waits": waits_for_ever}).check()
     found = Protocol([Endless]).check(budget=Budget(seconds=0.01, shares=Shares().only("searches")))
     assert "it is not known whether any run reaches this call" in found.notes[-1]
+
+
+@pytest.mark.parametrize("author", ["poqi_checker.actors.runs.run", "her_protocol"])
+def test_only_the_users_code_is_ended_behind_a_context_manager(author, monkeypatch) -> None:
+    monkeypatch.setattr("poqi_checker.actors.processes.errors._CHECK_EVERY", 0.02)
+    sleeps = eval("lambda: time.sleep(0.1)", {"__name__": author, "time": time})
+    checker = {"__name__": "poqi_checker.actors.steps.step", "wrapped": bounded_by(None)(sleeps)}
+    is_ended = pytest.raises(TimeoutError) if author == "her_protocol" else nullcontext()
+    with is_ended, method_timeout():
+        eval("wrapped()", checker)
 
 
 class LateEndless(Process):

@@ -108,10 +108,15 @@ def _users_call(frame: FrameType | None) -> FrameType | None:
 
     The result is None if only the checker's own code is running.
     """
+    called = ""
     while frame is not None and frame.f_back is not None:
-        caller, name = (one.f_globals.get("__name__", "") for one in (frame.f_back, frame))
-        if caller.startswith(_CALLERS) and not name.startswith("poqi_"):
+        name = frame.f_globals.get("__name__", "")
+        caller = frame.f_back.f_globals.get("__name__", "")
+        # A context manager as a decorator is the code of whoever wrote the decorated function.
+        author = called if name == "contextlib" else name
+        if caller.startswith(_CALLERS) and not author.startswith("poqi_"):
             return frame
+        called = author
         frame = frame.f_back
     return None
 
