@@ -49,3 +49,8 @@ def remedy_for(what: str) -> str:
     """Return what to do about a problem of the executor, as an imperative sentence."""
     remedy = next((one for words, one in _REMEDIES.items() if words in what), _OTHERWISE)
     return f"{remedy} (docs/design/python-subset.md lists what can be proved)"
+
+
+def cannot_be_followed(what: str, place: str = "") -> str:
+    """Say that the code does ``what``, which is outside the subset, and what to do about it."""
+    return f"cannot be followed{place}, where it {what}; {remedy_for(what)}"

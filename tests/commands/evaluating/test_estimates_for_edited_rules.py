@@ -1,6 +1,8 @@
 """Edited rules get a certificate or a ``holds`` only with a proof at the size that is asked."""
 
 import json
+import subprocess
+import sys
 from dataclasses import replace
 
 import pytest
@@ -162,3 +164,9 @@ def test_an_edited_paper_holds_only_where_its_premises_are_tested(most_nodes, ve
     monkeypatch.setattr(conclusion, "MOST_NODES", most_nodes)
     question = Question(4, 1, PAPER, samples=2, properties=properties_named(["integrity"]))
     assert answer(question).results[0].verdict.value == verdict
+
+
+@pytest.mark.slow
+def test_a_certificate_of_the_shipped_rules_loads_no_solver():
+    program = f"import sys, poqi; poqi.certify(*{votes(4)}); print('z3' in sys.modules)"
+    assert subprocess.check_output([sys.executable, "-c", program]).strip() == b"False"

@@ -11,7 +11,6 @@ from poqi_checker.poqi_protocol.conformance.buffer import BeforeRetries
 from poqi_checker.poqi_protocol.conformance.duties import missed
 from poqi_checker.poqi_protocol.conformance.formulas import (
     Formulas,
-    cannot_be_followed,
     problem_in_words,
 )
 from poqi_checker.poqi_protocol.conformance.kinds import BufferKind, Proved
@@ -19,6 +18,7 @@ from poqi_checker.poqi_protocol.conformance.obligations import RETRY, STEP_MODUL
 from poqi_checker.poqi_protocol.conformance.rule_stand_in import StandInFormula
 from poqi_checker.poqi_protocol.conformance.summaries import message_summary
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
+from poqi_checker.symbolic.remedies import cannot_be_followed
 from poqi_checker.symbolic.solver import Solver
 from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import Bool, and_, count, eq, implies, not_, or_

@@ -3,10 +3,10 @@
 from collections.abc import Iterator
 
 from poqi_checker.poqi_protocol.conformance.duties import first_missed
-from poqi_checker.poqi_protocol.conformance.formulas import cannot_be_followed
 from poqi_checker.poqi_protocol.conformance.summaries import of_first_state
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_checker.symbolic.purity import impurity_of
+from poqi_checker.symbolic.remedies import cannot_be_followed
 from poqi_core.config import Config
 from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.messages.prediction import Batch

@@ -7,7 +7,6 @@ A *move* is one call of the function that gives an event to the rules.  :mod:`.b
 from poqi_checker.poqi_protocol.conformance.duties import first_missed
 from poqi_checker.poqi_protocol.conformance.formulas import (
     Formulas,
-    cannot_be_followed,
     problem_in_words,
 )
 from poqi_checker.poqi_protocol.conformance.kinds import Proved, StepKind
@@ -26,6 +25,7 @@ from poqi_checker.poqi_protocol.conformance.summaries import (
     of_leaders,
 )
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
+from poqi_checker.symbolic.remedies import cannot_be_followed
 from poqi_checker.symbolic.solver import Solver
 from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import Bool, and_, fresh, not_, or_

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable
 
 from poqi_checker.symbolic.executor import Executor
 from poqi_checker.symbolic.paths import Problem
-from poqi_checker.symbolic.remedies import remedy_for
+from poqi_checker.symbolic.remedies import cannot_be_followed
 from poqi_checker.symbolic.solver import Assignment
 from poqi_checker.symbolic.terms import (
     Bool,
@@ -119,8 +119,3 @@ def problem_in_words(problems: Iterable[Problem], model: Assignment) -> str:
         if model[condition]:
             return cannot_be_followed(what, f" in {file}, line {line}")
     return "may leave the proof, though the real code does not confirm z3's example"
-
-
-def cannot_be_followed(what: str, place: str = "") -> str:
-    """Say that the code does ``what``, which is outside the subset, and what to do about it."""
-    return f"cannot be followed{place}, where it {what}; {remedy_for(what)}"

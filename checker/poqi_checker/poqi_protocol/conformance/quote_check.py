@@ -3,13 +3,13 @@
 from poqi_checker.poqi_protocol.conformance.arbitrary import Arbitrary
 from poqi_checker.poqi_protocol.conformance.formulas import (
     Formulas,
-    cannot_be_followed,
     problem_in_words,
 )
 from poqi_checker.poqi_protocol.conformance.invariant import Signatures
 from poqi_checker.poqi_protocol.conformance.kinds import Proved, QuoteKind
 from poqi_checker.poqi_protocol.conformance.quotes import is_sendable, of_quotes
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
+from poqi_checker.symbolic.remedies import cannot_be_followed
 from poqi_checker.symbolic.solver import Solver
 from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import and_, fresh, not_, or_

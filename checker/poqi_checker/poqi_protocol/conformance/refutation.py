@@ -11,12 +11,13 @@ from functools import partial
 from typing import cast
 
 from poqi_checker.poqi_protocol.conformance.examples import Examples, NoExampleError
-from poqi_checker.poqi_protocol.conformance.formulas import cannot_be_followed, problem_in_words
+from poqi_checker.poqi_protocol.conformance.formulas import problem_in_words
 from poqi_checker.poqi_protocol.conformance.kinds import Proved, StepKind
 from poqi_checker.poqi_protocol.conformance.obligations import actions_avoided, failure_of
 from poqi_checker.poqi_protocol.conformance.reach_step import as_run, usual
 from poqi_checker.poqi_protocol.conformance.steps import StepFormula
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
+from poqi_checker.symbolic.remedies import cannot_be_followed
 from poqi_checker.symbolic.solver import Assignment, OutOfWorkError, Solver
 from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import Bool, and_, le, not_, or_

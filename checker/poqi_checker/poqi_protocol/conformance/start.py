@@ -13,7 +13,6 @@ from poqi_checker.poqi_protocol.conformance.first_state import (
 )
 from poqi_checker.poqi_protocol.conformance.formulas import (
     Formulas,
-    cannot_be_followed,
     problem_in_words,
     reward,
 )
@@ -21,6 +20,7 @@ from poqi_checker.poqi_protocol.conformance.invariant import Signatures
 from poqi_checker.poqi_protocol.conformance.kinds import Proved
 from poqi_checker.poqi_protocol.conformance.obligations import first_failure
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
+from poqi_checker.symbolic.remedies import cannot_be_followed
 from poqi_checker.symbolic.solver import Solver
 from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import and_, fresh, not_, or_
