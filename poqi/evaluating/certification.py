@@ -8,6 +8,7 @@ from math import comb
 from typing import NamedTuple, TypeAlias
 
 import numpy as np
+from numpy.typing import NDArray
 
 from poqi.evaluating.harm import (
     Flags,
@@ -37,6 +38,7 @@ from poqi_core.readings import Readings, profile_named
 from poqi_runner.errors import setting
 from poqi_runner.kinds.outputs import LabelledScores
 from poqi_runner.report.page import ShortAnswer
+from poqi_runner.voting.conformance import are_voting_rules_shipped, labels_of_core
 from poqi_runner.voting.decisions import Gate, decide
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
@@ -112,8 +114,15 @@ class CertificationRequest:
         """The samples that a vote with this f gives their true label, if nobody lies."""
         outputs = self.outputs
         gate = Gate(min(self.faults, most_faults(outputs.nodes)))
-        decisions = decide(outputs.votes, gate, scores=lambda rows: outputs.vectors[:, rows])
-        return np.asarray(decisions.labels == outputs.truth)
+
+        def scores(rows: Integers | slice) -> NDArray[np.float64]:
+            return outputs.vectors[:, rows]
+
+        if are_voting_rules_shipped():
+            labels = decide(outputs.votes, gate, scores=scores).labels
+        else:
+            labels = np.array([*labels_of_core(outputs.votes, gate, scores, independent=False)])
+        return np.asarray(labels == outputs.truth)
 
     @cached_property
     def margins(self) -> Margins:

@@ -77,13 +77,13 @@ def difference_from_core(
 ) -> str | None:
     """Say where the core decides otherwise than :func:`.decide`; None if it does not."""
     counted = decide(table, gate, scores=scores, independent=independent).labels
-    labels = np.fromiter(_labels_of_core(table, gate, scores, independent), dtype=np.int64)
+    labels = np.fromiter(labels_of_core(table, gate, scores, independent), dtype=np.int64)
     if differing := np.count_nonzero(labels != counted):
         return f"{differing:,} of these {len(labels):,} samples"
     return None if _counts_close_votes_alike() else "close votes"
 
 
-def _labels_of_core(
+def labels_of_core(
     table: VoteTable, gate: Gate, scores: Probabilities | None, independent: bool
 ) -> Iterator[int]:
     """Yield the label that the core decides for each sample."""

@@ -9,10 +9,12 @@ import numpy as np
 import pytest
 
 import poqi
+from poqi.evaluating.certification import CertificationRequest
 from poqi.main import main
 from poqi_core import Config
 from poqi_core.protocols import outcome_from_evidence, plurality, rules
 from poqi_core.protocols.plurality import Winner
+from poqi_runner.kinds.outputs import LabelledScores
 from poqi_runner.votes import SparseVotes
 from poqi_runner.voting import conformance
 from poqi_runner.voting.decisions import Gate
@@ -136,3 +138,11 @@ def test_robustness_simulates_the_nodes_of_an_edited_core(monkeypatch) -> None:
     assert poqi.robustness(scores, [1]).rows[0].random_lies == 1
     monkeypatch.setattr(conformance, "SHIPPED", "another digest")
     assert poqi.robustness(scores, [1]).rows[0].random_lies == 0
+
+
+def test_the_vote_without_liars_beside_a_certificate_follows_an_edit(monkeypatch) -> None:
+    votes = np.array([[0, 1], [0, 1], [0, 1], [7, 1]])
+    outputs = LabelledScores(tuple("abcd"), np.eye(8)[votes], np.array([7, 1]), votes)
+    assert CertificationRequest(outputs, 1, 1, 1).right_without_liars.tolist() == [False, True]
+    edit_plurality(monkeypatch, with_a_veto_of_label_7)
+    assert CertificationRequest(outputs, 1, 1, 1).right_without_liars.tolist() == [True, True]
