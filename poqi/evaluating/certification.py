@@ -115,7 +115,7 @@ class CertificationRequest:
         outputs = self.outputs
         gate = Gate(min(self.faults, most_faults(outputs.nodes)))
 
-        def scores(rows: Integers | slice) -> NDArray[np.float64]:
+        def scores(rows: "Integers | slice[int | None, int | None, None]") -> NDArray[np.float64]:
             return outputs.vectors[:, rows]
 
         if are_voting_rules_shipped():
