@@ -82,7 +82,9 @@ class LoaderPass:
         ``is_sorted`` is True if the collation has changed the order inside a batch.
         """
         indices, items = self._indices(), self._loader.dataset
-        if is_sorted or any(first >= second for first, second in pairwise(indices)):
+        # A shuffle of few inputs can keep their order by chance, but the next pass will not.
+        shuffles = is_of_torch(self._loader.sampler, "RandomSampler") and len(indices) > 1
+        if shuffles or is_sorted or any(first >= second for first, second in pairwise(indices)):
             yield (
                 "the DataLoader shuffles, sorts or repeats its inputs, so the answers and the true "
                 "labels are in the order of this one pass; for the order of the data set, give its "

@@ -28,6 +28,10 @@ def default_collate(items):
     return items if isinstance(first, str) else np.stack(items)
 
 
+class RandomSampler:
+    pass
+
+
 class BatchSampler:
     def __init__(self, sampler, batch_size, drop_last):
         self.sampler, self.batch_size, self.drop_last = sampler, batch_size, drop_last

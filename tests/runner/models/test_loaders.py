@@ -343,6 +343,22 @@ def test_a_seed_gives_the_order_of_the_users_loop(workers, tmp_path):
 
 
 @pytest.mark.torch
+@pytest.mark.parametrize("count", [1, 2])
+def test_a_shuffle_gets_the_warning_whatever_it_draws(count, tmp_path):
+    import torch
+    from torch.utils.data import DataLoader, TensorDataset
+
+    loader = DataLoader(TensorDataset(torch.eye(2)[:count], torch.arange(count)), shuffle=True)
+    orders = set()
+    for seed in range(8):
+        torch.manual_seed(seed)
+        asked, said = asked_with_warnings(torch.nn.Identity(), loader, tmp_path)
+        orders.add(tuple(asked.truth))
+        assert ("shuffles" in said) == (count > 1)
+    assert len(orders) == count
+
+
+@pytest.mark.torch
 def test_a_data_set_can_give_batches_itself(tmp_path):
     import torch
     from torch.utils.data import BatchSampler, DataLoader, TensorDataset
