@@ -118,6 +118,8 @@ def test_the_table_of_votes_names_the_poisoned_model(run, capsys):
     decision = {"time": first["time"], "request": first["request"], "agreed_label": "7"}
     assert rows[0] == {"sample": "0", "model": "node0 zoo:model0", "label": "7", **decision}
     assert main(["evaluate", "--outputs", "votes.csv"]) == 0
+    assert "node2 zoo:poisoned is a suspect: it answers 1 for 7" in capsys.readouterr().out
+    assert main(["evaluate", "--outputs", "votes.csv", "--verbose"]) == 0
     named = [line for line in capsys.readouterr().out.splitlines() if "1 instead of 7" in line]
     assert named
     assert all("node2 zoo:poisoned" in line for line in named)
