@@ -144,7 +144,7 @@ def test_the_json_object_and_the_text_say_what_repeats_the_run(report, printed) 
     assert "(majority), for f = 2 faults; profile paper with quorum=majority" in text
     assert "faulty: 3 node3; attack random, amplitude 1" in text
     (row,) = [line for line in text.splitlines() if line.startswith(" 3  node3")]
-    assert row.split() == ["3", "node3", "100.00", *"------", "faulty"]
+    assert row.split() == ["3", "node3", "100.00", "faulty"]
 
 
 def test_a_rater_is_measured_on_the_rows_that_it_answers(tmp_path: Path, capsys) -> None:
