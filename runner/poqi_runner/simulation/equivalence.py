@@ -67,6 +67,8 @@ class SimilarSamples:
         if not self.can_be_used:
             return None
         leader, lying = self._config.leader(sample, 0), self._effective_liars(sample)
+        if lying is None:
+            return None
         pattern = tuple(
             _first_with_same_label(node, labels) if node in lying else tuple(range(len(labels)))
             for node, labels in claimed.items()
@@ -79,14 +81,19 @@ class SimilarSamples:
         sent, heard = known
         return KnownResult(sent, {node: labels[heard[node]] for node, labels in claimed.items()})
 
-    def _effective_liars(self, sample: int) -> set[int]:
-        """Return the faulty nodes whose equivocation can change the result."""
+    def _effective_liars(self, sample: int) -> set[int] | None:
+        """Return the faulty nodes whose equivocation can change the result.
+
+        The result is None if edited rules let a liar lead twice before any honest node does.
+        """
         if not self._config.has_ballots:
             return {*self._faulty}
         # Only faulty leaders before the first honest one matter.  For any other node, only the
         # prediction that it sends to that honest leader counts.
         lying: set[int] = set()
         while (leader := self._config.leader(sample, len(lying))) in self._faulty:
+            if leader in lying:
+                return None
             lying.add(leader)
         return lying
 
