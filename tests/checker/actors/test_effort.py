@@ -171,13 +171,14 @@ def answer(protocol: Protocol, threads: int) -> tuple[Findings, int]:
 @pytest.mark.parametrize("dies", [False, True])
 @pytest.mark.parametrize("kind", [Voter, CarefulVoter])
 def test_a_worker_for_random_runs_changes_nothing_even_if_it_dies(kind, dies: bool) -> None:
-    main, calls = os.getpid(), multiprocessing.Value("i", 0)
+    main = os.getpid()
+    calls, calls_of_main = (multiprocessing.Value("i", 0) for _ in range(2))
 
-    def count_call() -> None:  # In a method, these lines would count as executed by the worker.
-        if os.getpid() != main:
-            calls.value += 1
-            if dies and calls.value > 20:
-                os._exit(1)
+    def count_call() -> None:
+        # No branches: a line that only the worker executes would rightly change the coverage.
+        counter = calls if os.getpid() != main else calls_of_main
+        counter.value += 1
+        _ = dies and counter is calls and calls.value > 20 and os._exit(1)
 
     class Watched(kind):
         def receive(self, sender, colour):
