@@ -213,7 +213,11 @@ class SourceFingerprint(Fingerprint):
 
     def _body_of(self, function: FunctionType) -> tuple[object, set[str]]:
         names: set[str] = set()
-        return _syntax_of(source.definition_of(function), names), names
+        syntax = _syntax_of(source.definition_of(function), names)
+        # Python's prompt keeps its last result in the builtin `_`, which is also a usual local.
+        if "_" not in super()._body_of(function)[1]:
+            names.discard("_")
+        return syntax, names
 
 
 _WITHOUT_EFFECT = "annotation", "ctx", "decorator_list", "kind", "returns", "type_comment"

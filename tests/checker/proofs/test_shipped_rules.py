@@ -36,6 +36,11 @@ def _no_verdict_outlasts_an_edit():
     notice_edits()
 
 
+def test_the_last_result_of_a_prompt_is_not_an_edit(monkeypatch) -> None:
+    monkeypatch.setattr("builtins._", 42, raising=False)
+    assert shipped.running_rules().digest == shipped.DIGEST
+
+
 def test_the_digest_is_that_of_the_running_rules() -> None:
     assert shipped.running_rules().digest == shipped.DIGEST, OUTDATED
 
