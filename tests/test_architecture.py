@@ -227,7 +227,6 @@ def test_poqi_starts_without_importing_numpy_or_other_packages() -> None:
     assert loaded.isdisjoint({*PACKAGES, "numpy", "numba"} - {"poqi", "poqi_common"})
 
 
-@pytest.mark.slow
 def test_files_named_traces_or_runner_in_the_current_folder_do_no_harm(tmp_path: Path) -> None:
     """A ``traces.py`` in the current folder must not shadow a part of PoQI."""
     for name in ("checker", "cluster", "traces", "runner"):
@@ -247,7 +246,6 @@ def test_a_forbidden_import_would_be_noticed() -> None:
     assert found == ["random", "poqi.main", "poqi.main.main"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("part", ["engine", "actors", "model.py", "system.py", "budget.py"])
 def test_the_engines_for_any_protocol_do_not_import_that_of_poqi(part: str) -> None:
     inside = [found for found in imports_of("poqi_checker") if part == found.path.parts[2]]

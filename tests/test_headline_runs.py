@@ -59,7 +59,6 @@ def forged_relays(run, steps) -> Iterator[Received]:
                 yield event
 
 
-@pytest.mark.slow
 def test_the_runs_give_the_authors_no_easy_objection(tmp_path, capsys, monkeypatch) -> None:
     monkeypatch.setenv("COLUMNS", "1000")
     assert main(["compare", "--paper"]) == 0
@@ -96,7 +95,6 @@ def images() -> tuple[list[tuple], np.ndarray]:
     return [(None, None, *row[2:]) for row in votes], stored["labels"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("profile", ["paper", "experiments"])
 def test_the_witness_has_timely_liars_and_survives_other_rules(profile: str) -> None:
     found = poqi.witness(faults=2, sample=36, profile=profile, samples=40, workers=1)
@@ -107,7 +105,6 @@ def test_the_witness_has_timely_liars_and_survives_other_rules(profile: str) -> 
     assert_survives_other_rules(found.trace)
 
 
-@pytest.mark.slow
 def test_nodes_that_obey_have_the_same_witness(images) -> None:
     predicted, truth = images
     plan = AttackPlan(tuple(predicted[35:38]), 1, truth[36], 2, split=Split.BEHIND)
@@ -116,7 +113,6 @@ def test_nodes_that_obey_have_the_same_witness(images) -> None:
     assert [*mistimed_lies(played.run)] == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", RULES)
 def test_one_node_gets_most_images_wrong_under_all_rules(name: str, images) -> None:
     """The figures of the guide need all images, so only a soak compares them."""

@@ -28,15 +28,14 @@ UNCHECKED = "protocols/hardened.py", ("def _on_proposal", "if not is_valid_evide
     ("edit", "question"),
     [
         (UNSIGNED, f"-n 4 -f 1 {ROUNDS} agreement"),
-        pytest.param(UNSIGNED, f"-n 7 -f 2 {ROUNDS} evidence-agreement", marks=pytest.mark.slow),
-        pytest.param(UNCHECKED, f"{BALLOTS} decided-validity", marks=pytest.mark.slow),
-        pytest.param(
+        (UNSIGNED, f"-n 7 -f 2 {ROUNDS} evidence-agreement"),
+        (UNCHECKED, f"{BALLOTS} decided-validity"),
+        (
             (
                 "protocols/outcome_from_evidence.py",
                 ("def settle", "=outcome.", "=node.id % 2 and state.rewards or outcome."),
             ),
             f"-n 4 -f 1 {ROUNDS} reward-consistency",
-            marks=pytest.mark.slow,
         ),
         *in_soak(
             (
@@ -55,7 +54,6 @@ def test_the_step_is_named_and_a_counterexample_is_found(edit, question, tmp_pat
     assert found["scope"].startswith("Scope: some runs of")
 
 
-@pytest.mark.slow
 def test_without_a_counterexample_the_answer_is_undetermined(tmp_path: Path) -> None:
     """A further round does no harm, but the proof has f+1 rounds."""
     copy_with(tmp_path, "protocols/rules.py", ("def broadcast_rounds", "faults + 1", "faults + 2"))
@@ -71,7 +69,6 @@ def test_without_a_counterexample_the_answer_is_undetermined(tmp_path: Path) -> 
     assert answered(tmp_path, f"{question} --engine reduced")["verdict"] == "holds"
 
 
-@pytest.mark.slow
 def test_liars_send_the_malformed_evidence_that_edited_rules_accept(tmp_path: Path) -> None:
     copy_with(tmp_path, *UNCHECKED)
     found = answered(
@@ -81,7 +78,6 @@ def test_liars_send_the_malformed_evidence_that_edited_rules_accept(tmp_path: Pa
     assert found["verdict"] == "violated"
 
 
-@pytest.mark.slow
 def test_liars_speak_for_others_if_edited_rules_let_them(tmp_path: Path) -> None:
     anybody = "def reason_to_ignore", "author(message) != sender", "False"
     copy_with(tmp_path, "node/message_validity.py", anybody)
@@ -90,7 +86,6 @@ def test_liars_speak_for_others_if_edited_rules_let_them(tmp_path: Path) -> None
     assert "nodes that may not send them" in found["notes"][0]
 
 
-@pytest.mark.slow
 def test_validity_of_the_broadcast_is_evaluated(tmp_path: Path) -> None:
     """No proof reads the properties, so only a run notices that this one is false."""
     wrong = "def _validity_of_broadcast", "!= label", "!= label or len(evidence) == 2"
@@ -101,7 +96,6 @@ def test_validity_of_the_broadcast_is_evaluated(tmp_path: Path) -> None:
     assert found["verdict"] == "violated"
 
 
-@pytest.mark.slow
 def test_an_edit_does_not_get_the_cached_result_of_other_code(tmp_path: Path) -> None:
     question = "-n 3 -f 1 --profile synchronous --network rounds --property agreement"
     copy_with(tmp_path / "before", UNSIGNED[0])
@@ -130,7 +124,6 @@ SPLIT = Question(
 )
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("search_that_misses_everything")
 def test_random_runs_refute_a_holds_that_a_shortcut_got_wrong() -> None:
     found = answering.answer(SPLIT)
@@ -140,7 +133,6 @@ def test_random_runs_refute_a_holds_that_a_shortcut_got_wrong() -> None:
     assert "a random run violates termination" in next(failure_notes(SPLIT, found))
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("search_that_misses_everything")
 def test_nothing_holds_without_its_random_runs() -> None:
     found = answering.answer(SPLIT, Limits(seconds=-60))
@@ -155,7 +147,6 @@ EXPIRES = (
 LOCK_EXPIRES = "def _change_ballot", "    own = ", f"{EXPIRES}    own = "
 
 
-@pytest.mark.slow
 def test_a_refuted_step_voids_the_proof_for_every_property(tmp_path: Path) -> None:
     """No run violates unanimity, but its ``holds`` would rest on the proof."""
     copy_with(tmp_path, HARDENED, LOCK_EXPIRES)
@@ -176,7 +167,6 @@ def with_counter(folder: Path, *edits: tuple[str, str, str]) -> None:
     edit_file(folder, "node/state.py", COUNTER)
 
 
-@pytest.mark.slow
 def test_a_further_field_output_and_repeat_still_hold(tmp_path: Path) -> None:
     prepare = "    node.send(EvidencePrepare(state.node, state.sample, log.ballot, evidence))\n"
     with_counter(
@@ -189,7 +179,6 @@ def test_a_further_field_output_and_repeat_still_hold(tmp_path: Path) -> None:
     assert (found["verdict"], found["results"][0]["vacuous"]) == ("holds", False)
 
 
-@pytest.mark.slow
 def test_a_further_field_can_have_any_value(tmp_path: Path) -> None:
     """Only a node that has timed out in an earlier sample has counted one in ballot 0."""
     hasty = "node.config.quorum - (node.state.time_outs > 0 == log.ballot)"
@@ -199,7 +188,6 @@ def test_a_further_field_can_have_any_value(tmp_path: Path) -> None:
     assert "from a state that no run may reach" in found["notes"][1]
 
 
-@pytest.mark.slow
 def test_nothing_holds_because_nothing_happens(tmp_path: Path) -> None:
     refuses = (
         "def _on_proposal",
@@ -211,7 +199,6 @@ def test_nothing_holds_because_nothing_happens(tmp_path: Path) -> None:
     assert (result["vacuous"], result["reason"]) == (True, "a run without faults decides nothing")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("command", ["check", "simulate"])
 def test_a_rule_that_is_not_deterministic_is_the_users_error(command: str, tmp_path: Path) -> None:
     by_chance = "if __import__('random').random() < 0.2 or prepares.bit_count() <"
@@ -245,14 +232,12 @@ FAR_FROM_PLAIN_RUNS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", scaled(ci=[*FAR_FROM_PLAIN_RUNS][:2], soak=FAR_FROM_PLAIN_RUNS))
 def test_the_refuted_step_leads_to_a_counterexample(name: str, tmp_path: Path) -> None:
     copy_with(tmp_path, HARDENED, FAR_FROM_PLAIN_RUNS[name])
     assert answered(tmp_path, f"{BALLOTS} agreement")["verdict"] == "violated"
 
 
-@pytest.mark.slow
 def test_a_safe_step_outside_the_proof_stays_undetermined(tmp_path: Path) -> None:
     """Peers refuse a lock with too few signers, and a decision still takes a quorum of commits."""
     hasty = "def _count_prepare", "node.config.quorum", "node.config.quorum - 2 * (log.ballot > 7)"

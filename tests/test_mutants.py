@@ -360,15 +360,9 @@ def expected(question: str) -> dict[str, str]:
     return {question: PASSES} if question.startswith("test_") else verdicts(ROOT, question)
 
 
-CHEAPEST = ("a node decides with one commit fewer than a quorum",)
-
-
 @pytest.mark.parametrize(
     "mutant",
-    [
-        pytest.param(one, marks=() if one.meaning in CHEAPEST else pytest.mark.slow)
-        for one in MUTANTS
-    ],
+    MUTANTS,
     ids=lambda mutant: mutant.meaning,
 )
 def test_a_mistake_in_the_core_is_noticed(mutant: Mutant, tmp_path: Path) -> None:

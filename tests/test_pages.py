@@ -52,14 +52,12 @@ def test_each_session_of_the_readme_has_a_test() -> None:
     assert [commands.split()[1] for commands, _ in SESSIONS] == ["compare", "certify"]
 
 
-@pytest.mark.slow
 def test_the_readme_shows_the_four_properties(tmp_path: Path, monkeypatch, capsys) -> None:
     statuses, _ = run_as_shown("poqi compare", tmp_path, monkeypatch, capsys)
     assert statuses == [0]
     assert f"&& {SESSIONS[0][0]}```" in README.split("\n## ")[0], "it is the first command"
 
 
-@pytest.mark.slow
 def test_the_readme_shows_an_attack_under_both_protocols(
     tmp_path: Path, monkeypatch, capsys
 ) -> None:
@@ -76,7 +74,6 @@ def test_the_readme_shows_a_counterexample(tmp_path: Path, monkeypatch) -> None:
     )
 
 
-@pytest.mark.slow
 def test_the_page_of_tables_has_what_the_command_prints(tmp_path: Path, capsys) -> None:
     """Our own figures need all samples, so only a soak compares them."""
     few = scaled(ci="--samples 10 --seeds 1 --workers 1", soak="").split()
@@ -105,7 +102,6 @@ def test_the_files_that_a_page_names_exist(page: str) -> None:
     assert [name for name in named if not (ROOT / name).exists()] == []
 
 
-@pytest.mark.slow
 def test_files_and_names_of_the_code_on_pages_exist() -> None:
     """The files, functions and fields that the pages mention exist in the code.
 
@@ -178,7 +174,6 @@ def test_the_pages_that_the_code_names_exist() -> None:
     assert [name for name in sorted(named) if not (ROOT / name).exists()] == []
 
 
-@pytest.mark.slow
 def test_the_site_builds_without_a_broken_link_or_a_lost_page(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "mkdocs", "build", "--site-dir", str(tmp_path)]
     ran = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)

@@ -11,7 +11,7 @@ ROOT = Path(__file__).parent.parent
 
 @pytest.mark.parametrize(
     "command",
-    ["ruff format --check .", "ruff check .", pytest.param("mypy", marks=pytest.mark.slow)],
+    ["ruff format --check .", "ruff check .", "mypy"],
     ids=["format", "lint", "types"],
 )
 def test_the_tree_passes(command: str) -> None:

@@ -47,7 +47,6 @@ def cursor(page: Page) -> str:
     return page.locator(".step[aria-current=step] .number").inner_html()
 
 
-@pytest.mark.slow
 def test_the_keyboard_goes_through_the_steps_and_shows_every_state(
     page: Page, tmp_path: Path
 ) -> None:
@@ -74,7 +73,6 @@ def test_the_keyboard_goes_through_the_steps_and_shows_every_state(
     expect(page.locator(".message.chosen")).to_have_count(1)
 
 
-@pytest.mark.slow
 def test_a_step_is_a_link_with_its_words_for_who_cannot_see_the_drawing(
     page: Page, tmp_path: Path
 ) -> None:
@@ -90,7 +88,6 @@ def test_a_step_is_a_link_with_its_words_for_who_cannot_see_the_drawing(
     expect(page.locator(".step:focus")).to_have_count(0)  # One press leaves the drawing.
 
 
-@pytest.mark.slow
 def test_a_run_without_steps_is_shown_as_a_page(page: Page, tmp_path: Path) -> None:
     run = replace(by_name()["forged final"].run, deliveries=())
     page.goto(write(tmp_path, poqi_traces.record(run, None)))
@@ -98,7 +95,6 @@ def test_a_run_without_steps_is_shown_as_a_page(page: Page, tmp_path: Path) -> N
     expect(page.locator(".card:visible")).to_have_count(4)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 def test_all_text_stands_out_from_its_background(page: Page, tmp_path: Path, scheme: str) -> None:
     """WCAG 2, success criterion 1.4.3, asks for a contrast of at least 4.5 to 1."""
@@ -111,7 +107,6 @@ def test_all_text_stands_out_from_its_background(page: Page, tmp_path: Path, sch
     assert min(measured) >= 4.5
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("width", [375, 768])
 def test_a_small_screen_scrolls_the_drawing_and_not_the_page(
     page: Page, tmp_path: Path, width: int
@@ -123,7 +118,6 @@ def test_a_small_screen_scrolls_the_drawing_and_not_the_page(
     expect(page.locator(".card.moved")).to_be_visible()
 
 
-@pytest.mark.slow
 def test_on_a_phone_each_step_is_told_with_buttons_to_go_on_and_back(
     page: Page, tmp_path: Path
 ) -> None:
@@ -145,7 +139,6 @@ def test_on_a_phone_each_step_is_told_with_buttons_to_go_on_and_back(
     expect(page.get_by_text("Step 2 of 11")).to_be_visible()
 
 
-@pytest.mark.slow
 def test_without_scripts_there_are_the_drawing_and_the_end(
     browser: Browser, tmp_path: Path
 ) -> None:
@@ -157,7 +150,6 @@ def test_without_scripts_there_are_the_drawing_and_the_end(
     page.close()
 
 
-@pytest.mark.slow
 def test_what_a_hostile_file_says_is_shown_and_not_run(browser: Browser, tmp_path: Path) -> None:
     hostile = "</script><script>document.title = 'taken'</script><img src=x onerror=alert(1)>"
     trace = by_name()["forged final"].trace()
@@ -177,7 +169,6 @@ def test_what_a_hostile_file_says_is_shown_and_not_run(browser: Browser, tmp_pat
     page.close()
 
 
-@pytest.mark.slow
 def test_one_explores_by_choosing_and_goes_back(page: Page, tmp_path: Path) -> None:
     trace = by_name()["forged final"].trace()
     (tmp_path / "run.itf.json").write_text(poqi_traces.write(trace), encoding="utf-8")

@@ -67,7 +67,6 @@ def result() -> poqi.Agreement:
     return replace(found, truth=true, previews=dict(zip(samples, inputs * 75, strict=True)))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("width", "scheme"), [(360, "light"), (800, "dark")])
 def test_the_page_asks_for_nothing_fits_and_is_legible(
     page: Page, result: poqi.Agreement, tmp_path: Path, width: int, scheme: Literal["light", "dark"]
@@ -86,7 +85,6 @@ def test_the_page_asks_for_nothing_fits_and_is_legible(
     assert set(page.evaluate("[...document.images].map((one) => one.naturalWidth)")) == {160}
 
 
-@pytest.mark.slow
 def test_the_style_stays_out_of_a_notebook(page: Page, result: poqi.Agreement) -> None:
     page.set_content(
         "<style>.output table td { color: red }</style>"

@@ -40,7 +40,6 @@ def test_every_search_has_its_trace() -> None:
     assert {ablation.file_name for ablation in ABLATIONS} == {file.name for file in FILES}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "ablation",
     scaled(ci=[one for one in ABLATIONS if one.reading == "support"], soak=ABLATIONS),

@@ -5,8 +5,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-
 ROOT = Path(__file__).parent.parent.parent
 PAGE = (ROOT / "docs" / "guide" / "extending.md").read_text(encoding="utf-8")
 BLOCKS = re.findall(r"^```(\w+)\n(.*?)^```$", PAGE, re.DOTALL | re.MULTILINE)
@@ -25,7 +23,6 @@ def code() -> str:
     return text
 
 
-@pytest.mark.slow
 def test_the_code_of_the_page_prints_what_the_page_says(tmp_path: Path) -> None:
     program = tmp_path / "election.py"
     program.write_text(code(), encoding="utf-8")
@@ -42,7 +39,6 @@ def test_the_code_of_the_page_prints_what_the_page_says(tmp_path: Path) -> None:
     assert re.fullmatch(pattern, ran.stdout, re.S), ran.stdout
 
 
-@pytest.mark.slow
 def test_the_code_of_the_page_keeps_to_the_types(tmp_path: Path) -> None:
     program = tmp_path / "election.py"
     program.write_text(code(), encoding="utf-8")

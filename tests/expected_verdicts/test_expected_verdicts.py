@@ -66,20 +66,11 @@ def check(file: Path, command: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert found == expected
 
 
-def marks_of(command: str) -> list[pytest.MarkDecorator]:
-    """Mark all questions as slow, except those about one view with a profile's own readings."""
-    is_quick = "--views 1" in command and "--reading" not in command
-    return [] if is_quick else [pytest.mark.slow]
-
-
-@pytest.mark.parametrize(
-    "command", [pytest.param(one, marks=marks_of(one)) for one in verdicts_in(EXPECTED)]
-)
+@pytest.mark.parametrize("command", verdicts_in(EXPECTED))
 def test_no_verdict_has_changed(command: str, capsys: pytest.CaptureFixture[str]) -> None:
     check(EXPECTED, command, capsys)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("command", scaled(ci=LARGER[:1], soak=LARGER))
 def test_no_verdict_of_a_larger_question_has_changed(
     command: str, capsys: pytest.CaptureFixture[str]

@@ -82,7 +82,6 @@ def test_against_a_protocol_adaptive_sends_the_strongest_honest_rival(experiment
     assert found.runs["hardened", "adaptive", (5, 6)][0].decided_by["consensus"] == 1
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("attack", ["equivocating", "experts"])
 def test_the_figures_are_those_of_evaluate(attack, drawn, experiment, tmp_path, capsys) -> None:
     scores, truth = drawn(1, 4, 30, 3)
@@ -123,7 +122,6 @@ def test_certified_is_what_certify_says_of_these_liars(drawn, experiment) -> Non
     assert row.certified == poqi.certify(scores, truth, 0).certified.mean()
 
 
-@pytest.mark.slow
 def test_a_sample_that_the_published_protocol_can_block_is_not_certified(experiment) -> None:
     votes = np.tile([0, 1, 2], (4, 1))
     found = experiment(votes, [0, 1, 2], methods="paper", liars=[0, 1], kind="votes")
@@ -226,7 +224,6 @@ def test_a_function_and_a_class_can_make_the_same_attack(experiment) -> None:
     assert calls == [[1]], "all methods face the same lies"
 
 
-@pytest.mark.slow
 def test_a_users_attack_sees_the_rewards(experiment) -> None:
     class Mine(Experts):
         pass

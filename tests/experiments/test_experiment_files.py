@@ -66,7 +66,6 @@ def test_the_printed_table_is_in_per_cent_and_rounds_a_bound_down(found: poqi.Ex
     assert repr(pickle.loads(pickle.dumps(found))) == repr(found)
 
 
-@pytest.mark.slow
 def test_the_figure_has_a_panel_for_each_attack_and_dashed_bounds(found: poqi.Experiment) -> None:
     figure = found.figure()
     assert [axes.get_title() for axes in figure.axes] == ["* x", "b"]
@@ -101,7 +100,6 @@ def asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return ["experiment", "--samples", "30", "--workers", "1", "--store", "runs"]
 
 
-@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:2 of 4 models are faulty")
 def test_the_command_has_the_rows_of_the_function(asked: list[str], capsys) -> None:
     options = (
@@ -124,7 +122,6 @@ def test_the_command_has_the_rows_of_the_function(asked: list[str], capsys) -> N
     assert found.rows[3].method == "surest"
 
 
-@pytest.mark.slow
 def test_the_command_writes_each_format_and_replaces_only_its_own(asked, capsys) -> None:
     files = [f"out.{ending}" for ending in ("csv", "json", "md", "tex", "pdf", "svg", "png")]
     arguments = [*asked, "--methods", "majority", "--attacks", "adaptive", "--save", *files]
@@ -165,7 +162,6 @@ def test_ctrl_c_says_how_to_go_on(asked, capsys, monkeypatch) -> None:
     assert "the same command goes on" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:2 of 4 models are faulty")
 def test_the_examples_of_the_guide_run(tmp_path: Path, monkeypatch) -> None:
     text = (ROOT / "docs" / "guide" / "experiments.md").read_text("utf-8")

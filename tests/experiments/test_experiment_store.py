@@ -114,7 +114,6 @@ def test_a_rule_that_is_replaced_in_memory_is_followed(experiment, monkeypatch) 
     assert experiment(**options).rows == before
 
 
-@pytest.mark.slow
 def test_an_edited_file_of_the_core_is_followed(tmp_path: Path) -> None:
     options = {"methods": "experiments", "liars": 0, "samples": 40, "store": str(tmp_path / "runs")}
     assert poqi.experiment(**options).rows[0].accuracy > 0.9

@@ -47,7 +47,6 @@ def test_a_text_stays_as_it_is(name):
     assert f"--label-col={name}" in call.command
 
 
-@pytest.mark.slow
 def test_names_and_numbers_reach_a_certificate():
     svc, forest = "SVC(C=1, gamma=2)", "forest, deep"
     table = pd.DataFrame({**VOTES, svc: TRUTH, forest: TRUTH, "None": TRUTH})
@@ -58,13 +57,11 @@ def test_names_and_numbers_reach_a_certificate():
     assert poqi.robustness(table, "None", nodes=chosen).names == (*chosen,)
 
 
-@pytest.mark.slow
 def test_no_time_is_a_limit_in_any_type():
     limit = np.int64(0)
     assert poqi.check(4, True, "agreement", predictions="?AAB", max_seconds=limit).holds is None
 
 
-@pytest.mark.slow
 @pytest.mark.filterwarnings("error")
 def test_few_models_are_no_reason_for_a_warning():
     assert poqi.robustness(VOTES, TRUTH).faults == 1

@@ -57,9 +57,9 @@ def suspects(result: poqi.Agreement) -> set[str]:
     [
         {},
         {"weights": "learned"},
-        pytest.param({"weights": "learned", "faults": 0}, marks=pytest.mark.slow),
-        pytest.param({"independent": True, "min_support": 4}, marks=pytest.mark.slow),
-        pytest.param({"weights": {f"w{k}": 1 + k % 3 for k in range(40)}}, marks=pytest.mark.slow),
+        {"weights": "learned", "faults": 0},
+        {"independent": True, "min_support": 4},
+        {"weights": {f"w{k}": 1 + k % 3 for k in range(40)}},
     ],
     ids=str,
 )
@@ -89,7 +89,6 @@ def test_samples_that_become_undecided_do_not_count_as_changed() -> None:
     assert result.bloc_evidence.changed == (own != others).sum()
 
 
-@pytest.mark.slow
 def test_evaluate_names_the_bloc_in_the_terminal_in_json_and_on_the_page(
     tmp_path: Path, capsys
 ) -> None:
@@ -110,7 +109,7 @@ def test_evaluate_names_the_bloc_in_the_terminal_in_json_and_on_the_page(
     assert "suspect" not in alert
 
 
-@pytest.mark.parametrize("tasks", [3000, pytest.param(90_000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("tasks", [3000, 90_000])
 def test_a_bloc_makes_no_suspects_of_the_others(tasks: int) -> None:
     guesses = np.random.default_rng(1).integers(2, size=tasks)
     guesser = pd.DataFrame({"task": range(tasks), "worker": "guesser", "label": guesses})
@@ -143,6 +142,5 @@ def test_full_panels_and_votes_with_gold_labels_have_no_bloc() -> None:
     assert agree(crowd("turning"), known={0: 1}).bloc == ()
 
 
-@pytest.mark.slow
 def test_a_pickled_result_finds_its_bloc() -> None:
     assert {*pickle.loads(pickle.dumps(agree(crowd("turning"), weights="learned"))).bloc} == GANG

@@ -11,8 +11,6 @@ from numpy.typing import NDArray
 
 import poqi
 
-pytestmark = pytest.mark.slow
-
 CLASSES = ["ant", "bee", "cat", "dog", "eel"]
 
 

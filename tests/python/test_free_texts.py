@@ -255,7 +255,6 @@ def test_no_text_changes_how_the_others_are_read(lie: str | None) -> None:
     assert (result.answers.tolist(), result.support.tolist()) == (["Paris"], [3])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "piece",
     ["\n", "a\n", "<think>", "answer is ", "not ", "1,", "1", "(", "*", "$", "a is ", "A. ", "{'a"],

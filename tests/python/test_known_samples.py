@@ -77,7 +77,6 @@ def test_known_answers_are_matched_to_the_names_of_samples_and_classes() -> None
     assert by_scores.labels.tolist() == TRUTH.tolist()
 
 
-@pytest.mark.slow
 def test_true_labels_only_measure_and_not_on_the_known_samples(tmp_path: Path, capsys) -> None:
     table = pd.DataFrame(panel() | {"truth": CLASSES[TRUTH]})
     assert poqi.agree(table, truth="truth").known is None
@@ -118,7 +117,6 @@ def test_known_answers_that_do_not_fit_are_refused(options: dict, message: str) 
         poqi.agree(panel(), **options)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("names", [[f"q{400 - n}" for n in range(400)], range(1000, 1400)])
 def test_named_samples_can_be_known_by_their_position(names, tmp_path: Path, capsys) -> None:
     table = pd.DataFrame({"id": names, **panel()})

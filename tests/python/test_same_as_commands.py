@@ -62,12 +62,7 @@ def called(function, *arguments, **named):
 
 
 QUESTIONS = [
-    pytest.param(
-        "check",
-        "--predictions ?AAB --views 1",
-        {"predictions": "?AAB", "views": 1},
-        marks=pytest.mark.slow,
-    ),
+    ("check", "--predictions ?AAB --views 1", {"predictions": "?AAB", "views": 1}),
     (
         "check",
         "--predictions ??AB --faulty-nodes 0,1 --views 1 --property agreement --first",
@@ -93,7 +88,7 @@ QUESTIONS = [
             "properties": ["integrity"],
         },
     ),
-    pytest.param(
+    (
         "check",
         "--profile hardened --members 0,1,2,new --faulty-nodes 0 --stolen 1 --first",
         {
@@ -103,7 +98,6 @@ QUESTIONS = [
             "stolen": [1],
             "first": True,
         },
-        marks=pytest.mark.slow,
     ),
     (
         "simulate",
@@ -113,7 +107,6 @@ QUESTIONS = [
 ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("command", "options", "named"), QUESTIONS)
 def test_a_check_has_the_verdicts_and_warnings_of_its_command(
     command, options, named, capsys, tmp_path
@@ -149,7 +142,6 @@ def table(tmp_path):
     return file
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "options", "named"),
     [
@@ -160,11 +152,10 @@ def table(tmp_path):
             {"samples": 60, "exclude": ["m0"], "faulty_nodes": ["m4"], "sep": ";"},
         ),
         ("robustness", "--nodes m4,m1,m2,m3", {"nodes": ["m4", "m1", "m2", "m3"]}),
-        pytest.param(
+        (
             "robustness",
             "--exclude m0 --reading outcome=vote",
             {"exclude": "m0", "readings": {"outcome": "vote"}},
-            marks=pytest.mark.slow,
         ),
     ],
 )
@@ -245,7 +236,6 @@ class Light(poqi.Process):
         self.on = True
 
 
-@pytest.mark.slow
 def test_a_result_is_true_only_if_all_holds():
     small = {"predictions": "?AAB", "views": 1}
     lit = poqi.Protocol([Light], never={"dark": lambda all: all[0].on})
@@ -285,7 +275,6 @@ def decides(records, predicted):
 IDLE = Property("idle", "no node <ever> decides", Facet.HISTORY, decides)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("function", "named"), [("check", {}), ("simulate", {"runs": 9, "seed": 0})]
 )

@@ -53,7 +53,6 @@ def test_the_ending_is_the_format_in_python_and_in_the_command(tmp_path: Path, e
         assert READERS[ending](path).agreed_label.tolist() == VOTES["ann"]
 
 
-@pytest.mark.slow
 def test_the_command_writes_a_page_and_refuses_unknown_endings(tmp_path: Path) -> None:
     command = ["evaluate", "--samples", "5", "--profile", "hardened", "--save-labels"]
     for name in ("report.html", "who.svg") * 2:
@@ -118,7 +117,6 @@ def keyed_votes(random: Random, role: str) -> tuple[pd.DataFrame, pd.DataFrame]:
     return votes.sample(frac=1, random_state=random.randrange(99)).reset_index(drop=True), samples
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("role", "agreed"),
     [("answer", "agreed_label"), ("tags", "agreed_labels"), ("number", "agreed_number")],

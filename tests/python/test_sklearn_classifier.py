@@ -24,7 +24,6 @@ from poqi.sklearn import RobustVotingClassifier
 SMALL = [("linear", LogisticRegression()), ("tree", DecisionTreeClassifier(random_state=0))]
 
 
-@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
 @parametrize_with_checks([RobustVotingClassifier([*SMALL, ("bayes", GaussianNB())])])
 def test_it_passes_the_checks_of_scikit_learn(
@@ -42,7 +41,6 @@ class Poisoned(KNeighborsClassifier):
         return self
 
 
-@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:self.within_class_std_dev_")  # Some pixels are always blank.
 def test_it_holds_although_a_model_is_poisoned() -> None:
     images, labels = load_digits(return_X_y=True)
@@ -64,7 +62,6 @@ def test_it_holds_although_a_model_is_poisoned() -> None:
 ROWS = np.arange(3).repeat(6).reshape(-1, 1)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "classes", [[-1, 1, 5], [2, 1, 1], ["1", "1.0", "2"], ["", "a", "a "], [True, False, False]]
 )

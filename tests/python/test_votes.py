@@ -210,7 +210,6 @@ def test_a_node_that_uses_two_spellings_is_taken_at_its_word() -> None:
         assert poqi.agree([["a", "A"], ["a", "A"], ["a", "A"]]).answers.tolist() == ["a", "A"]
 
 
-@pytest.mark.slow
 def test_open_questions_can_have_any_number_of_answers() -> None:
     """Here 20,000 questions get 40,000 different answers.
 
@@ -224,7 +223,6 @@ def test_open_questions_can_have_any_number_of_answers() -> None:
     assert result.histories[0] == poqi.agree(votes).histories[0]
 
 
-@pytest.mark.slow
 def test_classes_without_votes_change_no_figure_of_a_simulation(tmp_path, capsys) -> None:
     """With more than a hundred classes, each sample keeps scores for only a few."""
     names = [f"c{number:03}" for number in range(120)]
@@ -293,7 +291,6 @@ def test_a_long_table_can_have_the_index_that_pandas_saves() -> None:
     assert poqi.agree(saved).answers.tolist() == ["cat", "dog"]
 
 
-@pytest.mark.slow
 def test_a_table_beyond_the_limit_is_refused_before_it_is_built() -> None:
     votes = np.zeros(700_000, np.int8)
     with pytest.raises(ValueError, match="200 models and 700,000 samples are too large"):

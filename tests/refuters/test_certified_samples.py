@@ -24,7 +24,7 @@ SIZES = pytest.mark.parametrize(
     ("nodes", "faults"),
     [
         (4, 1),
-        pytest.param(5, 1, marks=pytest.mark.slow),
+        (5, 1),
         *in_soak((7, 2)),
     ],
 )

@@ -73,13 +73,7 @@ def test_the_report_of_a_vote(trials) -> None:
         assert stays.sum() >= holding
 
 
-def sizes(*others: int) -> pytest.MarkDecorator:
-    """Test four nodes by default: for each further size, the proof is first linked to the core."""
-    slow = (pytest.param(nodes, marks=pytest.mark.slow) for nodes in others)
-    return pytest.mark.parametrize("nodes", [4, *slow])
-
-
-@sizes(5, 7)
+@pytest.mark.parametrize("nodes", [4, 5, 7])
 def test_what_certify_says(nodes: int, trials) -> None:
     for random in trials(6):
         votes, truth = honest_votes(random, nodes, random.integers(6, 16))
@@ -97,7 +91,7 @@ def test_what_certify_says(nodes: int, trials) -> None:
             assert 0 <= 100 * result.breakable.mean() - wrong + 1e-9 < 0.1
 
 
-@sizes(5, 7, 10)
+@pytest.mark.parametrize("nodes", [4, 5, 7, 10])
 def test_what_robustness_says(nodes: int, trials) -> None:
     for random in trials(3):
         votes, truth = honest_votes(random, nodes, random.integers(6, 16))
@@ -122,7 +116,7 @@ def test_what_robustness_says(nodes: int, trials) -> None:
                 assert 100 * attained(some_of(random, votes, liars), late) >= share
 
 
-@sizes(5, 6, 7)
+@pytest.mark.parametrize("nodes", [4, 5, 6, 7])
 def test_no_guarantee_depends_on_the_order_of_classes_or_models(
     nodes: int, trials, tmp_path: Path, capsys
 ) -> None:

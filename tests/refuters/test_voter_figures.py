@@ -14,7 +14,6 @@ import poqi
 from poqi.main import main
 
 CLASSES = np.array(["cat", "dog", "fox", "owl"])
-SLOW = pytest.mark.slow
 
 
 def random_votes(seed: int) -> pd.DataFrame:
@@ -93,11 +92,11 @@ def wrong_in_pairs(page: str, votes: pd.DataFrame) -> Iterator[str]:
     [
         (0, False, ""),
         (1, True, ""),
-        pytest.param(2, True, "--weights learned", marks=SLOW),
-        pytest.param(3, False, "--weights learned", marks=SLOW),
-        pytest.param(4, False, "--faulty-nodes w2", marks=SLOW),
-        pytest.param(8, False, "--known known.csv", marks=SLOW),
-        pytest.param(10, True, "--known known.csv", marks=SLOW),
+        (2, True, "--weights learned"),
+        (3, False, "--weights learned"),
+        (4, False, "--faulty-nodes w2"),
+        (8, False, "--known known.csv"),
+        (10, True, "--known known.csv"),
     ],
 )
 def test_terminal_json_and_page_count_only_what_a_voter_answered(

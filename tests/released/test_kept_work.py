@@ -65,7 +65,6 @@ def test_a_pickled_question_asks_what_it_has_asked(release, name, holds):
     assert (result.name, bool(result)) == (stored.name, bool(stored)) == (name, holds)
 
 
-@pytest.mark.slow
 def test_a_violation_of_todays_validity_keeps_its_name():
     lossy = {"network": "lossy", "losses": 1, "predictions": "AAAA", "fault": "none"}
     result = pickle.loads(pickle.dumps(poqi.check(4, 1, "validity", **lossy)))

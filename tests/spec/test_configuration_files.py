@@ -31,7 +31,6 @@ def promised(file: Path) -> str | None:
     return None if found[1] == "nothing" else found[1]
 
 
-@pytest.mark.slow
 @needs_tlc
 @pytest.mark.parametrize(
     "file",
@@ -115,10 +114,9 @@ def test_every_file_about_what_must_happen_is_asked() -> None:
     assert about == {asked.file for asked in ASKED} | {"HardenedHolds"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "asked",
-    [*ASKED[:-1], pytest.param(ASKED[-1], marks=pytest.mark.slow)],
+    ASKED,
     ids=lambda asked: asked.file,
 )
 def test_the_checker_says_what_tlc_finds(asked: Asked) -> None:

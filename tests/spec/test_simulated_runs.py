@@ -99,7 +99,6 @@ def simulate(instance: Instance, folder: Path, runs: int, depth: int, inputs: in
     return [replay(instance, inputs, behaviour(path)) for path in sorted(folder.glob("run_*"))]
 
 
-@pytest.mark.slow
 @needs_tlc
 @pytest.mark.parametrize("row", scaled(ci=LARGE[1::3], soak=LARGE), ids=str)
 def test_the_core_takes_every_step_of_simulated_runs(row: Configuration, tmp_path: Path) -> None:
@@ -109,7 +108,6 @@ def test_the_core_takes_every_step_of_simulated_runs(row: Configuration, tmp_pat
     assert sum(steps) > 10
 
 
-@pytest.mark.slow
 @needs_tlc
 @pytest.mark.parametrize(
     ("row", "inputs"), scaled(ci=AS_REAL_NODES[2:], soak=AS_REAL_NODES), ids=str

@@ -33,8 +33,6 @@ EVERY_ROW = [*ROWS, *table(REAL_NODES), *table(LARGER)]
 MOST = 100_000
 ALWAYS_BY_TLC = {"P31", "L01", "H05", "RP02", "RH04", "RS01", "NP01", "B03"}
 """Configurations that TLC explores in every run.  Together they use every module."""
-CHEAPEST = "P31"
-"""The configuration of the default run."""
 IN_CI = {row.name for row in ROWS} - {"H29"} | {"K01", "K04", "K07", "B01", "B03", "B05"}
 """The names of the small configurations.  A soak compares all."""
 
@@ -77,7 +75,7 @@ def found(row: Configuration) -> Explored | None:
 @pytest.mark.parametrize(
     "row",
     [
-        pytest.param(row, id=row.name, marks=() if row.name == CHEAPEST else pytest.mark.slow)
+        pytest.param(row, id=row.name)
         for row in EVERY_ROW
         if scaled(ci=row.name in IN_CI, soak=True)
     ],
@@ -101,7 +99,7 @@ def test_both_have_the_same_state_graph(
 
 
 def test_a_change_of_either_side_changes_the_digest_of_a_comparison(tmp_path: Path) -> None:
-    row = next(row for row in ROWS if row.name == CHEAPEST)
+    row = next(row for row in ROWS if row.name == "P31")
     whole, spec = found(row), copytree(tlc.SPEC, tmp_path / "spec")
     digest, graph = digest_of(row.model, whole), whole.graph
     assert digest_of(row.model, found(row), spec) == digest
@@ -125,7 +123,6 @@ def test_a_change_of_either_side_changes_the_digest_of_a_comparison(tmp_path: Pa
 CHANGES = sorted({change for row in ROWS for change in row.changes.items()})
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("name", "value"), scaled(ci=[("support", "1")], soak=CHANGES))
 def test_each_change_of_a_reading_makes_a_difference(name: str, value: str) -> None:
     """Changing a reading changes the state graph of at least one configuration.
@@ -187,7 +184,6 @@ def random_partition(random: Random, nodes: int) -> Partition | None:
     return random.choice((Partition(groups), Partition(groups, 1, random.randint(1, 3))))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("part", range(PARTS))
 def test_both_have_the_same_state_graph_of_instances_drawn_at_random(
     part: int, tmp_path: Path, record_property: Recorder

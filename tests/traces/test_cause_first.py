@@ -20,7 +20,6 @@ from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.text.steps import name_in_words
 
 SVG = "{http://www.w3.org/2000/svg}"
-slow = pytest.mark.slow
 
 
 @cache
@@ -53,12 +52,11 @@ def opening(trace: poqi_traces.Trace) -> str:
 ATTACKS = [
     ("paper", 4, "view-consistency"),
     ("hardened", 4, "evidence-agreement"),
-    *(pytest.param("paper", nodes, "view-consistency", marks=slow) for nodes in (7, 10)),
-    *(pytest.param("hardened", nodes, "evidence-agreement", marks=slow) for nodes in (7, 10)),
+    *(("paper", nodes, "view-consistency") for nodes in (7, 10)),
+    *(("hardened", nodes, "evidence-agreement") for nodes in (7, 10)),
 ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("profile", "nodes", "name"), ATTACKS)
 def test_the_lies_that_are_named_are_drawn(profile: str, nodes: int, name: str) -> None:
     trace = attack(profile, nodes, name)
@@ -91,7 +89,6 @@ def test_a_label_that_only_liars_signed_is_the_cause() -> None:
     )
 
 
-@pytest.mark.slow
 def test_evidence_needs_no_legend() -> None:
     trace = attack("hardened", 4, "evidence-agreement")
     for text in poqi_traces.show(trace, everything=True), " ".join(texts(trace, "")):
@@ -99,8 +96,7 @@ def test_evidence_needs_no_legend() -> None:
         assert not re.search(r"(evidence|prediction) [A-Z]*[_-]|evidence [A-Z]{2}", text)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("nodes", [7, pytest.param(10, marks=slow)])
+@pytest.mark.parametrize("nodes", [7, 10])
 def test_nodes_that_act_alike_are_drawn_as_one(nodes: int) -> None:
     trace = poqi_traces.shrink(attack("paper", nodes, "view-consistency"))
     rows = texts(trace, "node")

@@ -78,7 +78,6 @@ def _with_another_number(text: str, chance: random.Random) -> str:
     return text[: number.start()] + str(int(number[0]) + 1) + text[number.end() :]
 
 
-@pytest.mark.slow
 def test_mutated_files(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     names = ("forged final", "two words", "two words with vectors")
     traces = [*(by_name()[name].trace() for name in names), at_random()["total-order"].trace()]

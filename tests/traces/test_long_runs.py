@@ -19,8 +19,6 @@ from poqi_core.messages.message_types import Commit, Prepare, PrePrepare, ViewCh
 from poqi_core.node.step_outputs import Send
 from poqi_core.runs.run import Delivery, Run
 
-pytestmark = pytest.mark.slow
-
 SVG = "{http://www.w3.org/2000/svg}"
 PREDICTED = {2: 0, 3: 0, 4: 0, 5: 1, 6: 1}
 

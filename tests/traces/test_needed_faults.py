@@ -275,7 +275,6 @@ def test_a_deadlock_names_the_lost_message_that_it_waits_for_once() -> None:
     assert "never gets the pre-prepare of 0" in poqi_traces.svg(needless)
 
 
-@pytest.mark.slow
 def test_in_rounds_a_message_is_early_or_overtaken_but_never_late() -> None:
     trace = first_run("paper", "rounds", "participation", predictions="?ABA,?BAA")
     ((missing,),) = cause_of(recorded_steps(trace)).missing

@@ -53,8 +53,6 @@ from poqi_core.readings import HARDENED, LITERAL, PAPER, SYNCHRONOUS
 from poqi_core.runs.run import Delivery
 from poqi_traces.text.words import parse_pattern, pattern
 
-pytestmark = pytest.mark.slow
-
 GOLDEN = Path(__file__).parent / "golden"
 
 

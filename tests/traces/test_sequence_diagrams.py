@@ -12,8 +12,6 @@ from poqi_core.messages.events import Received
 from poqi_core.node.step_outputs import Send
 from poqi_traces.drawings.diagram import Lane, SequenceDiagram
 
-pytestmark = pytest.mark.slow
-
 RUNS = {**by_name(), **at_random()}
 SVG = "{http://www.w3.org/2000/svg}"
 

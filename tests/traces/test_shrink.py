@@ -24,20 +24,8 @@ from poqi_core.runs.faults_and_networks import CRASH
 from poqi_core.runs.possible_events import DepartureError
 from poqi_traces.shrinking.renaming import Renaming
 
-SLOW = ("dead zone", "termination")
-"""The names of the traces whose test is marked ``slow``, because they are slow to shrink.
 
-These traces end in a stuck run.  To confirm that a run is stuck, every next step has to be tried.
-"""
-
-
-@pytest.mark.parametrize(
-    "name",
-    [
-        pytest.param(name, marks=pytest.mark.slow if name in SLOW else ())
-        for name in {**by_name(), **at_random()}
-    ],
-)
+@pytest.mark.parametrize("name", [*by_name(), *at_random()])
 def test_what_is_left_breaks_the_same_property_and_needs_every_delivery(name: str) -> None:
     trace = {**by_name(), **at_random()}[name].trace()
     shrunk = poqi_traces.shrink(trace)
@@ -102,15 +90,14 @@ def long_attack() -> poqi_traces.Trace:
     return next(trace for trace in found_at_random("obedience") if trace.steps > 50)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "known"),
     [
         ("deadlock", 5),
         ("obedience", 2),
-        pytest.param("no lock", 22, marks=pytest.mark.slow),
-        pytest.param("crash", 4, marks=pytest.mark.slow),
-        pytest.param("views", 14, marks=pytest.mark.slow),
+        ("no lock", 22),
+        ("crash", 4),
+        ("views", 14),
     ],
 )
 def test_a_long_random_run_comes_within_twice_the_known_length(name: str, known: int) -> None:
@@ -125,22 +112,16 @@ def test_a_long_random_run_comes_within_twice_the_known_length(name: str, known:
         assert poqi_traces.shrink(shrunk) == shrunk
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "keeps_predictions"),
     [
         ("poqi check -n 7 -f 3 --predictions 'AB???BA'", True),
         ("poqi check --faulty-nodes 2,3,4", False),
-        *(
-            pytest.param(command, keeps_predictions, marks=pytest.mark.slow)
-            for command, keeps_predictions in (
-                ("poqi simulate --predictions=AB???BA", True),
-                ("poqi check --adversary-labels 2", True),
-                ("poqi certify -f 2", True),
-                ("poqi check 'unclosed", True),
-                ("poqi check --byzantine=2,3,4", False),
-            )
-        ),
+        ("poqi simulate --predictions=AB???BA", True),
+        ("poqi check --adversary-labels 2", True),
+        ("poqi certify -f 2", True),
+        ("poqi check 'unclosed", True),
+        ("poqi check --byzantine=2,3,4", False),
     ],
 )
 def test_what_the_command_has_fixed_stays(command: str, keeps_predictions: bool) -> None:
@@ -161,7 +142,6 @@ def test_a_check_shows_a_run_with_the_predictions_that_were_asked(tmp_path: Path
     assert poqi_traces.shrink(trace).run.predicted == trace.run.predicted
 
 
-@pytest.mark.slow
 def test_liars_with_few_labels_get_no_new_message() -> None:
     trace = long_attack()
     origin = trace.origin._replace(command="poqi check --adversary-labels 1")

@@ -37,7 +37,8 @@ st.register_type_strategy(int, st.integers(-(10**40), 10**40))
     [
         Delivery,
         Softmax,
-        *(pytest.param(one, marks=pytest.mark.slow) for one in (NodeState, Record)),
+        NodeState,
+        Record,
     ],
 )
 @settings(max_examples=scaled(ci=20, soak=100))
@@ -84,7 +85,6 @@ def _with_each_leaf_changed(value: Json) -> Iterator[Json]:
             yield [0]
 
 
-@pytest.mark.slow
 def test_no_edit_of_a_state_goes_unnoticed() -> None:
     for snapshot in by_name()["two words with vectors"].trace().snapshots:
         for changed in _with_each_leaf_changed(encode(poqi_traces.Snapshot, snapshot)):

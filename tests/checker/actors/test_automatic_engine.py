@@ -76,7 +76,6 @@ class Client(Process):
             self.last, self.has = message[1], True
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("numba")
 def test_the_engine_reduced_answers_if_it_saves_many_states() -> None:
     # The clocks can be reduced away: they send no messages, and the property does not read them.
@@ -86,7 +85,6 @@ def test_the_engine_reduced_answers_if_it_saves_many_states() -> None:
     assert found.states == protocol.check("reduced").states
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("numba")
 def test_every_interleaving_is_explored_where_macro_steps_save_little() -> None:
     def are_two(processes: list[Process]) -> bool:
@@ -98,7 +96,6 @@ def test_every_interleaving_is_explored_where_macro_steps_save_little() -> None:
     assert found.states == protocol.check("full").states
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("numba")
 def test_a_budget_of_states_suffices_if_it_does_for_macro_steps() -> None:
     protocol = Protocol([Link] * 2 + [Clock], never={"late": lambda all: all[0].count > 999})
@@ -106,7 +103,6 @@ def test_a_budget_of_states_suffices_if_it_does_for_macro_steps() -> None:
     assert protocol.check("auto", Budget(states=500)).verdict.value == "holds"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("looks", range(2, 20, 3))
 def test_no_step_is_lost_wherever_the_engine_reduced_is_interrupted(
     looks: int, monkeypatch: pytest.MonkeyPatch

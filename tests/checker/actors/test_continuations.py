@@ -13,8 +13,6 @@ from poqi_checker.actors import regression
 from poqi_checker.shares import Shares
 from poqi_traces import OwnTrace, write_own
 
-slow = pytest.mark.slow
-
 
 def is_done(all):
     return all[0].is_done
@@ -243,9 +241,7 @@ def outcome(protocol: Protocol, trace: Path) -> str:
     return "holds"
 
 
-@pytest.mark.parametrize(
-    "seed", [0, 1, *(pytest.param(it, marks=slow) for it in seed_range(4, 150, first=2))]
-)
+@pytest.mark.parametrize("seed", [0, 1, *seed_range(4, 150, first=2)])
 def test_it_agrees_with_a_check_of_drawn_protocols_and_edits(seed: int, trace: Path) -> None:
     drawn, other = (DrawnProtocol(it, trace.parent) for it in (seed, seed + 15))
     goal = drawn.properties["in_the_end"]["goal"]

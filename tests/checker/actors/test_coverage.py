@@ -20,8 +20,6 @@ from poqi_checker.budget import Budget
 from poqi_checker.model import Findings
 from poqi_checker.shares import Shares
 
-slow = pytest.mark.slow
-
 COUNTERS = '''\
 from poqi import Process, Protocol, timer
 
@@ -91,7 +89,6 @@ def test_an_undetermined_check_says_what_it_has_covered(tmp_path: Path) -> None:
     assert f"covered: every run of up to {coverage.depth} steps; " in str(found)
 
 
-@slow
 def test_the_command_has_it_in_text_and_json(tmp_path: Path, capsys) -> None:
     path = counters(tmp_path, 10**9)
     command = ["check", str(path), "--max-states", "100", "--workers", "1"]
@@ -321,7 +318,6 @@ def test_the_depth_is_that_of_the_least_searched_case() -> None:
     assert "up to 5 steps in 3 open cases" in next(coverage.statements(is_undetermined=True))
 
 
-@slow
 def test_what_only_a_second_process_has_executed_is_reached(tmp_path: Path) -> None:
     source = COUNTERS.replace("        if self.count < 0: return\n", "")
     source = source.replace("elif self.count > LIMIT:", "if self.count == 30:")
@@ -333,9 +329,7 @@ def test_what_only_a_second_process_has_executed_is_reached(tmp_path: Path) -> N
     assert unreached(beside) == {4, 5, 19, 29, 30}
 
 
-@pytest.mark.parametrize(
-    "seed", [0, 2, *(pytest.param(it, marks=slow) for it in seed_range(10, 60, first=3))]
-)
+@pytest.mark.parametrize("seed", [0, 2, *seed_range(10, 60, first=3)])
 def test_no_run_gets_to_a_line_that_holds_calls_unreached(seed: int, tmp_path: Path) -> None:
     drawn = DrawnProtocol(seed, tmp_path)
     drawn.properties = {"never": {"nothing": lambda all: all[0].value == 3}}
@@ -352,9 +346,7 @@ def test_no_run_gets_to_a_line_that_holds_calls_unreached(seed: int, tmp_path: P
     assert drawn.protocol(marks=True, never=never).check("full").verdict.value == "holds"
 
 
-@pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(it, marks=slow) for it in seed_range(5, 60, first=2))]
-)
+@pytest.mark.parametrize("seed", [0, *seed_range(5, 60, first=2)])
 def test_no_counterexample_is_within_what_was_covered(seed: int, tmp_path: Path) -> None:
     drawn, searches = DrawnProtocol(seed, tmp_path), Shares(first_turn=2_000).only("searches")
     drawn.properties = {"never": drawn.properties["never"]}

@@ -104,7 +104,6 @@ class StopAndWait(Process):
             self.number += 2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("first_turn", [1, 100, Shares().first_turn])
 def test_messages_are_dropped_although_every_level_outlasts_a_turn(first_turn: int) -> None:
     never = {"apart": lambda all: abs(all[0].number - all[1].number) > 2}

@@ -68,7 +68,6 @@ def two_leaders(servers):
     return len(terms) > len(set(terms))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", [Server, Forgetful])
 def test_a_server_must_keep_its_vote_over_a_restart(kind: type[Server]) -> None:
     election = Protocol(
@@ -355,7 +354,6 @@ class Participant(Process):
             self.done = self.prepared[number]
 
 
-@pytest.mark.slow
 def test_a_method_may_rely_on_what_its_protocol_makes_sure() -> None:
     """The checker reports an error in a method only if a run can lead to the error.
 
@@ -409,7 +407,6 @@ class Link(Process):
             self.send(sender, self.count)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("first_engine_work", [10_000, 10**8])
 @pytest.mark.parametrize("kind_of_property", ["never", "in_the_end"])
 def test_receive_is_never_called_with_a_message_from_much_later_in_the_run(
@@ -442,7 +439,6 @@ class Alone(Server):
     keeps = "vote"
 
 
-@pytest.mark.slow
 def test_an_attribute_that_is_kept_over_a_restart_must_exist():
     """``keeps`` names the attributes that survive a restart, and a misspelt name is refused.
 
@@ -506,7 +502,6 @@ class Backup(Process):
             self.value = message[1]
 
 
-@pytest.mark.slow
 def test_a_liar_says_what_only_its_own_role_says() -> None:
     differ = {"differ": lambda all: len({one.value for one in all if one.me} - {None}) > 1}
 

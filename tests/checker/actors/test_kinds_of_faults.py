@@ -65,7 +65,6 @@ def test_best_effort_broadcast_loses_agreement(kind: type[Process], network: str
     protocol.replay(result.run, "agreement")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "uniform", "verdict"),
     [(Eager, False, "holds"), (Eager, True, "violated"), (RelaysFirst, True, "holds")],
@@ -76,7 +75,6 @@ def test_relaying_keeps_agreement(kind: type[Process], uniform: bool, verdict: s
     assert "also while sending" in found.scope
 
 
-@pytest.mark.slow
 def test_without_the_option_the_scope_names_it() -> None:
     found = broadcast(BestEffort).check("full")
     assert found.verdict.value == "holds"
@@ -171,7 +169,6 @@ def test_a_broadcast_with_too_many_parts_is_refused() -> None:
         Protocol([BestEffort] * 12, crashes=1, mid_step_crashes=True).check("full")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("option", [{"mid_step_crashes": True}, {"may_lie": Watcher}])
 def test_a_saved_search_belongs_to_its_options(option: dict, tmp_path) -> None:
     Protocol([Clock, Watcher], crashes=1, liars=1).check("full", save=tmp_path)

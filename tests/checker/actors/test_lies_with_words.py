@@ -58,14 +58,7 @@ CASES = [
 ]
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("message", "is_bad"),
-    [
-        pytest.param(*case, marks=() if number in (0, 4, 5, 7) else pytest.mark.slow)
-        for number, case in enumerate(CASES)
-    ],
-)
+@pytest.mark.parametrize(("message", "is_bad"), CASES)
 def test_a_liar_says_something_else(message: object, is_bad) -> None:
     search_alone = Budget(shares=Shares().only("searches"))
     (result,) = believing(message, is_bad).check("full", search_alone).results
@@ -74,7 +67,6 @@ def test_a_liar_says_something_else(message: object, is_bad) -> None:
     assert believing(message, is_bad, quorum=2).check("full").verdict.value == "holds"
 
 
-@pytest.mark.slow
 def test_it_signs_that_only_with_its_own_name() -> None:
     message, is_bad = CASES[0]
     assert believing(message, is_bad, signs=True).check("full").verdict.value == "violated"

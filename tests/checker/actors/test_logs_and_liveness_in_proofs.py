@@ -210,12 +210,10 @@ def is_proved(protocol: Protocol) -> bool:
     return found.verdict.value == "holds" and "as a log: votes" in found.notes[-1]
 
 
-@pytest.mark.slow
 def test_brachas_broadcast_with_four_nodes_is_proved_with_totality(tmp_path: Path) -> None:
     assert is_proved(loaded(BROADCAST.format(readies=3), tmp_path / "broadcast.py"))
 
 
-@pytest.mark.slow
 def test_totality_is_not_proved_if_a_node_delivers_too_early(tmp_path: Path) -> None:
     protocol = loaded(BROADCAST.format(readies=2), tmp_path / "broadcast.py")
     assert is_proved(protocol.only(["two values"]))

@@ -368,7 +368,6 @@ def test_a_dictionary_keeps_its_order_if_a_step_depends_on_it() -> None:
         assert (result.run is not None) == breaks
 
 
-@pytest.mark.slow
 def test_a_process_that_grows_for_ever_ends_the_budget_of_states() -> None:
     class Growing(Process):
         def start(self):
@@ -432,7 +431,6 @@ class Echo(Process):
         self.send(sender, number + 1)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kinds", "note"),
     [
@@ -634,7 +632,6 @@ def waits_for_ever(all):
     return Endless.waits(all[0])
 
 
-@pytest.mark.slow
 def test_a_method_that_never_returns_is_ended_and_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("poqi_checker.actors.processes.errors._CHECK_EVERY", 0.05)
     (result, _) = Protocol([Endless], never={"anything": lambda all: False}).check().results
@@ -676,7 +673,6 @@ class LateEndless(Process):
             pass
 
 
-@pytest.mark.slow
 def test_a_late_message_that_is_never_dealt_with_is_reported(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -686,7 +682,6 @@ def test_a_late_message_that_is_never_dealt_with_is_reported(
     assert "TimeoutError" in run.steps[-1].changes[0]
 
 
-@pytest.mark.slow
 def test_messages_that_double_do_not_hold_up_the_answer() -> None:
     class Echo(Process):
         def start(self):

@@ -57,7 +57,6 @@ def test_a_network_keeps_the_order_or_repeats_messages(network, late, twice) -> 
     assert [result.verdict.value for result in found.results] == expected
 
 
-@pytest.mark.slow
 def test_a_lost_message_never_arrives_unless_it_is_sent_again() -> None:
     wanted = {"two is heard": lambda all: all[0].knows_two}
     assert Protocol([Counter, Speaker], in_the_end=wanted).check().verdict.value == "holds"
@@ -72,7 +71,6 @@ def test_a_lost_message_never_arrives_unless_it_is_sent_again() -> None:
     assert insistent.check().verdict.value == "holds"
 
 
-@pytest.mark.slow
 def test_whoever_crashes_for_good_does_nothing_more() -> None:
     wanted = {"two is heard": lambda all: all[0].knows_two or all[1].crashed}
     crashes = {"crashes": 1, "restarts": False}

@@ -73,7 +73,6 @@ def described(value, known: dict[int, int]):
     return [type(value).__name__, *(described(part, known) for part in parts)]
 
 
-@pytest.mark.slow
 def test_a_copy_of_any_graph_is_the_same_graph() -> None:
     for seed in range(150):
         roots = random_graph(seed)
@@ -98,7 +97,6 @@ def test_objects_with_equal_fields_stay_several_objects() -> None:
     assert (len(three), len(two), len(three - {first, second})) == (3, 2, 1)
 
 
-@pytest.mark.slow
 def test_the_order_of_dictionaries_is_dropped_in_any_graph() -> None:
     def reversed_dictionaries(value, met):
         if not isinstance(value, int | str | None) and id(value) not in met:
@@ -118,7 +116,6 @@ def test_the_order_of_dictionaries_is_dropped_in_any_graph() -> None:
             assert freeze_together(others, [False] * 3) == frozen, seed
 
 
-@pytest.mark.slow
 def test_a_dictionary_that_is_filled_from_a_set_is_no_mistake_until_its_order_is_read() -> None:
     def start(self):
         self.core = Thing(peers={"a", "b", "c"}, next={})
@@ -175,7 +172,6 @@ def test_every_kind_of_object_keeps_what_is_added(name: str) -> None:
     assert len(counterexample(protocol).steps) == 2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "wire", [lambda self: self.send, lambda self: lambda to, it: self.send(to, it)]
 )
@@ -216,7 +212,6 @@ def test_a_message_that_only_changes_which_objects_are_one_has_an_effect() -> No
     counterexample(Protocol([Node], never=never))
 
 
-@pytest.mark.slow
 def test_a_liar_changes_a_field_of_a_cycle_and_its_run_replays() -> None:
     class Speaker(Process):
         def start(self):
@@ -287,7 +282,6 @@ FOLLOWER, LEADER, MISSING = Thing(name="follower"), Thing(name="leader"), object
 SHARED = Thing(term=0)
 
 
-@pytest.mark.slow
 def test_a_global_object_keeps_its_identity() -> None:
     def start(self):
         self.core = Thing(role=FOLLOWER, vote=MISSING)
@@ -319,7 +313,6 @@ class Transport:
         self.__release, self.calls = Lock().release, 0
 
 
-@pytest.mark.slow
 def test_what_cannot_be_copied_is_named_and_can_be_left_out() -> None:
     def protocol(*paths):
         def step(self):
@@ -366,7 +359,6 @@ class Core:
         return "a core"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("step", "changes"),
     [
@@ -400,7 +392,6 @@ def test_a_trace_that_shows_a_changed_object_whole_still_replays() -> None:
     protocol.replay(run._replace(steps=(older,)), "bad")
 
 
-@pytest.mark.slow
 def test_a_saved_search_with_objects_resumes(tmp_path) -> None:
     class Node(Process):
         leaves_out = ("lock",)

@@ -161,7 +161,6 @@ SPELLED = scaled(
 """Pairs of a spelling and a container."""
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("spelling", "container"), SPELLED)
 def test_liars_build_certificates_also_empty_ones_but_forge_none(spelling, container) -> None:
     for mistake in ("votes twice", "takes no votes"):
@@ -195,7 +194,6 @@ class Holder(Process):
         self.block = message[1]
 
 
-@pytest.mark.slow
 def test_a_computed_field_of_a_lie_is_computed_again() -> None:
     def with_property(condition):
         never = {"it": lambda all: condition(all[-1].block)}
@@ -314,7 +312,6 @@ class Spreader(Process):
         self.knows = True
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("mid_step", [False, True])
 def test_a_crash_interrupts_a_broadcast_only_on_request(mid_step: bool) -> None:
     def knowing(all):
@@ -336,7 +333,6 @@ class Collector(Process):
         self.heard.add(sender)
 
 
-@pytest.mark.slow
 def test_an_undetermined_answer_counts_the_runs_and_names_what_has_the_most_values() -> None:
     protocol = Protocol([Collector] * 6, never={"flag": lambda all: all[0].flag})
     (note,) = [
@@ -351,7 +347,6 @@ def test_an_undetermined_answer_counts_the_runs_and_names_what_has_the_most_valu
     assert "the message hello (6)" in note
 
 
-@pytest.mark.slow
 def test_random_runs_do_not_depend_on_the_hash_seed() -> None:
     program = (
         "from collections import Counter; from test_random_liars import voting; c = Counter(); "

@@ -337,9 +337,7 @@ def difference(seed: int) -> str | None:
     return f"{way}: nothing is said of {', '.join(wanted)}" if wanted else None
 
 
-@pytest.mark.parametrize(
-    "way", [way if way == "fast" else pytest.param(way, marks=pytest.mark.slow) for way in WAYS]
-)
+@pytest.mark.parametrize("way", WAYS)
 def test_verdicts_are_those_of_a_plain_search(way: str) -> None:
     seeds = SEEDS[WAYS.index(way) :: len(WAYS)]
     assert {seed: found for seed in seeds if (found := difference(seed))} == {}

@@ -20,8 +20,6 @@ import pytest
 from poqi import Process, Protocol, Rebuilt, timer
 from poqi_checker.model import Findings, ModelError
 
-slow = pytest.mark.slow
-
 LIBRARY = """
 import sqlite3
 class Bag:
@@ -137,11 +135,7 @@ def checked(bag: str, make: str, **parts: str) -> dict[str, str]:
     return verdicts(names["protocol"].check("full"))
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    "seed",
-    [it if it in (2, 3, 6, 9, 11, 13, 15) else pytest.param(it, marks=slow) for it in range(51)],
-)
+@pytest.mark.parametrize("seed", range(51))
 def test_a_drawn_class_gets_the_verdicts_of_its_live_objects_or_none(seed: int) -> None:
     random, changes = Random(seed), KEPT_CHANGES + OTHER_CHANGES
     bag, change = list(BAGS)[seed % len(BAGS)], changes[seed % len(changes)]
@@ -255,13 +249,7 @@ SHARED_OBJECTS = (
 )
 
 
-@pytest.mark.parametrize(
-    ("first", "later"),
-    [
-        pytest.param(*pair, marks=slow if number % 7 else ())
-        for number, pair in enumerate(EQUAL_ARGUMENTS + SHARED_OBJECTS)
-    ],
-)
+@pytest.mark.parametrize(("first", "later"), EQUAL_ARGUMENTS + SHARED_OBJECTS)
 def test_equal_arguments_stay_equal_and_a_shared_object_is_refused(first, later) -> None:
     def defined(make: str) -> dict:
         names = {"__name__": "adapter"}
@@ -306,7 +294,6 @@ class Counts:
         self.counts = defaultdict(int)
 
 
-@pytest.mark.slow
 def test_a_change_of_a_part_is_noticed_also_in_a_step_that_no_random_run_takes() -> None:
     class Safe(Process):
         def start(self):
@@ -323,7 +310,6 @@ def test_a_change_of_a_part_is_noticed_also_in_a_step_that_no_random_run_takes()
     assert "changes a part of Rebuilt(Counts)" in found.notes[0]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("make", [Counts, lambda: Rebuilt(Counts)])
 def test_a_property_can_change_what_it_reads(make) -> None:
     class Node(Process):
@@ -340,8 +326,7 @@ def test_a_property_can_change_what_it_reads(make) -> None:
     assert verdicts(Protocol([Node], never={"odd": is_odd}).check()) == {"odd": "holds"}
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("mid_step", [False, pytest.param(True, marks=slow)])
+@pytest.mark.parametrize("mid_step", [False, True])
 def test_a_rebuilt_object_can_be_on_disk(mid_step: bool) -> None:
     class Node(Process):
         keeps = ("log", "written")
@@ -361,7 +346,6 @@ def test_a_rebuilt_object_can_be_on_disk(mid_step: bool) -> None:
     assert verdicts(found) == {"lost": "holds"}
 
 
-@pytest.mark.slow
 def test_a_connection_is_not_taken_for_immutable() -> None:
     class Node(Process):
         def start(self):
@@ -384,7 +368,6 @@ def test_a_copy_has_a_history_of_its_own() -> None:
     assert (first == (1,)) is False
 
 
-@pytest.mark.slow
 def test_discarded_copies_print_nothing(tmp_path) -> None:
     source = """
         import asyncio, gc, logging, sys

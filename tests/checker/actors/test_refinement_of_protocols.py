@@ -51,7 +51,6 @@ def chosen(processes):
     return {"chosen": most if 2 * votes.count(most) > len(votes) else None}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("network", "steps"), [("repeats", 5), ("once", 7)])
 def test_each_step_is_one_of_the_abstract_process_or_none(network: str, steps: int) -> None:
     surroundings = {"network": network, "capacity": 1}

@@ -11,8 +11,6 @@ from poqi_checker.budget import Budget
 from poqi_checker.model import Findings, ModelError
 from poqi_checker.shares import Shares
 
-slow = pytest.mark.slow
-
 APPLIED = {"applied": lambda all: all[0].is_applied}
 LIVENESS = {
     "in_the_end": APPLIED,
@@ -111,9 +109,7 @@ def test_only_a_request_can_be_optional() -> None:
         timer(request=True, optional="yes")
 
 
-@pytest.mark.parametrize(
-    "seed", [0, 1, *(pytest.param(it, marks=slow) for it in seed_range(4, 120, first=2))]
-)
+@pytest.mark.parametrize("seed", [0, 1, *seed_range(4, 120, first=2)])
 def test_an_optional_request_is_one_that_may_choose_to_do_nothing(
     seed: int, tmp_path: Path
 ) -> None:

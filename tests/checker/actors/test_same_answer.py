@@ -56,7 +56,6 @@ def differs(seed: int) -> bool:
         return answer(seed, threads=1) != compiled
 
 
-@pytest.mark.slow
 def test_random_protocols_get_the_same_answer_without_numba_on_a_slow_machine() -> None:
     pytest.importorskip("numba")
     assert list(filter(differs, seed_range(ci=2, soak=30))) == []
@@ -111,7 +110,6 @@ def printed(file: Path, machine: str, hash_seed: int, *options: str) -> dict[str
     return {name: fields[name] for name in ("results", "scope")}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("question", scaled(ci=QUESTIONS[1:2], soak=QUESTIONS))
 def test_the_command_prints_the_same_on_another_machine(question: str, tmp_path: Path) -> None:
     file = tmp_path / "voters.py"

@@ -117,10 +117,9 @@ SOON = {"search_patience": 0, "short_search": 0, "stalled": 1, "random_first_wit
 
 
 # One method could hide a mistake of another, by being faster.
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "methods",
-    [Shares().methods, pytest.param(("searches", "goals"), marks=pytest.mark.slow)],
+    [Shares().methods, ("searches", "goals")],
     ids=" ".join,
 )
 def test_turns_do_not_change_a_verdict(methods: tuple[str, ...]) -> None:

@@ -53,7 +53,6 @@ def speakers_with(liars: int) -> Protocol[Speaker]:
     return Protocol([Speaker] * 3, never={"heard both": heard_both}, liars=liars)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("liars", "beginning"),
     [(0, "speaker 1: said = 'no', heard = set(); speaker 2: said = 'yes'"), (1, "speaker 1 can")],
@@ -132,7 +131,6 @@ def test_a_timer_without_a_verb_is_told_as_a_method() -> None:
     assert clock.shrink(older, "late") == result.run
 
 
-@pytest.mark.slow
 def test_what_comes_to_rest_is_violated_in_a_random_run_as_well() -> None:
     deaf = Protocol([Speaker] * 2, in_the_end={"an answer": lambda all: False})
     finding, _ = deaf.simulate(20)

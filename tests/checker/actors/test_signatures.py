@@ -51,7 +51,6 @@ def unpaid(processes):
     return isinstance(payer, Payer) and isinstance(shop, Shop) and shop.delivers > payer.has_paid
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("network", ["repeats", "fifo"])
 def test_a_liar_signs_only_with_its_own_name(network: str) -> None:
     careful, careless = (

@@ -49,7 +49,6 @@ def test_random_runs_find_a_violation_that_takes_many_steps() -> None:
     assert protocol.simulate(5_000, steps=40) == (found, runs)
 
 
-@pytest.mark.slow
 def test_a_seed_has_one_result_for_any_number_of_workers() -> None:
     protocol = Protocol([Counted, Disturber], never=reached(14))
     alone, together = Counter[str](), Counter[str]()
@@ -59,7 +58,6 @@ def test_a_seed_has_one_result_for_any_number_of_workers() -> None:
     assert alone == together
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("workers", [1, 2])
 def test_progress_rises_to_the_number_of_runs(workers: int) -> None:
     finished = list[int]()

@@ -26,7 +26,7 @@ IN_CI = [
     (register, "higher time", 0),
     (register, "same time", 2),
     (register, "same time", WITH_OBJECTS + 3),
-    *(pytest.param(*it, 1, marks=pytest.mark.slow) for it in VARIANTS if it != (chain, "")),
+    *((*it, 1) for it in VARIANTS if it != (chain, "")),
 ]
 IN_SOAK = [
     (*it, seed)
@@ -45,7 +45,6 @@ def without_random_runs() -> Budget:
     return Budget(first=True, shares=Shares(("searches", "proof"), shorter_runs=0))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("make", "mistake", "seed"), scaled(IN_CI, IN_SOAK))
 def test_every_spelling_has_the_same_verdict(make, mistake: str, seed: int) -> None:
     spelling, protocol = make(seed, mistake)
@@ -56,7 +55,6 @@ def test_every_spelling_has_the_same_verdict(make, mistake: str, seed: int) -> N
         make(seed, mistake)[1].replay(result.run, result.name)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", [10, *in_soak(13, 15, WITH_OBJECTS + 3)])
 def test_random_runs_alone_have_these_verdicts_too(seed: int) -> None:
     for make, mistake in VARIANTS:
@@ -213,7 +211,6 @@ def test_an_error_on_an_empty_certificate_is_a_note() -> None:
     assert "empty or built from single signatures, but forging" in found.scope
 
 
-@pytest.mark.slow
 def test_the_scope_names_the_lies_that_were_left_to_random_runs(monkeypatch) -> None:
     monkeypatch.setattr(byzantine, "_MOST_BUILT", 0)
     scope = heard([("bid", 5)], lambda it: False).check("full").scope

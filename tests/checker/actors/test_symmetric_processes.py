@@ -91,7 +91,7 @@ class FewRecords:
 @pytest.mark.parametrize("voter", [Voter, Spoiler])
 @pytest.mark.parametrize(
     "more",
-    [{}, pytest.param({"history": {"few": FewRecords}, "network": "fifo"}, marks=pytest.mark.slow)],
+    [{}, {"history": {"few": FewRecords}, "network": "fifo"}],
     ids=len,
 )
 def test_the_answer_is_that_of_a_search_without_symmetry(

@@ -21,7 +21,6 @@ from poqi_checker.shares import Shares
 from poqi_traces.custom.trace import OwnTrace, write_own
 
 MODELS = Path(__file__).parents[3] / "benchmarks" / "models"
-slow = pytest.mark.slow
 
 
 def verdicts(found: Findings) -> dict[str, str]:
@@ -171,9 +170,7 @@ def reachable(graph: dict, first: State, allowed: set[State]) -> set[State]:
     return set(found)
 
 
-@pytest.mark.parametrize(
-    "seed", [*range(6), *(pytest.param(it, marks=slow) for it in range(6, 60))]
-)
+@pytest.mark.parametrize("seed", range(60))
 def test_a_search_has_the_states_and_verdicts_of_a_plain_one(seed: int) -> None:
     drawn = Drawn(seed)
     protocol, (expected, states) = drawn.protocol(), drawn.expected()
@@ -192,7 +189,6 @@ def bully() -> dict:
     return runpy.run_path(str(MODELS / "bully.py"))
 
 
-@slow
 def test_the_bully_election_needs_its_timers_to_wait(bully) -> None:
     assert verdicts(bully["asynchronous"].check()) == {"two leaders": "violated"}
     found = bully["protocol"].check()
@@ -200,7 +196,6 @@ def test_the_bully_election_needs_its_timers_to_wait(bully) -> None:
     assert "a timer fires only when no message between correct processes" in found.scope
 
 
-@pytest.mark.slow
 def test_tlc_finds_the_same_states_of_the_bully_election(bully, tmp_path: Path) -> None:
     if tlc.missing():
         pytest.skip(tlc.missing())
@@ -241,8 +236,8 @@ GIVES_UP = {"gives up": lambda all: isinstance(all[0], Asker) and all[0].gave_up
     ("faults", "gives_up"),
     [
         ({}, False),
-        pytest.param({"crashes": 1, "restarts": False}, True, marks=slow),
-        pytest.param({"loses": True}, True, marks=slow),
+        ({"crashes": 1, "restarts": False}, True),
+        ({"loses": True}, True),
         ({"liars": 1, "may_lie": Peer}, True),
     ],
 )
@@ -304,9 +299,7 @@ def test_nothing_holds_only_because_time_stands_still(kind, network) -> None:
     assert verdicts(Protocol([Echo], **settings).check()) == {"never": "violated"}
 
 
-@pytest.mark.parametrize(
-    "seed", [*range(4), *(pytest.param(it, marks=slow) for it in seed_range(10, 80, first=4))]
-)
+@pytest.mark.parametrize("seed", [*range(4), *seed_range(10, 80, first=4)])
 def test_what_holds_without_synchrony_holds_with_it(seed: int, tmp_path: Path) -> None:
     drawn = DrawnProtocol(seed, tmp_path)
     without, protocol = verdicts(drawn.protocol().check()), drawn.protocol(synchronous=True)
@@ -331,7 +324,6 @@ def test_a_proof_without_synchrony_is_one_with_it() -> None:
     }
 
 
-@slow
 def test_synchrony_costs_a_proof_of_safety_at_most_twice_its_work() -> None:
     names = runpy.run_path(str(MODELS / "flaws" / "paxos.py"))
     processes, never = [names["Acceptor"]] * 3 + [names["Proposer"]] * 3, names["repaired"].never
@@ -354,7 +346,6 @@ def test_the_work_of_a_search_includes_that_of_the_network() -> None:
     assert budget.work.done > 200 * found.states
 
 
-@slow
 def test_the_states_that_synchrony_adds_lose_no_verdict() -> None:
     never = {"odd": lambda all: all[0].is_awake is None}
     plain, waiting = (
@@ -399,7 +390,6 @@ def test_a_further_message_does_not_pass_for_a_fix(tmp_path: Path) -> None:
         protocol.assert_fixed(tmp_path / "both.itf.json")
 
 
-@slow
 def test_a_saved_search_goes_on_and_belongs_to_the_option(bully, tmp_path: Path) -> None:
     assert not bully["protocol"].check(budget=Budget(states=900), save=tmp_path).complete
     found = bully["protocol"].check(save=tmp_path)
@@ -408,7 +398,6 @@ def test_a_saved_search_goes_on_and_belongs_to_the_option(bully, tmp_path: Path)
         bully["asynchronous"].check(save=tmp_path)
 
 
-@slow
 def test_compiled_code_and_symmetry_keep_the_states(bully, monkeypatch) -> None:
     callers = Protocol([Asker, Peer, Sleeper, Sleeper, Sleeper], never=GIVES_UP, synchronous=True)
     plain = [one.check("full").states for one in (callers, bully["protocol"])]
@@ -420,7 +409,6 @@ def test_compiled_code_and_symmetry_keep_the_states(bully, monkeypatch) -> None:
     assert [one.check("fast").states for one in (callers, bully["protocol"])] == plain
 
 
-@slow
 def test_the_late_reveal_of_a_synchronous_broadcast_is_found() -> None:
     names = runpy.run_path(str(MODELS / "flaws" / "dolev_strong.py"))
     assert verdicts(names["late_reveal"].check()) == {"two decisions": "violated"}

@@ -151,7 +151,7 @@ def test_none_is_written_in_a_form_of_itf_and_null_still_opens(tmp_path: Path) -
 
 @pytest.mark.parametrize(
     "seed",
-    [1, 6, *(pytest.param(it, marks=pytest.mark.slow) for it in seed_range(7, 80, first=7))],
+    [1, 6, *seed_range(7, 80, first=7)],
 )
 def test_each_trace_of_a_drawn_protocol_fails_on_it(seed: int, tmp_path: Path) -> None:
     drawn, path = DrawnProtocol(seed, tmp_path), tmp_path / "run.itf.json"
@@ -275,7 +275,6 @@ def test_a_fix_that_raises_an_error_is_none(tmp_path: Path) -> None:
         theatre(["ticket"], lambda it: it.is_valid).assert_fixed(path)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("has_values", [True, False])
 @pytest.mark.parametrize(
     "written", [lambda *parts: ("seat", *parts), lambda *parts: ["ticket", *parts]]
@@ -298,7 +297,6 @@ def test_a_lie_of_another_protocol_is_not_skipped(written, has_values, tmp_path:
     with_liar(as_stored, "bx").assert_fixed(path)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("is_nested", [False, True])
 @pytest.mark.parametrize("liars", [0, 1])
 @pytest.mark.parametrize("order", list(permutations(range(3)))[1:])

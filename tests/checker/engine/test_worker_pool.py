@@ -46,7 +46,6 @@ def test_a_pool_that_is_closed_at_any_moment_has_given_the_right_results(seed):
     assert sorted(pairs) == sorted((item, item.hex()) for item in items)
 
 
-@pytest.mark.slow
 def test_a_fresh_process_knows_no_earlier_item():
     seen = []
 

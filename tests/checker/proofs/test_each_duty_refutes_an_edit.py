@@ -405,7 +405,6 @@ def test_each_duty_has_an_edit():
     assert {*BESIDE_THE_MODEL, *OF_A_FIRST_STATE} == {*others}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("duty", OF_THE_MODEL | BESIDE_THE_MODEL)
 def test_a_duty_of_the_rules_refutes_its_edit(duty, monkeypatch):
     config, event_type, change = (OF_THE_MODEL | BESIDE_THE_MODEL)[duty]
@@ -466,7 +465,6 @@ def test_a_harmless_edit_of_the_retries_is_proved(name, monkeypatch):
         ("node.outputs = []", "replaces node.outputs"),
     ],
 )
-@pytest.mark.slow
 def test_the_rules_may_only_add_to_the_outputs(statement, words, monkeypatch):
     edit(
         monkeypatch,

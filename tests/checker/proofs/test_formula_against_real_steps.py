@@ -113,14 +113,13 @@ def check_steps(config, form, steps) -> None:
         assert not solver.model(and_(given, or_(stuck, not_(is_real)))), taken
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("profile", "forms"),
     [
         ("hardened", ["Proposal", "EvidencePrepare"]),
         ("synchronous", ["Relay"]),
-        pytest.param("hardened", None, marks=pytest.mark.slow),
-        pytest.param("synchronous", None, marks=pytest.mark.slow),
+        ("hardened", None),
+        ("synchronous", None),
     ],
 )
 def test_the_formula_has_just_the_result_of_the_real_step(profile, forms) -> None:

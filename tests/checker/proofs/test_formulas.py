@@ -6,7 +6,6 @@ Both are evaluated on random states of the model, with three nodes, three ballot
 from itertools import product
 from random import Random
 
-import pytest
 import z3
 from soaking import scaled
 
@@ -72,7 +71,6 @@ def by_z3(guard, values, state) -> bool:
     return solver.check() == z3.sat
 
 
-@pytest.mark.slow
 def test_each_guard_is_true_where_z3_says_so() -> None:
     random, seen = Random(0), set()
     for action, _ in product(agreement.ACTIONS, range(scaled(ci=3, soak=60))):
@@ -84,7 +82,6 @@ def test_each_guard_is_true_where_z3_says_so() -> None:
     assert seen == {True, False}
 
 
-@pytest.mark.slow
 def test_what_is_sure_with_partial_knowledge_is_true() -> None:
     random, sure = Random(0), 0
     for guard, _ in product(GUARDS.values(), range(100)):

@@ -130,7 +130,6 @@ def test_no_test_is_kept_for_rules_that_import_a_module_from_elsewhere(monkeypat
     assert not has_passed("runs")
 
 
-@pytest.mark.slow
 def test_an_edit_of_one_rule_repeats_only_the_kinds_that_reach_it(monkeypatch) -> None:
     config, proved, check = Config(2, 0, SYNCHRONOUS), [], refutation.check
     assert forbidden_step(config) is None

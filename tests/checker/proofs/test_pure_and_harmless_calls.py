@@ -93,7 +93,6 @@ def test_a_log_call_is_refused_exactly_if_python_raises(call, caplog, monkeypatc
     assert bool(executor.problems) == raises
 
 
-@pytest.mark.slow
 def test_a_log_call_that_raises_is_refuted_and_steers_no_run(monkeypatch):
     monkeypatch.setattr(hardened, "logging", logging, raising=False)
     logs = "if ballot >= 3: logging.getLogger().error('late', ballot=ballot)\n    node.send(own)"
@@ -224,7 +223,6 @@ def test_termination_needs_messages_that_peers_can_verify(function, old, new, wo
     assert words in missed_duty(Config(2, 0, HARDENED)).reason
 
 
-@pytest.mark.slow
 def test_a_broadcast_needs_relays_that_peers_can_verify(monkeypatch):
     edit(monkeypatch, quoted_signatures, "quoted", "nodes_of(signers)", "nodes_of(signers | 1)")
     notice_edits()

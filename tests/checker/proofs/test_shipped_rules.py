@@ -48,11 +48,7 @@ def test_the_digest_is_that_of_the_running_rules() -> None:
 @pytest.mark.parametrize(
     "config",
     [
-        Config(4, 1, HARDENED),
-        *(
-            pytest.param(Config(4, 1, readings), marks=pytest.mark.slow)
-            for readings in shipped.PROVED_READINGS[1:]
-        ),
+        *(Config(4, 1, readings) for readings in shipped.PROVED_READINGS),
         *in_soak(Config(9, 2, HARDENED), Config(10, 3, HARDENED)),
         *in_soak(Config(7, 3, SYNCHRONOUS)),
     ],
@@ -140,24 +136,20 @@ def site(tmp_path: Path) -> Path:
     return tmp_path / "site"
 
 
-@pytest.mark.slow
 def test_the_rules_are_the_shipped_ones_in_a_zip_file(site: Path) -> None:
     assert is_shipped_in(Path(shutil.make_archive(str(site), "zip", site)))
 
 
-@pytest.mark.slow
 def test_the_rules_are_the_shipped_ones_without_docstrings(site: Path) -> None:
     assert is_shipped_in(site, "-OO")
 
 
-@pytest.mark.slow
 def test_the_rules_are_the_shipped_ones_with_the_bytecode_of_another_compiler(site: Path) -> None:
     command = [sys.executable, "-X", "no_debug_ranges", "-m", "compileall", "-q", site]
     subprocess.run(command, check=True)
     assert is_shipped_in(site)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["TIMESTAMP", "UNCHECKED_HASH"])
 def test_stale_bytecode_does_not_pass_for_its_source(mode: str, site: Path) -> None:
     """Python runs the bytecode of an unsafe edit, which was undone within the same second."""

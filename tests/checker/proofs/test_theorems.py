@@ -83,7 +83,6 @@ def test_the_worst_outcome_of_a_theorem_counts() -> None:
     assert worst([proved, proved]) is proved
 
 
-@pytest.mark.slow
 def test_a_protocol_that_does_not_keep_to_the_relation_is_refuted() -> None:
     answer = ConformanceLemma(Config(4, 1, replace(HARDENED, lock="none"))).answer(None)
     assert answer.verdict is ProofVerdict.REFUTED

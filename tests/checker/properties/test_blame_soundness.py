@@ -42,7 +42,6 @@ def question(
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "asked",
     [

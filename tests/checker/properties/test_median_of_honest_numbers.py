@@ -28,7 +28,6 @@ def verdict(question: Question) -> tuple[str, int | None]:
     return result.verdict.value, result.steps
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("nodes", "readings", "network"),
     [
@@ -49,7 +48,6 @@ def test_a_decided_number_lies_between_honest_ones_whatever_one_node_says(
     assert verdict(question) == ("holds", None)
 
 
-@pytest.mark.slow
 def test_a_liar_decides_alone_if_one_number_is_enough() -> None:
     alone = replace(NUMBERS, support=1)
     question = Question(2, 1, alone, predictions=parse_patterns("?B"), properties=(RANGE,))

@@ -47,8 +47,7 @@ def test_nodes_abstain_in_random_runs_if_the_protocol_allows_it(readings) -> Non
     assert counts == ({0} if readings == PAPER else {0, 1, 2, 3})
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("has_runs", [True, pytest.param(False, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("has_runs", [True, False])
 def test_an_edit_that_needs_an_honest_abstention_does_not_hold(has_runs, monkeypatch) -> None:
     """If nodes that abstain count as missing, the liar's label has enough support in ``?B_``."""
     fewer = "plurality(labels, config.support(len(labels) - labels.count(ABSTAINS)),"
@@ -72,11 +71,10 @@ def test_an_edit_that_needs_an_honest_abstention_does_not_hold(has_runs, monkeyp
     assert result.verdict.value != "holds"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "cases", "words"),
     [
-        pytest.param("", 9, "up to 2 labels, and abstentions,", marks=pytest.mark.slow),
+        ("", 9, "up to 2 labels, and abstentions,"),
         ("--engine reduced", 4, "up to 2 labels (no honest node abstains in the search),"),
     ],
 )

@@ -152,7 +152,6 @@ def test_silent_nodes_add_no_label_to_the_outcomes_but_crashing_ones_do() -> Non
         assert bool(counts.holding_by_counts(question, question.properties)) == holds
 
 
-@pytest.mark.slow
 def test_an_argument_needs_a_run_in_which_silent_nodes_let_the_others_decide() -> None:
     question = asked("agreement", readings=PAPER, fault=SILENCE, byzantine=(0,), views=1)
     (result,) = answer(question).results
@@ -246,7 +245,6 @@ def refute_every_proof(monkeypatch) -> None:
     monkeypatch.setattr(proof, "forbidden_step", step)
 
 
-@pytest.mark.slow
 def test_a_refuted_proof_closes_only_its_own_properties(monkeypatch) -> None:
     refute_every_proof(monkeypatch)
     question = asked("agreement", "blame-soundness", "termination", nodes=2, faults=0, labels=1)

@@ -76,7 +76,6 @@ def random_question(random: Random) -> Question:
     )
 
 
-@pytest.mark.slow
 def test_random_properties_get_the_verdict_of_the_full_search() -> None:
     seeds = seed_range(ci=10, soak=60)
     verdicts = Counter[str]()
@@ -192,8 +191,7 @@ def test_an_undeclared_part_of_a_record_is_read_all_the_same(read, options, pair
     )
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("workers", [1, pytest.param(2, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("workers", [1, 2])
 def test_a_true_property_of_undeclared_rewards_holds(workers: int) -> None:
     unpaid = never(
         lambda records, _: any(one.history and not one.rewards for one in records.values())
@@ -202,7 +200,6 @@ def test_a_true_property_of_undeclared_rewards_holds(workers: int) -> None:
     assert answer(question, Limits(workers=workers)).verdict.value == "holds"
 
 
-@pytest.mark.slow
 def test_the_outcomes_of_evidence_show_undeclared_rewards() -> None:
     paid = never(lambda records, _: any(one.rewards for one in records.values()), pairwise=True)
     assert verdict(Question(4, 1, HARDENED, byzantine=(), properties=(paid,))) == "violated"

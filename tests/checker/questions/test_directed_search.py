@@ -36,7 +36,6 @@ NO_LOCK = replace(TWO_LIARS, readings=replace(HARDENED, lock="none"), byzantine=
 FIRST = Limits(shortest_work=0)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "question",
     [LIAR_DECIDES, TWO_LIARS, NO_LOCK, Question(4, 1, LITERAL, "rounds")],
@@ -50,7 +49,6 @@ def test_a_violation_is_found_before_any_state_is_searched(question: Question) -
         assert violates(result.run, entry)
 
 
-@pytest.mark.slow
 def test_the_run_that_is_found_does_not_depend_on_how_the_series_is_divided() -> None:
     found = []
     for counts in range(300), [300]:
@@ -61,7 +59,6 @@ def test_the_run_that_is_found_does_not_depend_on_how_the_series_is_divided() ->
     assert found[0] == found[1] != {}
 
 
-@pytest.mark.slow
 def test_no_hopeless_search_follows_once_nodes_disagree_on_the_evidence() -> None:
     question = replace(TWO_LIARS, properties=())
     found = answer(question, FIRST)

@@ -32,7 +32,6 @@ def assert_same_answers(question: Question, one: QuestionResult, other: Question
         assert mine.vacuous == theirs.vacuous or is_split, told
 
 
-@pytest.mark.slow
 def test_every_engine_gives_the_same_verdicts_and_lengths() -> None:
     most_nodes, states = scaled(ci=(3, 300), soak=(4, 1_000))
     violated: set[str] = set()
@@ -72,8 +71,8 @@ def test_every_engine_gives_the_same_verdicts_and_lengths() -> None:
 @pytest.mark.parametrize(
     "engine",
     [
-        pytest.param("auto", marks=pytest.mark.slow),
-        pytest.param("reduced", marks=pytest.mark.slow),
+        "auto",
+        "reduced",
         "full",
         "fast",
     ],

@@ -67,7 +67,6 @@ def play(run, deliveries):
         execution.perform(delivery)
 
 
-@pytest.mark.slow
 def test_the_shipped_rules_decide():
     (result,) = answer(QUESTION).results
     assert (result.verdict, result.engine) == (Verdict.HOLDS, "proof")
@@ -139,7 +138,6 @@ def test_timely_runs_vary_the_delays_and_fill_buffers():
     assert (delays, most_kept) == ({0, DELAY}, 5)
 
 
-@pytest.mark.slow
 def test_a_loop_is_tested_on_each_of_its_first_thousand_repetitions(monkeypatch):
     """The leader waits for all predictions, except in one ballot; its timer is not in the run."""
     old = "    if not is_valid_evidence("
@@ -191,7 +189,6 @@ def test_another_protocol_is_told_its_network():
         Question(4, 1, PAPER, PARTIALLY_SYNCHRONOUS)
 
 
-@pytest.mark.slow
 def test_an_edit_that_stalls_has_a_loop_with_higher_ballots(tmp_path):
     old = "    if not is_valid_evidence(config, state.sample, evidence):"
     new = old.replace("if not", "if len(log.collected) < config.nodes or not")
@@ -212,7 +209,6 @@ def test_an_edit_that_stalls_has_a_loop_with_higher_ballots(tmp_path):
         poqi_traces.replay(poqi_traces.read(Path(file)))
 
 
-@pytest.mark.slow
 def test_an_edit_that_stalls_beyond_all_runs_names_its_duty(tmp_path):
     new = "    if begun and event.ballot < 1_000_000:\n"
     core = with_edit(tmp_path, "protocols/hardened.py", "    if begun:\n", new)

@@ -23,7 +23,6 @@ def empty_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     notice_edits()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "change",
     [
@@ -63,7 +62,6 @@ note_passes("link")
 """
 
 
-@pytest.mark.slow
 def test_a_file_that_is_edited_after_its_import_gets_no_pass(tmp_path: Path) -> None:
     """The first process runs the old rules, and the two others the edited ones."""
     program = [sys.executable, "-c", NOTEBOOK.format(core=poqi_core.__path__[0])]
@@ -71,7 +69,6 @@ def test_a_file_that_is_edited_after_its_import_gets_no_pass(tmp_path: Path) -> 
     assert "".join(said).split() == ["False", "False", "True"]
 
 
-@pytest.mark.slow
 def test_a_check_in_the_same_process_sees_a_replaced_rule(monkeypatch) -> None:
     asked = properties_named(["evidence-agreement"])
     question = Question(5, 1, SYNCHRONOUS, "rounds", properties=asked)
@@ -80,7 +77,6 @@ def test_a_check_in_the_same_process_sees_a_replaced_rule(monkeypatch) -> None:
     assert answer(question).forbidden_step is not None
 
 
-@pytest.mark.slow
 def test_runs_are_played_once_for_built_in_properties_only(monkeypatch) -> None:
     played, run_of = [], directed.run_of
     monkeypatch.setattr(directed, "run_of", lambda *given: played.append(1) or run_of(*given))

@@ -33,7 +33,7 @@ UNANIMOUS = (
     "settle(node, candidate.evidence) if len({one.label for one in candidate.evidence}) == 1 "
     "else _count_commit(node, committed, state.node)"
 )
-QUICK = {
+UNSAFE_EDITS = {
     "a lock expires": (SAME_EVIDENCE, hardened, "_change_ballot", "own =", EXPIRED),
     "unanimous evidence skips the commits": (
         SAME_EVIDENCE,
@@ -56,8 +56,6 @@ QUICK = {
         "in nodes_of(signers)",
         "in [prediction.node]",
     ),
-}
-SLOW = {
     "a proof needs 2f+1 of nine signers": (
         asking("evidence-agreement", 9, 2),
         valid_evidence,
@@ -96,12 +94,9 @@ SLOW = {
 }
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    "name", [*QUICK, *(pytest.param(one, marks=pytest.mark.slow) for one in SLOW)]
-)
+@pytest.mark.parametrize("name", UNSAFE_EDITS)
 def test_the_runs_before_a_holds_violate_an_unsafe_edit(name: str, monkeypatch, tmp_path) -> None:
-    question, *change = (QUICK | SLOW)[name]
+    question, *change = UNSAFE_EDITS[name]
     edit(monkeypatch, *change)
     notice_edits()
     runs = RandomRuns(question, question.properties)
@@ -116,7 +111,6 @@ def test_the_runs_before_a_holds_violate_an_unsafe_edit(name: str, monkeypatch, 
     assert violates(run, entry)
 
 
-@pytest.mark.slow
 def test_the_runs_go_where_the_link_does_not() -> None:
     question, seen = replace(SAME_EVIDENCE, samples=2), Counter[object]()
     for number in range(40):

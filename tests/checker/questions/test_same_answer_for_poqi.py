@@ -32,7 +32,6 @@ def asking(names: str, *size: int, **options) -> Question:
 MAJORITY = replace(PAPER, quorum="majority")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "question",
     [
@@ -82,7 +81,6 @@ def checked(options: str, folder: Path, seed: int, setup: str) -> object:
     return {**json.loads(ran.stdout), "seconds": None}, states
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     [

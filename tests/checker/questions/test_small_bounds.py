@@ -6,7 +6,7 @@ from soaking import in_soak
 import poqi
 import poqi_traces
 
-pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:2 nodes are faulty")]
+pytestmark = pytest.mark.filterwarnings("ignore:2 nodes are faulty")
 
 
 @pytest.mark.parametrize(

@@ -63,7 +63,6 @@ def test_each_step_is_possible_in_rounds_and_liars_relay_only_what_was_sent(
     assert split is Split.AHEAD or [*mistimed_lies(run)] == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("split", Split, ids=lambda split: split.name)
 @pytest.mark.parametrize("seed", seed_range(ci=4, soak=80))
 def test_repeated_outcomes_give_the_decisions_of_the_plain_run(seed: int, split: Split) -> None:
@@ -119,7 +118,6 @@ def test_the_predictions_on_which_a_node_falls_behind(nodes: int, faults: int, p
     assert (found and ",".join(map(pattern_text, found))) == patterns
 
 
-@pytest.mark.slow
 @under_all_rules
 def test_the_first_run_of_a_check_has_timely_liars(rules) -> None:
     predictions, entries = parse_patterns("AAB?,BBB?"), properties_named(["agreement,total-order"])

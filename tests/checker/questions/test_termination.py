@@ -93,7 +93,6 @@ class TestBounds:
         pytest.importorskip("numba")
         assert ask("AABB", "asynchronous", views=1, engine="fast").beyond
 
-    @pytest.mark.slow
     def test_ballots_can_be_changed_for_ever_so_termination_is_asked_by_name(self) -> None:
         """By default, it is checked within few lies in rounds, or else under partial synchrony."""
         asked = {
@@ -190,6 +189,5 @@ def compare_with_the_oracle(first_seed: int, number: int) -> set[bool | None]:
     return found
 
 
-@pytest.mark.slow
 def test_verdicts_are_those_of_a_search_for_fair_runs() -> None:
     assert compare_with_the_oracle(24, scaled(ci=4, soak=24)) == {True, False, None}

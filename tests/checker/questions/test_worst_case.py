@@ -58,7 +58,6 @@ def in_view_0(pattern: Pattern) -> WorstCase:
     return PUBLISHED.worst_case_from_view_0(plain).renamed(names)
 
 
-@pytest.mark.slow
 @settings(max_examples=30)
 @given(
     labels=LABELS,
@@ -92,7 +91,6 @@ def test_a_quorum_of_honest_nodes_with_the_same_label_certifies_it() -> None:
     assert attained.blocked, "a silent primary without a timeout"
 
 
-@pytest.mark.slow
 def test_in_a_conflict_the_core_decides_what_a_faulty_node_has_proposed() -> None:
     """After a conflict, a faulty node can make others decide a label that nobody predicted.
 
@@ -202,7 +200,6 @@ def test_a_core_in_which_it_matters_who_gives_an_answer_is_noticed(
     assert not counts(Config(4, 1, HARDENED))
 
 
-@pytest.mark.slow  # The link to the proof takes long with seven nodes.
 @pytest.mark.parametrize(
     ("text", "labels", "conflict"),
     [("??AAAAA", {0}, False), ("?AAAAAB", {0}, False), ("??AAAAB", {0, 1}, True)],
@@ -215,7 +212,6 @@ def test_a_label_is_safe_if_it_leads_without_f_of_its_votes_and_against_all_liar
     assert (worst.labels, worst.every_label, worst.conflict) == (labels, False, conflict)
 
 
-@pytest.mark.slow
 def test_settings_that_cannot_be_certified_are_refused() -> None:
     with pytest.raises(QuestionError, match="needs N >= 3f\\+1, but 5 < 7"):
         RepairedProtocol(5, 2)

@@ -20,7 +20,6 @@ from poqi_checker.verdict import Verdict
 from poqi_core.protocols import outcome_from_evidence, plurality, published
 from poqi_core.readings import EXPERIMENTS, HARDENED, PAPER, REGISTER, SYNCHRONOUS
 
-slow = pytest.mark.slow
 ABOUT_DECISIONS = properties_named(
     ["agreement", "integrity", "total-order", "decided-validity", "unanimity", "acceptance"]
 )
@@ -55,18 +54,17 @@ def other_readings():
                     yield replace(PAPER, **{entry.name: value})
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "question",
     [
-        pytest.param(Question(4, 1), marks=slow),
-        pytest.param(Question(5, 1), marks=slow),
+        Question(4, 1),
+        Question(5, 1),
         Question(4, 1, EXPERIMENTS),
-        pytest.param(Question(4, 1, byzantine=(1, 2), views=2), marks=slow),
-        pytest.param(Question(4, 1, byzantine=(), labels=3), marks=slow),
-        pytest.param(Question(4, 1, adversary_labels=1, start_view=2), marks=slow),
+        Question(4, 1, byzantine=(1, 2), views=2),
+        Question(4, 1, byzantine=(), labels=3),
+        Question(4, 1, adversary_labels=1, start_view=2),
         *(
-            pytest.param(Question(nodes, faults, readings), marks=slow)
+            Question(nodes, faults, readings)
             for readings in (PAPER, *other_readings())
             for nodes, faults in ((3, 1), *in_soak((2, 1), (4, 1), (5, 1), (5, 2), (6, 1)))
         ),
@@ -80,14 +78,12 @@ def test_single_views_settle_only_what_holds_in_each_case(question: Question) ->
     assert settled.items() <= case_by_case(question).items()
 
 
-@slow
 def test_single_views_settle_agreement_only_if_quorums_meet() -> None:
     asked = properties_named(["agreement", "decided-validity"])
     assert set(by_single_views(Question(4, 1, properties=asked))) == {one.name for one in asked}
     assert set(by_single_views(Question(5, 1, properties=asked))) == {"decided-validity"}
 
 
-@slow
 @pytest.mark.parametrize(
     "change",
     [
@@ -121,10 +117,10 @@ def repaired(nodes: int, faults: int, readings=HARDENED, **options) -> Question:
     "question",
     [
         repaired(4, 1, samples=2, byzantine=(1,)),
-        pytest.param(repaired(3, 1, SYNCHRONOUS, samples=2), marks=slow),
+        repaired(3, 1, SYNCHRONOUS, samples=2),
         repaired(3, 1, SYNCHRONOUS, abstentions=True),
         *(
-            pytest.param(repaired(*size, replace(readings, outcome=outcome), **more), marks=slow)
+            repaired(*size, replace(readings, outcome=outcome), **more)
             for readings, sizes in (
                 (HARDENED, ((3, 0), *in_soak((1, 0), (4, 1), (5, 1)))),
                 (SYNCHRONOUS, ((2, 0), *in_soak((3, 1), (4, 1), (5, 2)))),
@@ -173,7 +169,6 @@ def test_counting_steps_aside_if_an_edit_breaks_its_premise(change, monkeypatch)
     assert not by_counts(repaired(7, 2, samples=2))
 
 
-@pytest.mark.slow
 def test_ten_nodes_need_no_list_of_their_cases() -> None:
     asked = properties_named(["agreement"])
     question = Question(10, 3, network="rounds", samples=2, properties=asked)
@@ -183,7 +178,6 @@ def test_ten_nodes_need_no_list_of_their_cases() -> None:
     assert by_counts(repair) == {"agreement": (Verdict.HOLDS, False)}
 
 
-@slow
 def test_a_question_is_refused_only_for_cases_that_it_would_have_to_search(monkeypatch) -> None:
     monkeypatch.setattr("poqi_checker.poqi_protocol.planner.directed.run_of", lambda *_: None)
     monkeypatch.setattr("poqi_checker.poqi_protocol.planner.searches.MOST_INSTANCES", 10)
@@ -199,7 +193,7 @@ def test_a_question_is_refused_only_for_cases_that_it_would_have_to_search(monke
 @pytest.mark.parametrize(
     ("predictions", "name"),
     [
-        pytest.param((0, None, 0, 1), "view-consistency", marks=slow),
+        ((0, None, 0, 1), "view-consistency"),
         *in_soak(((None, 0, 0, 1, 1), "agreement"), ((0, None, 0, 1, 1), "reward-consistency")),
     ],
 )

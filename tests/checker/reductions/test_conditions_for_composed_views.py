@@ -14,7 +14,6 @@ from collections import Counter
 from random import Random
 from typing import NamedTuple
 
-import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from random_questions_for_views import VARIED, random_values
@@ -110,7 +109,6 @@ def uncounted(state: NodeState) -> NodeState:
     )
 
 
-@pytest.mark.slow
 @settings(max_examples=scaled(ci=100, soak=800))
 @given(SEEDS)
 def test_a_counted_delivery_can_wait_for_any_other_event_of_the_view(seed: int) -> None:
@@ -148,7 +146,6 @@ def assert_alike_for_ever(here: Situation, one: NodeState, other: NodeState) -> 
         assert mine.view == theirs.view
 
 
-@pytest.mark.slow
 @settings(max_examples=400)
 @given(SEEDS)
 def test_a_message_of_another_view_has_no_effect(seed: int) -> None:
@@ -162,7 +159,6 @@ def test_a_message_of_another_view_has_no_effect(seed: int) -> None:
                 assert step(here.config, here.state, event)[0] == here.state
 
 
-@pytest.mark.slow
 @settings(max_examples=500)
 @given(SEEDS)
 def test_a_node_acts_the_same_if_two_validators_swap_their_messages(seed: int) -> None:

@@ -76,7 +76,6 @@ def test_byzantine_nodes() -> None:
     compare_with_a_plain_search(questions_in_small_rounds(0), instances, most, expected)
 
 
-@pytest.mark.slow
 def test_every_fault_losses_and_partitions() -> None:
     instances, most = scaled(ci=(15, 400), soak=(30, 1_500))
     sources = [
@@ -89,7 +88,6 @@ def test_every_fault_losses_and_partitions() -> None:
     compare_with_a_plain_search(in_turn(*sources), instances, most, {"termination"})
 
 
-@pytest.mark.slow
 def test_what_is_signed() -> None:
     """None of these small questions violates participation, so no engine may report a violation."""
     questions = questions_in_small_rounds(600)
@@ -97,7 +95,6 @@ def test_what_is_signed() -> None:
     compare_with_a_plain_search(questions, instances, most, set(), signed=True)
 
 
-@pytest.mark.slow
 def test_in_rounds_a_proposal_is_heard_before_honest_votes_can_overtake_it() -> None:
     """Without a faulty node, ``participation`` holds in rounds: proposals arrive before votes.
 
@@ -117,7 +114,6 @@ def test_in_rounds_a_proposal_is_heard_before_honest_votes_can_overtake_it() -> 
         assert answer(question, limits).results[0].steps == steps
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("pattern", "decided"), [("AAAA", True), ("AAAB", True), ("AABB", False)])
 def test_without_faults_a_pattern_has_one_outcome(pattern: str, decided: bool) -> None:
     """Four nodes decide a sample if at least three of them (a quorum) predict the same label.
@@ -131,10 +127,9 @@ def test_without_faults_a_pattern_has_one_outcome(pattern: str, decided: bool) -
     assert set(verdicts.values()) == {"holds"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "readings",
-    [pytest.param(PAPER, marks=pytest.mark.slow), replace(PAPER, check_final="no")],
+    [PAPER, replace(PAPER, check_final="no")],
     ids=["paper", "final not checked"],
 )
 def test_worse_faults_break_more(readings: Readings) -> None:
@@ -147,7 +142,6 @@ def test_worse_faults_break_more(readings: Readings) -> None:
     assert broken["byzantine"] > {"termination"} or readings == PAPER
 
 
-@pytest.mark.slow
 def test_in_rounds_signers_of_a_lock_are_anonymous() -> None:
     """The search merges states that differ only in which nodes have signed a lock.
 

@@ -15,12 +15,11 @@ from poqi_core.readings import PAPER
 NAMED = replace(PAPER, name_sample="yes")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("patterns", "violated"),
     [
         ("A?B,B?B", {"agreement"}),
-        pytest.param("?AA,?BB", set(), marks=pytest.mark.slow),
+        ("?AA,?BB", set()),
     ],
 )
 def test_composed_views_keep_the_samples_apart(patterns: str, violated: set[str]) -> None:
@@ -45,13 +44,12 @@ def test_composed_views_keep_the_samples_apart(patterns: str, violated: set[str]
     assert plain["unanimity"].value == "holds"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("nodes", "readings", "is_settled"),
     [
         (5, NAMED, False),
         (4, PAPER, False),
-        pytest.param(4, NAMED, True, marks=pytest.mark.slow),
+        (4, NAMED, True),
     ],
 )
 def test_total_order_needs_names_and_quorums_that_share_an_honest_node(

@@ -42,10 +42,7 @@ TIMERS = replace(PAPER, timeout="vote")
     "question",
     [
         question_of("AAA,ABA", network="rounds"),
-        pytest.param(
-            question_of("AA?,AB?", network="rounds", fault=CRASH, readings=TIMERS, views=2),
-            marks=pytest.mark.slow,
-        ),
+        question_of("AA?,AB?", network="rounds", fault=CRASH, readings=TIMERS, views=2),
         *in_soak(
             question_of("AAA,ABB,AAA"),
             question_of("A?A,A?B", views=1, adversary_labels=1),
@@ -62,24 +59,20 @@ def test_the_plain_search_agrees(question: Question) -> None:
     assert replace(alone, method=plain.method) == plain
 
 
-@pytest.mark.slow
 def test_where_nobody_decides_integrity_stays_vacuous() -> None:
     question = question_of("ABC,ABC")
     assert not holds_alone(question)
     assert answer(question).results[0].vacuous
 
 
-@pytest.mark.slow
 def test_liars_that_follow_the_protocol_complete_a_quorum_of_all_nodes() -> None:
     assert holds_alone(question_of("AA???,AB???", faults=2, network="rounds"))
 
 
-@pytest.mark.slow
 def test_liars_decide_nothing_for_honest_nodes_that_disagree() -> None:
     assert not holds_alone(question_of("AB?,AB?"))
 
 
-@pytest.mark.slow
 def test_three_samples_and_seven_nodes_need_no_search_of_all_nodes() -> None:
     for nodes, faults, samples in (4, 1, 3), *in_soak((7, 2, 2)):
         found = answer(Question(nodes, faults, samples=samples, properties=(INTEGRITY,)))
@@ -99,13 +92,12 @@ def _if_the_primary_has_most(node: Node) -> bool:
     return node.state.rewards[node.primary] == max(node.state.rewards) >= Fraction(1)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "keeps",
     [
         _always,
-        pytest.param(_if_labels_differ, marks=pytest.mark.slow),
-        pytest.param(_if_the_primary_has_most, marks=pytest.mark.slow),
+        _if_labels_differ,
+        _if_the_primary_has_most,
     ],
 )
 def test_a_rule_that_keeps_a_decided_conflict_is_noticed(

@@ -5,7 +5,6 @@
 
 from random import Random
 
-import pytest
 from random_questions_for_views import VARIED, random_values
 from soaking import scaled, seed_range
 
@@ -14,7 +13,6 @@ from poqi_core.config import Config
 from poqi_core.readings import PAPER, with_changes
 
 
-@pytest.mark.slow
 def test_no_reading_breaks_a_premise() -> None:
     for random in map(Random, seed_range(ci=4, soak=60)):
         changes = random_values(random, random.sample(VARIED, random.randrange(len(VARIED))))

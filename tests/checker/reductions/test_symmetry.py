@@ -58,7 +58,6 @@ def shortest(question: Question) -> dict[str, int | None]:
     return {result.name: result.steps for result in answer(question, limits).results}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
     scaled(ci=IN_CI, soak=QUESTIONS),
@@ -77,7 +76,6 @@ def test_a_sweep_finds_the_same_as_checking_every_pattern(name: str) -> None:
     assert shortest(question) == alone
 
 
-@pytest.mark.slow
 def test_a_sweep_from_one_start_view_covers_every_other() -> None:
     question = Question(4, 1, PAPER, labels=2, adversary_labels=1, engine="composed")
     expected = shortest(question)
@@ -85,7 +83,6 @@ def test_a_sweep_from_one_start_view_covers_every_other() -> None:
         assert shortest(replace(question, start_view=view)) == expected
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("nodes", [2, 4, 7])
 def test_the_order_of_the_nodes_matters_only_under_the_rules_of_the_paper(nodes: int) -> None:
     for outcome in ("plurality", "median", "vote"):

@@ -102,8 +102,8 @@ NEVER = Property(
         ("AAB", LITERAL, 1),
         ("A?", replace(PAPER, check_final="no"), 2),
         ("?A,?A", PAPER, 1),
-        pytest.param("?AB", PAPER, 1, marks=pytest.mark.slow),
-        pytest.param("A?B", replace(PAPER, timeout="vote"), 1, marks=pytest.mark.slow),
+        ("?AB", PAPER, 1),
+        ("A?B", replace(PAPER, timeout="vote"), 1),
     ],
 )
 def test_a_search_without_tables_counts_the_same_states_and_steps(

@@ -34,7 +34,6 @@ def test_a_core_with_a_smaller_quorum_is_noticed(
     assert not UNCACHED_TEST(config)
 
 
-@pytest.mark.slow
 def test_votes_of_a_single_liar_can_be_left_out() -> None:
     """If the search skips the liar's votes, a node reaches under a tenth as many states."""
     instance = Instance(Config(4, 1, LITERAL, samples=1), ((0, None, 0, 1),), views=4)

@@ -67,7 +67,6 @@ def test_a_frozen_node_costs_a_client_little_and_once(nodes, monkeypatch):
     client.close()
 
 
-@pytest.mark.slow
 def test_every_node_is_asked_at_once_and_each_has_its_time(nodes):
     client = NodeRequests(nodes, "", seconds=3)
     said = dict(client.send(range(4), "GET", "/v1/status", at_once=True))

@@ -3,7 +3,6 @@
 import asyncio
 from contextlib import suppress
 
-import pytest
 from cluster_world import PATIENCE, run_lab
 
 from poqi_cluster.config import host_and_port
@@ -34,7 +33,6 @@ async def until_closed(reader, writer):
     return said
 
 
-@pytest.mark.slow
 def test_only_a_connection_with_a_token_stays_open(tmp_path, monkeypatch):
     monkeypatch.setattr(strangers, "SECONDS_TO_SHOW_TOKEN", 2.0)
 

@@ -35,7 +35,6 @@ def labels_found(folder):
     return [node.labels for node in found.nodes]
 
 
-@pytest.mark.slow
 def test_a_node_that_jumps_or_joins_fetches_what_it_lacks(tmp_path, monkeypatch):
     monkeypatch.setattr(requests, "_MOST", 0)  # Peers keep no proofs, so a late node must jump.
 
@@ -60,7 +59,6 @@ def test_a_node_that_jumps_or_joins_fetches_what_it_lacks(tmp_path, monkeypatch)
     assert not any(inputs(*[3] * 300).tobytes() in file.read_bytes() for file in files_of(folder))
 
 
-@pytest.mark.slow
 def test_one_node_gives_the_history_back_to_all_others_though_no_head_covers_it(tmp_path):
     async def scenario(lab):
         for label in range(4):
@@ -102,7 +100,6 @@ LIES = [
 ]
 
 
-@pytest.mark.slow
 def test_a_node_with_a_gap_takes_no_lie_of_a_peer(tmp_path):
     async def scenario(lab):
         for label in range(3):
@@ -178,7 +175,6 @@ def test_a_full_disk_stops_the_node_and_loses_no_answer(tmp_path):
     assert found >= sum(len(one.result().labels) for one in asked if one.done()) > 0
 
 
-@pytest.mark.slow
 def test_a_node_joins_after_pruning_and_the_history_still_extends_an_earlier_head(tmp_path):
     create_single(tmp_path)
     heads = []

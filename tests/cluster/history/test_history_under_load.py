@@ -26,8 +26,6 @@ from poqi_cluster.history.tree import TILE, digest
 from poqi_cluster.inputs import request_of
 from poqi_cluster.membership.epochs import read_epochs
 
-pytestmark = pytest.mark.slow
-
 KILLS = scaled(ci=1, soak=5)
 """The number of kills before, between and after the changes."""
 ROOT, WITHOUT_HISTORY, WITHOUT_TIMES = Path(__file__).parents[3], "7d2d6f3d", "2c0ba706"

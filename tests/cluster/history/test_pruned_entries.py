@@ -50,7 +50,6 @@ def verdicts(folder, since):
     return {audit_of(folder, since, only_new=only_new).verdict for only_new in (False, True)}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("is_agreed", [True, False])
 @pytest.mark.parametrize(("kind", "limit"), [("days", 1e-6), ("gigabytes", 1e-5)])
 def test_a_raised_limit_explains_what_it_has_pruned_and_nothing_later(
@@ -135,7 +134,6 @@ def pad(file, tiles):
         store.save()
 
 
-@pytest.mark.slow
 def test_a_node_gets_the_upper_tiles_of_what_it_has_skipped_though_a_peer_lies(
     tmp_path, monkeypatch
 ):

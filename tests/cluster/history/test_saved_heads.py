@@ -8,7 +8,6 @@ import sys
 from pathlib import Path
 from random import Random
 
-import pytest
 from histories import create_single
 from operators import run_with_operators
 
@@ -49,7 +48,6 @@ def test_a_damaged_head_is_never_blamed_on_the_history(tmp_path, capsys):
         assert is_called_damaged or (status == 0 and place >= signatures - 2)
 
 
-@pytest.mark.slow
 def test_the_line_for_cron_prints_only_if_the_audit_does_not_pass(tmp_path, capsys):
     create_single(tmp_path)
     (tmp_path / "program.py").write_text(WITH_PROGRESS)

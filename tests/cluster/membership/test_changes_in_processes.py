@@ -5,7 +5,6 @@ import shutil
 import subprocess
 import time
 
-import pytest
 from clients_without_pause import POQI, Clients
 from cluster_world import free_port
 
@@ -14,7 +13,6 @@ from poqi_cluster.certificate import verify
 from poqi_cluster.membership.epochs import cluster_of
 
 
-@pytest.mark.slow
 def test_seven_processes_lose_no_answer_while_nodes_are_replaced_killed_and_moved(tmp_path):
     (tmp_path / "quick.py").write_text(
         "def first(inputs):\n    return [int(i[0]) for i in inputs]\n"

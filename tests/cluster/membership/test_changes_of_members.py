@@ -30,7 +30,6 @@ from poqi_cluster.node.loop import ClusterNode
 from poqi_cluster.server.service import Service
 
 
-@pytest.mark.slow
 def test_a_node_whose_disk_is_gone_is_replaced_while_clients_ask(tmp_path):
     answers = {}
 
@@ -60,7 +59,6 @@ def test_a_node_whose_disk_is_gone_is_replaced_while_clients_ask(tmp_path):
     check_journals(lab)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("killed", [(1,), (0, 1, 2, 3)])
 def test_nodes_that_are_killed_between_two_epochs_get_to_the_next(tmp_path, killed):
     """All nodes stop after deciding a membership change, but before they have its proof.
@@ -84,7 +82,6 @@ def test_nodes_that_are_killed_between_two_epochs_get_to_the_next(tmp_path, kill
     check_journals(run_lab(tmp_path, scenario))
 
 
-@pytest.mark.slow
 def test_a_node_that_was_away_while_members_changed_believes_the_proof(tmp_path):
     async def scenario(lab):
         await lab.ask(1)
@@ -105,7 +102,6 @@ def test_a_node_that_was_away_while_members_changed_believes_the_proof(tmp_path)
     check_journals(run_lab(tmp_path, scenario))
 
 
-@pytest.mark.slow
 def test_the_old_keys_of_a_replaced_node_count_for_nothing(tmp_path):
     """Somebody starts the replaced node from an old copy of its folder.
 
@@ -150,7 +146,6 @@ def test_a_member_that_leaves_tells_the_others_first(tmp_path):
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow
 def test_a_node_that_knows_nobody_any_more_needs_two_files_of_another(tmp_path):
     """All other nodes got new keys while node 3 was away, so it cannot connect to them.
 
@@ -185,7 +180,6 @@ def unless_decided(take, sender, frame):
         take(sender, frame)
 
 
-@pytest.mark.slow
 def test_of_two_changes_at_once_the_first_counts(tmp_path):
     async def scenario(lab):
         changes = [NewMember(lab, 4, (0, 1, 2)).change for _ in range(2)]
@@ -210,7 +204,6 @@ def test_a_change_that_too_few_have_approved_is_refused(tmp_path):
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("changes", [2, *in_soak(25)])
 def test_no_answer_is_lost_while_nodes_are_replaced_and_killed(tmp_path, changes):
     """In each change, one node is replaced, and another one is killed at a random moment."""
@@ -277,7 +270,6 @@ def test_a_node_just_stops_if_its_folder_was_put_aside_when_it_left(tmp_path, mo
         asyncio.run(service.run())
 
 
-@pytest.mark.slow
 def test_a_node_refuses_a_change_after_which_too_few_would_run(tmp_path):
     async def scenario(lab):
         await lab.kill(3)

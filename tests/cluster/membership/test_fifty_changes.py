@@ -8,7 +8,6 @@ import threading
 import time
 from random import Random
 
-import pytest
 from clients_without_pause import POQI, Clients
 from cluster_world import free_port
 from soaking import scaled
@@ -136,7 +135,6 @@ class Cloud:
             process.wait()
 
 
-@pytest.mark.slow
 def test_no_answer_is_lost_in_many_changes_of_members_while_nodes_are_killed(tmp_path):
     (tmp_path / "quick.py").write_text(MODEL)
     lab, port = tmp_path / "lab", str(free_port(20))

@@ -24,7 +24,6 @@ async def join(operators, number, folder):
     await operators.start(folder, number)
 
 
-@pytest.mark.slow
 def test_a_new_node_must_run_before_the_others_need_it_to_decide(tmp_path, capsys):
     """Node 3 of 4 is lost, and the operator adds a fifth node.
 
@@ -52,7 +51,6 @@ def test_a_new_node_must_run_before_the_others_need_it_to_decide(tmp_path, capsy
     run_with_operators(tmp_path, capsys, scenario)
 
 
-@pytest.mark.slow
 def test_add_uses_the_folder_that_a_refused_add_has_made(tmp_path, capsys):
     """The command ``add`` makes a folder, but is refused because node 3 is down.
 
@@ -85,7 +83,6 @@ def test_add_uses_the_folder_that_a_refused_add_has_made(tmp_path, capsys):
     run_with_operators(tmp_path, capsys, scenario)
 
 
-@pytest.mark.slow
 def test_nothing_is_put_aside_if_too_few_are_there_to_decide(tmp_path, capsys):
     async def scenario(operators):
         lab, folder = operators.lab, operators.lab.folder
@@ -107,7 +104,6 @@ def test_nothing_is_put_aside_if_too_few_are_there_to_decide(tmp_path, capsys):
     run_with_operators(tmp_path, capsys, scenario)
 
 
-@pytest.mark.slow
 def test_new_keys_that_others_approve_are_not_written_over(tmp_path, capsys):
     """Running ``rotate`` twice for node 1 keeps the new keys from the first run.
 
@@ -135,7 +131,6 @@ def test_new_keys_that_others_approve_are_not_written_over(tmp_path, capsys):
     run_with_operators(tmp_path, capsys, scenario)
 
 
-@pytest.mark.slow
 def test_a_node_that_has_moved_up_is_not_removed_by_mistake(tmp_path, capsys, monkeypatch):
     async def scenario(operators):
         lab, folder = operators.lab, operators.lab.folder
@@ -175,7 +170,6 @@ def test_a_node_that_has_moved_up_is_not_removed_by_mistake(tmp_path, capsys, mo
     run_with_operators(tmp_path, capsys, scenario)
 
 
-@pytest.mark.slow
 def test_a_new_cluster_is_made_of_two_nodes_that_are_left_of_four(tmp_path, capsys):
     async def scenario(operators):
         lab, folder = operators.lab, operators.lab.folder
@@ -212,7 +206,6 @@ def test_a_new_cluster_is_made_of_two_nodes_that_are_left_of_four(tmp_path, caps
     check_journals(run_with_operators(tmp_path, capsys, scenario))
 
 
-@pytest.mark.slow
 def test_a_new_node_can_have_the_number_that_another_one_had(tmp_path, capsys):
     """Node 3 becomes node 2 when node 1 leaves, so the next new node is node 3 again."""
 

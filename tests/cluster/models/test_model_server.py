@@ -13,8 +13,6 @@ import poqi
 from poqi_cluster.models.labels import read_answer
 from poqi_runner.models.load import load_model
 
-pytestmark = pytest.mark.slow
-
 ROWS = np.array([[5, 1], [1, 5]], np.uint8)
 
 

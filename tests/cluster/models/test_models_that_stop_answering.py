@@ -47,8 +47,7 @@ def run(tmp_path, monkeypatch):
     model.stop()
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("how", ["raises", pytest.param("gives NaN", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("how", ["raises", "gives NaN"])
 def test_only_an_input_that_breaks_the_process_starts_it_again(run, how):
     async def scenario(ask):
         assert await ask("one") == (1,)
@@ -61,7 +60,6 @@ def test_only_an_input_that_breaks_the_process_starts_it_again(run, how):
     assert run(scenario) == 2
 
 
-@pytest.mark.slow
 def test_an_input_that_breaks_the_process_costs_no_other_its_label(run):
     async def scenario(ask):
         await ask("one")
@@ -70,7 +68,6 @@ def test_an_input_that_breaks_the_process_costs_no_other_its_label(run):
     assert run(scenario) == 2
 
 
-@pytest.mark.slow
 def test_a_process_that_its_first_input_has_broken_is_started_again(run):
     async def scenario(ask):
         await ask("poison")
@@ -79,7 +76,6 @@ def test_a_process_that_its_first_input_has_broken_is_started_again(run):
     assert run(scenario) == 2
 
 
-@pytest.mark.slow
 def test_a_model_whose_server_is_down_is_not_started_for_every_call(run):
     async def scenario(ask):
         await ask("one")
@@ -92,7 +88,6 @@ def test_a_model_whose_server_is_down_is_not_started_for_every_call(run):
     assert run(scenario) == 2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("failure", "works"), [("wrong", True), ("down", False)])
 def test_a_model_has_recovered_only_if_it_labels_a_known_input(
     tmp_path, monkeypatch, failure, works
@@ -121,7 +116,6 @@ def test_a_model_has_recovered_only_if_it_labels_a_known_input(
     assert [has_recovered_after(seconds) for seconds in (90, 90.1)] == [False, works]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("failing", "problem"), [([0], "model"), (range(4), "labels")])
 def test_a_failure_is_not_reported_once_the_model_has_recovered(
     tmp_path, monkeypatch, failing, problem
@@ -162,8 +156,7 @@ class Degraded(QuickModel):
         self.seconds = 0
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("kind", [Degraded, pytest.param(QuickModel, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("kind", [Degraded, QuickModel])
 def test_a_model_that_is_always_too_late_is_reported_and_started_again(tmp_path, caplog, kind):
     async def scenario(lab):
         model, reported = kind(), set()

@@ -62,8 +62,6 @@ from poqi_cluster.models.worker import ModelProcess
 asyncio.run(ModelProcess("busy:with_helpers", 3600).classify(inputs_of(["hang"])))
 """
 
-slow = pytest.mark.slow
-
 
 @pytest.fixture(autouse=True)
 def _in_folder(tmp_path, monkeypatch):
@@ -105,7 +103,10 @@ def helpers():
 @pytest.mark.parametrize(
     "function",
     [
-        *(pytest.param(name, marks=slow) for name in ("pool", "closure", "spawned", "interrupted")),
+        "pool",
+        "closure",
+        "spawned",
+        "interrupted",
         pytest.param("loader", marks=pytest.mark.torch),
     ],
 )
@@ -126,7 +127,6 @@ def test_a_model_and_its_processes_end_with_a_node_that_is_killed(helpers):
     helpers.wait_for_end()
 
 
-@slow
 @pytest.mark.parametrize(("text", "seconds", "why"), [("crash", 120, "died"), ("hang", 3, "3 s")])
 def test_the_processes_of_a_model_that_crashes_or_hangs_end(helpers, text, seconds, why):
     model = ModelProcess("busy:with_helpers", seconds)

@@ -83,7 +83,6 @@ def test_an_idle_cluster_raises_no_alert(tmp_path):
     check(tmp_path, {}, None, scrape=15, evaluate=60, seconds=3600)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("alert", ALERTS)
 def test_each_alert_fires_alone_for_its_fault(tmp_path, alert):
     seconds = {"PoqiReleasesDiffer": 25 * 3600, "PoqiSlow": 900}.get(alert, 360)

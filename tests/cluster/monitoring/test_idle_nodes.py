@@ -57,7 +57,6 @@ def test_a_node_that_was_cut_off_during_a_repeated_input_is_healthy_again(tmp_pa
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("size", [2, 100_000])
 @pytest.mark.parametrize("keeps_inputs", [True, False])
 def test_an_input_that_is_repeated_at_another_node_leaves_nothing_waiting(
@@ -77,7 +76,6 @@ def test_an_input_that_is_repeated_at_another_node_leaves_nothing_waiting(
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow
 def test_a_node_whose_lone_vote_was_answered_from_caches_takes_the_next_input(tmp_path):
     async def scenario(lab):
         await lab.ask(1)
@@ -95,7 +93,6 @@ def test_a_node_whose_lone_vote_was_answered_from_caches_takes_the_next_input(tm
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow
 def test_a_repeated_input_is_answered_if_only_the_leader_remembers_it(tmp_path):
     async def scenario(lab):
         await lab.ask(1)
@@ -107,7 +104,6 @@ def test_a_repeated_input_is_answered_if_only_the_leader_remembers_it(tmp_path):
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow
 def test_a_long_request_does_not_wait_for_a_node_that_is_gone(tmp_path):
     async def scenario(lab):
         lab.nodes[3]._sender.announce = lambda *_: None  # It ends before it releases the request.
@@ -125,7 +121,6 @@ def test_a_long_request_does_not_wait_for_a_node_that_is_gone(tmp_path):
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", seed_range(ci=1, soak=3))
 def test_nothing_waits_after_random_outages_and_repeated_inputs(tmp_path, seed):
     async def scenario(lab):

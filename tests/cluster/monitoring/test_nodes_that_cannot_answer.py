@@ -37,7 +37,6 @@ async def refusal_of(lab, number):
     return said["error"]
 
 
-@pytest.mark.slow
 def test_a_node_that_hears_nobody_is_unhealthy(tmp_path, capsys, monkeypatch):
     """A firewall drops what comes to the port of node 3, whose own connections keep working."""
     monkeypatch.setattr(transport, "_PATIENCE_OF_LISTENERS", 10**6)
@@ -92,7 +91,6 @@ def test_a_node_whose_peers_cannot_talk_to_each_other_is_unhealthy(tmp_path, cap
     run_with_operators(tmp_path, capsys, scenario, nodes=range(3))
 
 
-@pytest.mark.slow
 def test_a_single_node_is_unhealthy_until_it_has_loaded_its_model(tmp_path, capsys, monkeypatch):
     create_single(tmp_path)
 

@@ -109,8 +109,8 @@ def test_inputs_that_no_model_can_read_are_no_problem_of_a_node(tmp_path: Path) 
     ("failing", "answer", "requests"),
     [
         (range(4), "KeyError: expired", [[1], [2], [3]]),
-        pytest.param(range(4), (ABSTAINS,) * 10, [range(10)], marks=pytest.mark.slow),
-        pytest.param(range(1, 4), "KeyError: expired", [[1], [2], [3]], marks=pytest.mark.slow),
+        (range(4), (ABSTAINS,) * 10, [range(10)]),
+        (range(1, 4), "KeyError: expired", [[1], [2], [3]]),
     ],
 )
 def test_every_node_says_that_the_models_give_no_labels(tmp_path, failing, answer, requests):
@@ -156,7 +156,6 @@ def test_a_node_with_another_certificate_says_so(tmp_path: Path) -> None:
     run_lab(tmp_path, scenario, range(3))
 
 
-@pytest.mark.slow
 def test_a_node_that_others_look_for_at_a_wrong_address_says_so(tmp_path: Path) -> None:
     lab, wrong = Lab(tmp_path / "lab"), f"127.0.0.1:{free_port(1)}"
     for number in range(3):
@@ -177,7 +176,6 @@ def test_a_node_that_others_look_for_at_a_wrong_address_says_so(tmp_path: Path) 
     run_lab(tmp_path, scenario, range(3))
 
 
-@pytest.mark.slow
 def test_a_removed_node_that_comes_back_ends_with_a_sentence(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -203,7 +201,6 @@ def test_a_removed_node_that_comes_back_ends_with_a_sentence(
     assert "is no longer a member of the cluster; the node has stopped" in caplog.text
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("how", ["deleted", "emptied", "replaced"])
 def test_a_lost_journal_is_reported_while_the_node_runs(tmp_path: Path, how: str) -> None:
     async def scenario(lab: Lab) -> None:

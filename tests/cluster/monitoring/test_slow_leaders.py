@@ -49,7 +49,7 @@ async def rounds(lab, number):
             await lab.caught_up()
 
 
-@pytest.mark.parametrize("delay", [0.25, pytest.param(100, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("delay", [0.25, 100])
 def test_a_member_is_named_from_its_second_slow_turn_to_its_next_quick_one(tmp_path, delay):
     async def scenario(lab):
         delay_proposals(lab, {3: delay})
@@ -67,7 +67,6 @@ def test_a_member_is_named_from_its_second_slow_turn_to_its_next_quick_one(tmp_p
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow
 def test_a_name_ends_90_seconds_after_the_last_slow_turn(tmp_path):
     async def scenario(lab):
         delay_proposals(lab, {3: 0.25})
@@ -80,7 +79,6 @@ def test_a_name_ends_90_seconds_after_the_last_slow_turn(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow
 def test_a_name_ends_with_a_restart(tmp_path):
     async def scenario(lab):
         delay_proposals(lab, {3: 0.25})
@@ -93,7 +91,6 @@ def test_a_name_ends_with_a_restart(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("slow_turns", [1, 2])
 def test_a_skipped_turn_neither_names_a_member_nor_clears_it(tmp_path, slow_turns):
     async def scenario(lab):
@@ -117,7 +114,6 @@ def test_a_skipped_turn_neither_names_a_member_nor_clears_it(tmp_path, slow_turn
         ({3: 0.25, 2: 0.13}, 0.0, []),  # It is not twice as long as the turns of node 2.
     ],
 )
-@pytest.mark.slow
 def test_how_long_a_turn_must_be(tmp_path, delays, model, expected):
     async def scenario(lab):
         for own in lab.models:
@@ -131,7 +127,7 @@ def test_how_long_a_turn_must_be(tmp_path, delays, model, expected):
 
 @pytest.mark.parametrize(
     ("excuse", "expected"),
-    [((2,), [[], [], [3]]), pytest.param((3, 9), [[3], [3], [3]], marks=pytest.mark.slow)],
+    [((2,), [[], [], [3]]), ((3, 9), [[3], [3], [3]])],
 )
 def test_a_leader_that_says_that_a_third_node_holds_it_up_is_not_named(tmp_path, excuse, expected):
     async def scenario(lab):
@@ -145,7 +141,6 @@ def test_a_leader_that_says_that_a_third_node_holds_it_up_is_not_named(tmp_path,
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow
 def test_a_leader_with_a_slow_model_is_named_at_the_node_of_the_clients(tmp_path):
     """Its excuse is that its model works for node 0."""
 
@@ -157,7 +152,6 @@ def test_a_leader_with_a_slow_model_is_named_at_the_node_of_the_clients(tmp_path
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("busy", [0, 2])
 def test_a_leader_is_not_named_if_a_peer_secretly_keeps_a_model_busy(tmp_path, busy):
     """Node 3 gives one node a slow input, withdraws it, and does not vote in the turn of node 0."""
@@ -181,7 +175,7 @@ def test_a_leader_is_not_named_if_a_peer_secretly_keeps_a_model_busy(tmp_path, b
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.parametrize("model", [0.01, pytest.param(0.3, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("model", [0.01, 0.3])
 def test_a_leader_from_which_a_peer_keeps_requests_is_not_named(tmp_path, model):
     async def scenario(lab):
         await with_models(lab, *[model] * 4)
@@ -234,7 +228,6 @@ def test_a_request_that_a_peer_revives_names_nobody(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow
 def test_short_waits_for_the_cached_answers_of_peers_do_not_add_up(tmp_path):
     async def scenario(lab):
         lab.network.latency = 0.02

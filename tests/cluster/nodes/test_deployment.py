@@ -47,7 +47,6 @@ def test_the_containerfile_copies_what_the_build_needs_and_nothing_that_is_gone(
     assert all(source.exists() for source in copied)
 
 
-@pytest.mark.slow
 def test_the_steps_of_the_containerfile_give_a_node_that_answers(tmp_path):
     pytest.importorskip("hatchling")
     source, installed, models = (tmp_path / name for name in ("source", "installed", "models"))

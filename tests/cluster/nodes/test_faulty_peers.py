@@ -44,7 +44,6 @@ def _impatient(monkeypatch: pytest.MonkeyPatch) -> None:
     stop_the_clock(monkeypatch)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("_impatient")
 def test_a_leader_that_announces_nonsense_is_replaced(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
@@ -63,7 +62,6 @@ def test_a_leader_that_announces_nonsense_is_replaced(tmp_path: Path) -> None:
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("_impatient")
 def test_a_leader_that_announces_something_else_again_and_again_is_replaced(
     tmp_path: Path,
@@ -122,7 +120,6 @@ def test_a_node_signs_one_answer_for_a_batch_whatever_its_leader_announces(tmp_p
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow
 def test_a_peer_that_asks_for_the_same_again_and_again_costs_little_memory(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         large = np.full((1, 300_000), 7, np.uint8)
@@ -169,7 +166,6 @@ def test_an_input_that_breaks_models_costs_its_own_client_an_answer_and_no_other
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("_impatient")
 def test_nodes_that_waited_alone_for_long_meet_the_others_again(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:

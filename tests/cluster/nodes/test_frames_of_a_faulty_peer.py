@@ -80,7 +80,7 @@ def misreported(frame, liar):
     return [old, SignedStatement(999, old.signed, old.signature), *moved]
 
 
-@pytest.mark.parametrize("epoch", [0, pytest.param(1, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("epoch", [0, 1])
 def test_true_signatures_under_another_sample_stop_nobody(tmp_path, caplog, epoch):
     async def scenario(lab):
         liar, heard = lab.nodes[3], heard_by(lab.nodes[3])
@@ -139,7 +139,6 @@ def test_no_median_of_numbers_is_taken_for_a_membership_change():
     assert "the smallest possible number is -3999997852516352" in problem
 
 
-@pytest.mark.slow
 def test_only_what_operators_have_approved_gets_into_the_list_of_members(tmp_path):
     async def scenario(lab):
         change, before = NewMember(lab, 4, (0, 1, 2)).change, lab.nodes[0].folder.cluster
@@ -162,7 +161,6 @@ def test_only_what_operators_have_approved_gets_into_the_list_of_members(tmp_pat
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow
 def test_a_change_is_proved_although_an_earlier_vote_on_it_has_failed(tmp_path):
     async def scenario(lab):
         name, data = change_request(NewMember(lab, 4, (0, 1, 2)).change)
@@ -235,7 +233,6 @@ async def offer_entries(lab, random, count):
             await asyncio.sleep(0.002)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", seed_range(ci=1, soak=3))
 def test_random_changes_to_frames_of_every_kind_stop_nobody(tmp_path, seed):
     async def scenario(lab):

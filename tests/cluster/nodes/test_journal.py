@@ -152,7 +152,6 @@ def test_a_journal_names_what_wrote_it_and_a_later_format_is_refused(outage):
         restore(outage / "node0")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("acts", ["says something else", "ignores what was said"])
 def test_nodes_that_were_all_stopped_answer_with_a_core_that_acts_otherwise(
     tmp_path, monkeypatch, acts

@@ -83,7 +83,6 @@ def labels(tmp_path, text, token=None):
 
 
 @linux
-@pytest.mark.slow
 def test_reloads_during_the_start_and_a_killed_model_do_not_end_a_node(tmp_path):
     def is_known():
         with suppress(ClusterError):
@@ -111,7 +110,6 @@ def test_reloads_during_the_start_and_a_killed_model_do_not_end_a_node(tmp_path)
 
 
 @linux
-@pytest.mark.slow
 def test_a_node_stops_whatever_its_clients_and_its_model_do(tmp_path):
     with running(tmp_path) as node, ThreadPoolExecutor(1) as pool:
         assert labels(tmp_path, "a") == (1,)
@@ -130,7 +128,6 @@ def test_a_node_stops_whatever_its_clients_and_its_model_do(tmp_path):
 
 
 @linux
-@pytest.mark.slow
 def test_systemd_is_told_before_the_model_is_loaded_and_can_stop_the_nodes_then(tmp_path):
     (tmp_path / "hold").touch()
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:

@@ -25,9 +25,9 @@ LARGE = [(1, MOST_BYTES), (MOST_INPUTS, MOST_BYTES // MOST_INPUTS)]
     ("nodes", "faults", "shapes"),
     [
         (1, 0, SMALL + LARGE),
-        pytest.param(2, 0, SMALL + LARGE, marks=pytest.mark.slow),
-        pytest.param(3, 0, SMALL, marks=pytest.mark.slow),
-        pytest.param(4, 1, SMALL + LARGE, marks=pytest.mark.slow),
+        (2, 0, SMALL + LARGE),
+        (3, 0, SMALL),
+        (4, 1, SMALL + LARGE),
         *in_soak((3, 0, SMALL + LARGE), (4, 0, SMALL + LARGE), (5, 1, SMALL + LARGE)),
     ],
 )
@@ -54,7 +54,6 @@ def test_a_proposal_with_the_longest_numbers_is_not_too_long(nodes):
     assert largest_size(BatchFrame(0, ()), nodes * MOST_INPUTS) == 1 << 20
 
 
-@pytest.mark.slow
 def test_sixteen_nodes_decide_the_largest_batch_of_numbers(tmp_path, monkeypatch):
     """Their votes take more than a megabyte."""
     monkeypatch.setattr(timeouts, "_LEAST_PATIENCE", 60)  # All nodes share one thread.

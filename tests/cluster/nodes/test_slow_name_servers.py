@@ -5,7 +5,6 @@ import socket
 import time
 from contextlib import closing
 
-import pytest
 from cluster_world import PATIENCE, free_port
 from operators import run_with_operators
 
@@ -14,7 +13,6 @@ from poqi_cluster.admin.create import create
 from poqi_cluster.client import https
 
 
-@pytest.mark.slow
 def test_a_slow_look_up_leaves_the_time_for_connecting(tmp_path, capsys, monkeypatch):
     create(tmp_path / "lab", ["localhost"] * 2, [""], 0, (), free_port(4))
     look_up, names = socket.getaddrinfo, []

@@ -161,7 +161,6 @@ def test_clocks_that_all_differ_cannot_stop_a_cluster(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow
 def test_a_peer_cannot_lengthen_timeouts_by_announcing_inputs_and_sending_them_late(tmp_path):
     """The inputs reach the leader at once, and the others just before they would fetch them."""
 
@@ -231,7 +230,6 @@ def test_a_leader_cannot_make_nodes_abstain_by_leaving_out_their_new_models(tmp_
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow
 def test_a_peer_cannot_withdraw_the_request_of_another_node_for_good(tmp_path):
     async def scenario(lab):
         await until_turn_of(lab, 3)
@@ -249,7 +247,6 @@ def test_a_peer_cannot_withdraw_the_request_of_another_node_for_good(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow
 def test_a_peer_cannot_lengthen_timeouts_by_delaying_honest_votes(tmp_path):
     """Node 3 gives its inputs only to the leader, and tells the others that they are coming."""
 
@@ -273,7 +270,6 @@ def test_a_peer_cannot_lengthen_timeouts_by_delaying_honest_votes(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow
 def test_useless_votes_clear_no_suspicion(tmp_path):
     async def scenario(lab):
         await with_models(lab, *[0.6] * 4)
@@ -288,7 +284,6 @@ def test_useless_votes_clear_no_suspicion(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("models", "latency", "nodes"),
     [
@@ -310,7 +305,6 @@ def test_timeouts_adapt_to_honest_peers_that_are_slow(tmp_path, models, latency,
     run_simulated(tmp_path, scenario, range(nodes))
 
 
-@pytest.mark.slow
 def test_an_outage_does_not_lengthen_the_next_timeouts(tmp_path):
     async def scenario(lab):
         await with_models(lab, *[0.01] * 4)
@@ -326,7 +320,7 @@ def test_an_outage_does_not_lengthen_the_next_timeouts(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.parametrize("is_leader_silent", [pytest.param(False, marks=pytest.mark.slow), True])
+@pytest.mark.parametrize("is_leader_silent", [False, True])
 def test_nodes_that_have_lost_the_inputs_of_their_votes_answer_the_next_request(
     tmp_path, is_leader_silent
 ):

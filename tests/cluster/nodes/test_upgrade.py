@@ -69,7 +69,6 @@ class ReleasedNodes:
         self.process.communicate("end\n", timeout=PATIENCE)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("released", [FIRST_RELEASE, SECOND_FORMAT], indirect=True)
 def test_a_cluster_is_upgraded_node_by_node_while_clients_ask(released, tmp_path):
     old = ReleasedNodes(released, tmp_path / "lab")
@@ -106,7 +105,6 @@ def test_a_cluster_is_upgraded_node_by_node_while_clients_ask(released, tmp_path
     assert (trace.breach, trace.byzantine) == (None, ())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("released", [FIRST_RELEASE], indirect=True)
 def test_a_node_of_the_first_release_follows_a_change_of_members_once_it_is_upgraded(
     released, tmp_path

@@ -13,8 +13,6 @@ from soaking import in_soak
 from poqi.main import main
 from poqi_checker.actors.search import engines
 
-pytestmark = pytest.mark.slow
-
 OPTIONS = r"--(?!max-seconds)[a-z-]+ [^\s,;)]+(?: --[a-z-]+ [^\s,;)]+)*"
 ADVICE = re.compile(rf"(?:add|with|or|use) ({OPTIONS})")
 MISUSE = 2

@@ -46,7 +46,6 @@ def ask(capsys: Capture, question: str, status: int) -> Answer:
     return answer
 
 
-@pytest.mark.slow
 def test_five_nodes_can_be_split_by_a_faulty_primary(capsys: Capture) -> None:
     """Among five nodes, two quorums of three may overlap in the faulty primary alone."""
     command = "check --nodes 5 --faulty 1 --property agreement --predictions ?AABB --views 1"
@@ -69,7 +68,6 @@ def test_five_nodes_can_be_split_by_a_faulty_primary(capsys: Capture) -> None:
     )
 
 
-@pytest.mark.slow
 def test_an_unchecked_final_decision_is_found_and_its_run_replays(
     capsys: Capture, tmp_path: Path
 ) -> None:
@@ -98,7 +96,6 @@ def test_an_unchecked_final_decision_is_found_and_its_run_replays(
     assert json.loads(path.read_text(encoding="utf-8"))["states"] == states, "it is repeatable"
 
 
-@pytest.mark.slow
 def test_four_of_seven_is_a_dead_zone(capsys: Capture) -> None:
     """Four nodes predict the primary's label A and three predict B, so the view never ends.
 
@@ -111,7 +108,6 @@ def test_four_of_seven_is_a_dead_zone(capsys: Capture) -> None:
     assert "no honest step is left" in str(result["conjunct"])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("budget", "resource"), [("--max-states 3", "states"), ("--max-seconds 0.000001", "time")]
 )
@@ -127,7 +123,6 @@ def test_a_budget_that_runs_out_is_neither_success_nor_failure(
     assert "0 of 1 cases were finished when" in answer["scope"]
 
 
-@pytest.mark.slow
 def test_the_output_says_if_a_run_may_not_be_a_shortest_one(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -141,7 +136,6 @@ def test_the_output_says_if_a_run_may_not_be_a_shortest_one(
     assert re.search(r"agreement violated in \d+ steps \(not necessarily a shortest run\)", out)
 
 
-@pytest.mark.slow
 def test_violated_comes_before_undetermined(capsys: Capture) -> None:
     """One property is violated and the others are undetermined, so the answer is ``violated``."""
     question = "-n 4 -f 1 --profile literal --predictions ?AAB --max-states 40 --workers 1"
@@ -150,7 +144,6 @@ def test_violated_comes_before_undetermined(capsys: Capture) -> None:
     assert {"violated", "undetermined"} <= {result["verdict"] for result in answer["results"]}
 
 
-@pytest.mark.slow
 def test_ctrl_c_ends_with_what_is_known(monkeypatch: pytest.MonkeyPatch, capsys: Capture) -> None:
     def interrupted(self: object, progress: Progress) -> None:
         raise KeyboardInterrupt
@@ -160,7 +153,6 @@ def test_ctrl_c_ends_with_what_is_known(monkeypatch: pytest.MonkeyPatch, capsys:
     assert "0 of 1 cases were finished when Ctrl-C" in ask(capsys, question, 3)["scope"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("question", "expected"),
     [
@@ -184,7 +176,6 @@ def test_a_question_whose_answer_says_little_gets_a_warning(
     assert bool(expected) == bool(printed)
 
 
-@pytest.mark.slow
 def test_the_scope_says_which_labels_the_adversary_has(capsys: Capture) -> None:
     """With the pattern ``?AC``, faulty nodes can also use B, which no honest node predicts."""
     question = "-n 3 -f 1 --views 1 --property integrity --predictions"

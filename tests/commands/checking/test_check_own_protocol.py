@@ -32,7 +32,6 @@ lamp = Protocol(
 """
 
 
-@pytest.mark.slow
 def test_a_file_is_checked(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "lamp.py"
     file.write_text(PROTOCOL)
@@ -66,7 +65,6 @@ protocol = Protocol(
 """
 
 
-@pytest.mark.slow
 def test_a_violation_is_told_at_once(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -90,7 +88,6 @@ def test_a_violation_is_told_at_once(
     assert trace.is_file()
 
 
-@pytest.mark.slow
 def test_json_has_the_fields_that_are_promised(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -108,7 +105,6 @@ def test_json_has_the_fields_that_are_promised(
     assert checked["scope"].startswith("Scope: every run of 1 process; messages arrive")
 
 
-@pytest.mark.slow
 def test_a_counterexample_is_written_shown_and_drawn(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -138,7 +134,6 @@ def test_many_processes_keep_their_names_in_a_picture(tmp_path: Path) -> None:
     assert picture.read_text().count(">lamps</text>") == 7
 
 
-@pytest.mark.slow
 def test_a_deadlock_says_that_nothing_is_left_to_do_and_who_waits(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -200,7 +195,6 @@ def test_random_runs_find_a_violation_and_shorten_it(
     assert "no violation in 3 random runs" in capsys.readouterr().out
 
 
-@pytest.mark.slow
 def test_a_trace_is_shrunk_on_the_file_of_its_protocol(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -259,7 +253,6 @@ def test_what_is_wrong_is_said_in_a_line(
     assert said in line
 
 
-@pytest.mark.slow
 def test_output_and_exit_status_of_a_protocol_file_are_no_part_of_the_answer(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -279,7 +272,6 @@ def test_without_a_file_it_asks_for_the_nodes(capsys: pytest.CaptureFixture[str]
     assert "there is no Python file nothing.py" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "command",
     [

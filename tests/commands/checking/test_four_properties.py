@@ -24,7 +24,6 @@ def result_of(name: str, report: dict) -> dict:
     return next(one for one in report["results"] if one["property"] == name)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     [
@@ -40,7 +39,6 @@ def test_the_four_come_first_and_one_sample_proves_no_order(options, capsys) -> 
     assert ["holds" in line for line in lines[1:4]] == [options[-4:] != "AAAA", False, False]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     [
@@ -59,7 +57,6 @@ def test_the_suggested_commands_give_the_missing_verdicts(options, capsys) -> No
         assert not result["vacuous"], one
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "options", "reason"),
     [
@@ -92,7 +89,6 @@ def test_a_property_with_nothing_to_break_says_why(name, options, reason, capsys
     assert reason in (result["reason"] or "")
 
 
-@pytest.mark.slow
 def test_a_lost_broadcast_violates_validity(tmp_path, capsys) -> None:
     trace = str(tmp_path / "run.json")
     options = "-n 2 -f 0 --profile synchronous --network lossy --losses 1 --property validity"
@@ -102,7 +98,6 @@ def test_a_lost_broadcast_violates_validity(tmp_path, capsys) -> None:
     assert main(["trace", "shrink", trace]) == 0
 
 
-@pytest.mark.slow
 def test_side_by_side_a_limit_gives_no_verdict(capsys) -> None:
     assert main(["compare", "--paper", "--max-seconds", "0.01", "--workers", "1"]) == 3
     assert "undetermined" in capsys.readouterr().out
@@ -110,7 +105,6 @@ def test_side_by_side_a_limit_gives_no_verdict(capsys) -> None:
     assert "leave out --network" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_side_by_side_each_violation_has_a_command_that_shows_it(capsys) -> None:
     assert main(["compare", "--paper", "--json"]) == 0
     report = json.loads(capsys.readouterr().out)
@@ -132,7 +126,6 @@ def test_side_by_side_each_violation_has_a_command_that_shows_it(capsys) -> None
         assert f"but: {conjunct}" in " ".join(ran.stdout.split())
 
 
-@pytest.mark.slow
 def test_side_by_side_named_samples_are_checked_only_on_request(capsys, monkeypatch) -> None:
     """The repaired protocol gets no answer, since its proof would take long."""
     answer, named = four_properties.answer, []

@@ -24,7 +24,6 @@ def test_a_hint_knows_the_words_of_the_paper(given: str, meant: str) -> None:
     assert refusal(f"-n 4 -f 1 {given}").endswith(f"did you mean {meant}?")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "names", ["agreement,integrity", "'agreement, integrity'", "agreement --property integrity"]
 )
@@ -51,7 +50,6 @@ protocol = Protocol([Idler], never=never)
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("given", "names"), [("a,b", ["a", "b"]), ("b, or c", ["b, or c"])])
 def test_a_name_of_a_custom_property_can_have_a_comma(given: str, names, tmp_path) -> None:
     (tmp_path / "own.py").write_text(OWN)
@@ -59,7 +57,6 @@ def test_a_name_of_a_custom_property_can_have_a_comma(given: str, names, tmp_pat
     assert [result["property"] for result in results] == names
 
 
-@pytest.mark.slow
 def test_the_reason_for_vacuous_covers_that_of_each_case() -> None:
     question = "-n 4 -f 1 --network rounds --fault silence --views 1 --property agreement"
     (whole,) = report(f"{question} --faulty-nodes 3")["results"]
@@ -71,21 +68,12 @@ def test_the_reason_for_vacuous_covers_that_of_each_case() -> None:
     assert whole["reason"] == f"in each case, {', or '.join(sorted(reasons))}"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("protocol", "options"),
     [
-        pytest.param(
-            "--profile literal",
-            ["--fault crash", "--views 1", "--predictions"],
-            marks=pytest.mark.slow,
-        ),
+        ("--profile literal", ["--fault crash", "--views 1", "--predictions"]),
         ("", ["--fault silence", "--views 1", "--labels 1", "--faulty-nodes 2"]),
-        pytest.param(
-            "--profile hardened --ballots 1",
-            ["--fault silence", "--predictions"],
-            marks=pytest.mark.slow,
-        ),
+        ("--profile hardened --ballots 1", ["--fault silence", "--predictions"]),
     ],
 )
 def test_a_printed_command_repeats_the_options_that_matter(protocol: str, options) -> None:
@@ -98,7 +86,6 @@ def test_a_printed_command_repeats_the_options_that_matter(protocol: str, option
         assert report(f"{command.removeprefix('poqi check')} --max-states 1 --first")["results"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("network", "verdict"), [("rounds", "holds"), ("lossy --losses 1", "violated")]
 )

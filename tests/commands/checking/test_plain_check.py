@@ -83,7 +83,6 @@ def test_only_hardened_is_asked_without_rounds(profile: str) -> None:
     assert tuple(entry.name for entry in question.properties) == OF_THE_PAPER
 
 
-@pytest.mark.slow
 def test_the_four_lead_with_the_verdicts_of_their_own_question(capsys) -> None:
     status, text = checked(TWO_NODES, capsys)
     assert status == 1
@@ -107,7 +106,6 @@ def test_the_four_lead_with_the_verdicts_of_their_own_question(capsys) -> None:
         assert shown.startswith("agreement is violated after")
 
 
-@pytest.mark.slow
 def test_the_released_fields_are_about_one_sample_as_before(capsys) -> None:
     plain = json.loads(checked(f"{TWO_NODES} --json", capsys)[1])
     before = json.loads(checked(f"{TWO_NODES} --samples 1 --json", capsys)[1])
@@ -116,7 +114,6 @@ def test_the_released_fields_are_about_one_sample_as_before(capsys) -> None:
     assert {name: plain[name] for name in released} == {name: before[name] for name in released}
 
 
-@pytest.mark.slow
 def test_a_violation_of_the_four_alone_fails_the_check(only_termination, tmp_path, capsys) -> None:
     file = tmp_path / "run.json"
     status, text = checked(f"{TWO_NODES} --json --trace {file}", capsys)
@@ -134,7 +131,6 @@ def test_a_violation_of_the_four_alone_fails_the_check(only_termination, tmp_pat
     assert result.descriptions["validity"].startswith("holds (by the network's assumption")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("workers", [1, 2])
 def test_their_limit_changes_no_status_and_the_line_says_so(
     workers: int, only_termination, monkeypatch, capsys
@@ -147,7 +143,6 @@ def test_their_limit_changes_no_status_and_the_line_says_so(
     assert "--samples 2 --network rounds --property agreement,integrity,total-order\n" in text
 
 
-@pytest.mark.slow
 def test_a_verdict_for_one_sample_stays_if_two_have_none(monkeypatch, capsys) -> None:
     monkeypatch.setattr(plain_check, "MOST_SECONDS", 0.0)
     lines = verdict_lines(checked("-n 3 -f 0 --reading quorum=majority --workers 1", capsys)[1])
@@ -155,7 +150,6 @@ def test_a_verdict_for_one_sample_stays_if_two_have_none(monkeypatch, capsys) ->
     assert [name for name, _ in lines].count("integrity") == 1, "it is vacuous for one sample"
 
 
-@pytest.mark.slow
 def test_the_users_limit_also_ends_the_four_and_a_refusal_of_theirs_is_none(capsys) -> None:
     status, text = checked(f"{TWO_NODES} --max-seconds 0.000001", capsys)
     assert (status, verdict_lines(text)[1][1][:29]) == (3, "undetermined (the time was up")
@@ -167,7 +161,6 @@ def test_the_users_limit_also_ends_the_four_and_a_refusal_of_theirs_is_none(caps
     assert "note: with 2 samples, the question spans 1002 views" in text
 
 
-@pytest.mark.slow
 def test_ctrl_c_in_the_four_ends_a_python_program(only_termination, monkeypatch) -> None:
     monkeypatch.setattr(plain_check, "answer", lambda asked, *_: unanswered(asked, Resource.CTRL_C))
     with pytest.raises(KeyboardInterrupt):
@@ -182,7 +175,6 @@ def test_synchronous_is_checked_in_rounds_unless_a_network_is_named(capsys) -> N
     assert checked(f"{options} --network asynchronous", capsys)[0] == 2
 
 
-@pytest.mark.slow
 def test_verbose_has_the_audit_and_the_first_screen_what_limits_a_holds(capsys) -> None:
     _, first = checked(TWO_NODES, capsys)
     _, verbose = checked(f"{TWO_NODES} --verbose", capsys)
@@ -196,7 +188,6 @@ def test_verbose_has_the_audit_and_the_first_screen_what_limits_a_holds(capsys) 
     ]
 
 
-@pytest.mark.slow
 def test_a_verdict_has_the_same_words_everywhere(capsys) -> None:
     names = "agreement,integrity,termination"
     options = f"-n 4 -f 1 --predictions ?AAB --views 1 --property {names} --workers 1"
@@ -216,7 +207,6 @@ def test_a_verdict_has_the_same_words_everywhere(capsys) -> None:
     )
 
 
-@pytest.mark.slow
 def test_hardened_has_four_verdicts_after_a_third_of_the_random_runs(monkeypatch, capsys) -> None:
     monkeypatch.setattr(proof, "runs_for", lambda question: 9)
     options = "-n 4 -f 1 --profile hardened --workers 1 --verbose"

@@ -46,7 +46,6 @@ def trace(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return Path("run.json")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("asked", [[], ["--property", "heard"], ["--property", "quiet"]])
 def test_a_written_trace_is_shown_replayed_shrunk_and_explored(trace, asked, capsys) -> None:
     assert main(["check", "tiny.py", "--trace", "run.json", *asked]) == 1
@@ -78,7 +77,6 @@ def test_a_trace_starts_no_other_file(trace, command, named, capsys) -> None:
     assert not Path("marker").exists()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("is_absolute", [False, True])
 def test_a_trace_replays_where_it_was_recorded(trace, is_absolute, monkeypatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(Path("cache").resolve()))
@@ -114,7 +112,6 @@ def test_a_protocol_is_recognised_by_its_source(trace, source: str, is_one, caps
     assert ("is not seen to define a protocol" in said) != is_one
 
 
-@pytest.mark.slow
 def test_a_trace_of_a_membership_change_is_replayed(tmp_path: Path) -> None:
     file = str(tmp_path / "run.json")
     change = "check --profile hardened -n 4 -f 1 --members 0,1,2,new --byzantine 0 --stolen 1"

@@ -34,7 +34,6 @@ def shown(capsys: pytest.CaptureFixture[str], *options: str, status: int = 0) ->
     return captured.out
 
 
-@pytest.mark.slow
 def test_each_theorem_is_told_with_its_statement_bound_verdict_and_counter_model(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -55,7 +54,6 @@ def test_the_list_states_every_theorem_and_proves_none(capsys: pytest.CaptureFix
         assert f"{theorem.name} {theorem.english} bound: {theorem.bound}" in text
 
 
-@pytest.mark.slow
 def test_json_holds_every_query_with_its_verdict(capsys: pytest.CaptureFixture[str]) -> None:
     document = json.loads(shown(capsys, *QUICK, "--json"))
     assert document["schema"] == 1
@@ -73,7 +71,6 @@ def test_what_is_not_decided_in_time_is_undetermined(capsys, monkeypatch) -> Non
     assert "0 of 1 theorems proved" in text
 
 
-@pytest.mark.slow
 def test_ctrl_c_is_no_answer(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -87,7 +84,6 @@ def test_ctrl_c_is_no_answer(
     assert capsys.readouterr() == ("", "poqi prove: interrupted; nothing was written\n")
 
 
-@pytest.mark.slow
 def test_the_core_and_the_checker_do_without_z3() -> None:
     program = (
         "import sys; sys.modules['z3'] = None\n"
@@ -106,7 +102,6 @@ def test_the_page_about_the_proofs_has_every_theorem_and_every_conjunct() -> Non
         assert conjunct.english in page, conjunct.name
 
 
-@pytest.mark.slow
 def test_everything_is_proved(capsys: pytest.CaptureFixture[str]) -> None:
     document = json.loads(shown(capsys, "--json"))
     assert {entry["verdict"] for entry in document["theorems"]} == {"proved"}

@@ -30,7 +30,6 @@ def replayed(trace: poqi_traces.Trace, options: str, folder: Path, capsys) -> tu
     return status, " ".join("".join(capsys.readouterr()).split())
 
 
-@pytest.mark.slow
 def test_named_samples_end_one_attack_and_not_another(tmp_path: Path, capsys) -> None:
     across, within = attack("agreement"), attack("view-consistency")
     with pytest.raises(DepartureError, match="about another input") as error:

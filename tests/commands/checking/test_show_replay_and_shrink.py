@@ -155,7 +155,6 @@ class TestShow:
             "node 2 decided label C for sample 0, which no honest node predicted"
         )
 
-    @pytest.mark.slow
     def test_a_page_and_a_picture_are_written(
         self, tmp_path: Path, capsys: pytest.CaptureFixture[str]
     ) -> None:
@@ -243,7 +242,6 @@ class TestReplay:
         assert main(["trace", "replay", "-"]) == 2
         assert "the standard input is not a trace" in capsys.readouterr().err
 
-    @pytest.mark.slow
     def test_a_name_that_the_terminal_cannot_show_is_escaped(self, tmp_path: Path) -> None:
         path = tmp_path / "\udcff.itf.json"
         try:

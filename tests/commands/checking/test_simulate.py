@@ -30,7 +30,6 @@ def only_result(found: dict[str, object]) -> dict[str, object]:
     return result
 
 
-@pytest.mark.slow
 def test_a_violation_is_handed_over_as_a_trace_that_replays_and_shrinks(
     capsys: Capture, tmp_path: Path
 ) -> None:
@@ -55,7 +54,6 @@ def test_a_violation_is_handed_over_as_a_trace_that_replays_and_shrinks(
     assert 10 <= int(shrunk[1]) < result["steps"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("network", ["rounds", "lossy --losses 2"])
 def test_what_a_crash_breaks_is_handed_over_and_replays(
     capsys: Capture, tmp_path: Path, network: str
@@ -68,7 +66,6 @@ def test_what_a_crash_breaks_is_handed_over_and_replays(
     assert " is violated: " in capsys.readouterr().out
 
 
-@pytest.mark.slow
 def test_a_single_run_is_found_again_by_its_number(capsys: Capture) -> None:
     status, found = report(capsys, f"{BROKEN} --runs 100")
     assert status == 1
@@ -78,7 +75,6 @@ def test_a_single_run_is_found_again_by_its_number(capsys: Capture) -> None:
     assert only_result(again) == {**result, "violating_runs": 1}
 
 
-@pytest.mark.slow
 def test_a_forged_final_decision_needs_the_lax_reading(capsys: Capture) -> None:
     strict = BROKEN.replace("--reading check_final=no", "--workers 1")
     assert report(capsys, f"{strict} --runs 100")[1]["verdict"] == "undetermined"
@@ -94,7 +90,6 @@ def test_finding_nothing_is_undetermined_whatever_was_tried(capsys: Capture) -> 
     assert "searched    runs 0 to 19 of seed 3, at random; finding nothing" in out
 
 
-@pytest.mark.slow
 def test_a_new_seed_is_drawn_and_told(capsys: Capture) -> None:
     _, one = report(capsys, "simulate -n 3 -f 0 --runs 1")
     _, other = report(capsys, "simulate -n 3 -f 0 --runs 1")
@@ -107,7 +102,6 @@ def test_a_premise_that_never_occurs_is_told(capsys: Capture) -> None:
     assert "undetermined: its premise never occurred\n" in capsys.readouterr().out
 
 
-@pytest.mark.slow
 def test_a_run_that_no_trace_file_holds_is_told_by_its_number(
     capsys: Capture, tmp_path: Path
 ) -> None:

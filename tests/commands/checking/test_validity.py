@@ -48,7 +48,6 @@ def test_a_lost_proposal_violates_it(loss, tmp_path, capsys) -> None:
     assert not any(isinstance(getattr(event, "message", None), PrePrepare) for event in events)
 
 
-@pytest.mark.slow
 def test_a_run_violates_it_exactly_if_a_node_misses_the_proposal() -> None:
     question = Question(
         4, 1, network="lossy", losses=1, predictions=parse_patterns("AAAB"), views=1
@@ -66,7 +65,6 @@ def test_a_run_violates_it_exactly_if_a_node_misses_the_proposal() -> None:
     assert verdicts == {False, True}
 
 
-@pytest.mark.slow
 def test_without_a_lost_proposal_in_random_runs_it_is_undetermined(capsys) -> None:
     options = "--network lossy --partition 0,1/2,3@rounds=9 --predictions AAAA --property validity"
     assert result_of(options, capsys)["verdict"] == "undetermined"

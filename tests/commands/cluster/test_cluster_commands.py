@@ -73,7 +73,6 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     assert not re.search("Traceback|SpawnProcess", said.read())
 
 
-@pytest.mark.slow
 def test_a_client_that_was_interrupted_gets_no_answer_to_another_question(
     lab: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -89,7 +88,6 @@ def test_a_client_that_was_interrupted_gets_no_answer_to_another_question(
     assert cluster.classify(digits[1]).labels == (2,)
 
 
-@pytest.mark.slow
 def test_an_image_is_classified_and_the_certificate_holds_without_a_network(
     lab: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -128,7 +126,6 @@ def test_nodes_that_do_not_start_are_waited_for_as_long_as_somebody_likes(
     assert "poqi cluster start starts the nodes" in said
 
 
-@pytest.mark.slow
 def test_a_text_gets_a_label_with_a_proof(
     lab: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -159,7 +156,6 @@ def _request(
     return data
 
 
-@pytest.mark.slow
 def test_programs_speak_http_and_json(lab: Path) -> None:
     token = (lab / "token").read_text().strip()
     inputs = load_inputs(lab / "images" / "3.png")
@@ -198,7 +194,6 @@ def test_programs_speak_http_and_json(lab: Path) -> None:
         assert json.loads(caught.value.read())["error"]
 
 
-@pytest.mark.slow
 def test_the_folder_of_a_node_is_enough_to_ask_and_watch_the_cluster(
     lab: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -216,7 +211,6 @@ def test_the_folder_of_a_node_is_enough_to_ask_and_watch_the_cluster(
     )
 
 
-@pytest.mark.slow
 def test_a_large_request_is_read_while_the_node_goes_on(lab: Path) -> None:
     pixels = np.tile(load_inputs(lab / "images" / "3.png"), (1, 8, 8))
     body = json.dumps({"inputs": pixels.tolist()}).encode()
@@ -225,7 +219,6 @@ def test_a_large_request_is_read_while_the_node_goes_on(lab: Path) -> None:
     assert json.loads(_request(lab, "/health")) == {"healthy": True}
 
 
-@pytest.mark.slow
 def test_a_client_trusts_the_certificates_of_the_cluster_alone(lab: Path) -> None:
     address = description_in(lab).members[0].http
     with pytest.raises(OSError, match="CERTIFICATE_VERIFY_FAILED"):
@@ -250,7 +243,6 @@ def _kill(folder: Path) -> None:
         fcntl.flock(lock, fcntl.LOCK_EX)
 
 
-@pytest.mark.slow
 def test_the_others_go_on_while_a_node_is_frozen_and_after_it_was_killed(lab: Path) -> None:
     victim = _processes(lab / "node2")
     for pid in victim:
@@ -271,7 +263,6 @@ def test_the_others_go_on_while_a_node_is_frozen_and_after_it_was_killed(lab: Pa
     assert again.wait(PATIENCE) == 0
 
 
-@pytest.mark.slow
 def test_a_node_that_cannot_write_stops_and_says_why(lab: Path) -> None:
     journal = lab / "node2" / "journal"
     _kill(lab / "node2")
@@ -306,7 +297,6 @@ def _held(folder: Path) -> tuple[int, int, int]:
     return memory, files, sum(file.stat().st_size for file in folder.iterdir()) >> 20
 
 
-@pytest.mark.slow
 def test_under_load_with_kills_a_node_needs_no_more_and_more(tmp_path: Path) -> None:
     """The memory, open files and disk usage of node 0 stay bounded.
 
@@ -342,7 +332,6 @@ def test_under_load_with_kills_a_node_needs_no_more_and_more(tmp_path: Path) -> 
     assert late[2] < 100
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "says"),
     [

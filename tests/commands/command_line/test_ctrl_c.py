@@ -14,8 +14,6 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = pytest.mark.slow
-
 SWEEP = (
     "check -n 4 -f 1 --samples 2 --views 1 --network rounds --property integrity --engine reduced "
     "--workers 2"

@@ -82,7 +82,6 @@ def test_a_trace_file_alone_is_shown(capsys: Capture) -> None:
     assert output_of(capsys, str(TRACE)) == output_of(capsys, "show", str(TRACE))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("module", ["argparse", "poqi.commands", "poqi_checker.question", "numpy"])
 def test_ctrl_c_while_python_imports_is_told_in_one_line(module: str) -> None:
     program = f"""
@@ -101,7 +100,6 @@ entry()
     assert ran.stderr == "poqi: interrupted; nothing was written\n"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "offered"),
     [

@@ -6,8 +6,6 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = pytest.mark.slow
-
 OTHER_SYSTEM = Path(__file__).parents[1] / "helpers" / "other_system.py"
 
 MAIN_JOB = """

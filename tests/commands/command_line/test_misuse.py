@@ -84,7 +84,6 @@ paper train --network lenet --output w    | invalid choice: 'lenet'
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("line", [line for line in MISUSE.splitlines() if line])
 def test_misuse_is_told_in_one_line_with_exit_status_2(
     line: str, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
@@ -99,7 +98,6 @@ def test_misuse_is_told_in_one_line_with_exit_status_2(
     assert err.count("\n") == 1
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "package", "extra"),
     [

@@ -39,7 +39,6 @@ def test_the_line_says_how_far_it_is(progress: Progress, line: str) -> None:
     assert in_a_line(progress, 10.0) == line
 
 
-@pytest.mark.slow
 def test_sentences_are_as_wide_as_the_terminal(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -63,7 +62,6 @@ def without_times(text: str) -> list[str]:
     return re.sub(r"[0-9.]+ s\b", "N s", text).split()
 
 
-@pytest.mark.slow
 def test_a_verdict_has_a_colour_on_a_terminal(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -36,7 +36,6 @@ def command(data: Path, *options: str) -> list[str]:
     return ["certify", *where, *options]
 
 
-@pytest.mark.slow
 def test_every_method_has_a_row_and_the_last_lines_are_the_scope_and_a_witness(
     data: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -60,7 +59,6 @@ def test_every_method_has_a_row_and_the_last_lines_are_the_scope_and_a_witness(
     assert shown.out.splitlines()[-1].startswith("  poqi certify --outputs ")
 
 
-@pytest.mark.slow
 def test_the_figures_of_one_choice_of_faulty_nodes_as_json(
     data: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -84,7 +82,6 @@ def test_the_figures_of_one_choice_of_faulty_nodes_as_json(
     assert majority["placements"][0]["blocked"] is None
 
 
-@pytest.mark.slow
 def test_nodes_are_called_by_their_names(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (data / "outputs" / "net0.npy").rename(data / "outputs" / "net10.npy")
     options = ("-f", "1", "--profile", "paper", "--faulty-nodes", "net10")
@@ -103,7 +100,6 @@ def test_what_cannot_be_certified_is_undetermined(
     assert "majority voting" in out
 
 
-@pytest.mark.slow
 def test_verbose_adds_single_choices_of_liars_and_changes_no_other_line(data: Path, capsys) -> None:
     # With -f 2, hardened is undetermined at once, and only the baselines have figures.
     asked = command(data, "-f", "2", "--profile", "hardened")
@@ -127,14 +123,7 @@ def certified_as_json(folder: Path, scores, truth, capsys, *options: str) -> dic
     return {entry["method"]: entry for entry in json.loads(capsys.readouterr().out)["methods"]}
 
 
-def sizes(*others: tuple[int, int]) -> pytest.MarkDecorator:
-    """Test four nodes by default: for each further size, the proof is first linked to the core."""
-    slow = (pytest.param(*size, marks=pytest.mark.slow) for size in others)
-    return pytest.mark.parametrize(("nodes", "faults"), [(4, 1), *slow])
-
-
-@pytest.mark.slow
-@sizes((3, 0), (6, 1), (7, 2))
+@pytest.mark.parametrize(("nodes", "faults"), [(4, 1), (3, 0), (6, 1), (7, 2)])
 @pytest.mark.parametrize("profile", ["hardened", "synchronous"])
 def test_counting_gives_what_the_core_does_with_all_evidence(
     profile: str, nodes: int, faults: int, tmp_path: Path, capsys, monkeypatch: pytest.MonkeyPatch
@@ -150,8 +139,7 @@ def test_counting_gives_what_the_core_does_with_all_evidence(
     assert certified_as_json(tmp_path / "again", scores, truth, capsys, *options) == counted
 
 
-@pytest.mark.slow  # A refuter tries the same lies by default.
-@sizes((7, 0), (7, 1), (7, 2))
+@pytest.mark.parametrize(("nodes", "faults"), [(4, 1), (7, 0), (7, 1), (7, 2)])
 def test_the_baselines_lose_what_some_certain_outputs_of_liars_can_take(
     nodes: int, faults: int, tmp_path: Path, capsys
 ) -> None:
@@ -180,7 +168,6 @@ def test_the_baselines_lose_what_some_certain_outputs_of_liars_can_take(
         assert found[name]["every_placement"]["differ"] == differ
 
 
-@pytest.mark.slow
 def test_a_hundred_models_are_certified_against_any_third_of_them(tmp_path: Path, capsys) -> None:
     scores = np.eye(2)[[[0, 1]] * 99 + [[0, 0]]]
     methods = certified_as_json(tmp_path, scores, [0, 1], capsys, "-f", "33")
@@ -203,7 +190,6 @@ def test_a_sample_that_a_lie_leaves_undecided_is_not_certified() -> None:
     assert "50.0% of 2 samples get the right label" in repr(result)
 
 
-@pytest.mark.slow
 def test_a_certificate_for_fewer_faults_than_the_default_says_so() -> None:
     seven = poqi.certify([["dog", "cat"]] * 7, ["dog", "cat"])
     assert repr(seven).endswith("That is in a vote with faults=1; by default, f is 2.")

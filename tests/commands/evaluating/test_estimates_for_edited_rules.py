@@ -75,7 +75,6 @@ def test_an_edit_concerns_only_its_part(change, parts, monkeypatch):
     assert (ballots, shipped.is_outcome_edited(), shipped.is_edited(Config(4, 1, PAPER))) == parts
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "models", "reason"),
     [
@@ -108,7 +107,6 @@ def test_an_outcome_without_a_proof_is_not_certified(monkeypatch):
     )
 
 
-@pytest.mark.slow
 def test_a_broadcast_needs_no_duties(proved, monkeypatch):
     edited(monkeypatch, RENAMES)
     monkeypatch.setattr(check, "missed_duty", None)
@@ -134,7 +132,6 @@ def always_node_0(config, sample, ballot):
     return 0
 
 
-@pytest.mark.slow
 def test_rules_that_may_not_decide_are_not_called_never_blocked(table, monkeypatch, capsys):
     monkeypatch.setattr(Config, "leader", always_node_0)
     monkeypatch.setattr(check, "forbidden_step", lambda *_, **__: None)
@@ -151,13 +148,11 @@ def test_rules_that_may_not_decide_are_not_called_never_blocked(table, monkeypat
     assert json.loads(capsys.readouterr().out)["answer"].startswith("Undetermined, as these")
 
 
-@pytest.mark.slow
 def test_an_edited_paper_gets_estimates(monkeypatch):
     edited(monkeypatch, EDITS_PAPER)
     assert "only tested" in poqi.certify(*votes(4), profile="paper", workers=1).undetermined
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("most_nodes", "verdict"), [(4, "holds"), (3, "undetermined")])
 def test_an_edited_paper_holds_only_where_its_premises_are_tested(most_nodes, verdict, monkeypatch):
     edited(monkeypatch, EDITS_PAPER)
@@ -166,7 +161,6 @@ def test_an_edited_paper_holds_only_where_its_premises_are_tested(most_nodes, ve
     assert answer(question).results[0].verdict.value == verdict
 
 
-@pytest.mark.slow
 def test_a_certificate_of_the_shipped_rules_loads_no_solver():
     program = f"import sys, poqi; poqi.certify(*{votes(4)}); print('z3' in sys.modules)"
     assert subprocess.check_output([sys.executable, "-c", program]).strip() == b"False"

@@ -68,7 +68,6 @@ def test_verbose_adds_the_lesser_tables(profile: str, data: Path, capsys) -> Non
         assert (f"\n{words}" in first, f"\n{words}" in verbose) == (False, True), words
 
 
-@pytest.mark.slow
 def test_nodes_with_equal_figures_share_a_row(capsys) -> None:
     command = ["evaluate", "--samples", "40", "--faulty-nodes", "3", "--attack", "equivocating"]
     main([*command, "--json"])
@@ -110,7 +109,6 @@ def test_readings_are_changed_by_name(data: Path, capsys: pytest.CaptureFixture[
     assert configuration["readings"]["collect"] == 2
 
 
-@pytest.mark.slow
 def test_numbers_in_names_sort_as_numbers_and_names_stand_for_nodes(
     data: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -146,7 +144,6 @@ def test_a_network_with_shifted_classes_gets_a_warning(
     assert shown.err == f"poqi evaluate: warning: {warning}\n"
 
 
-@pytest.mark.slow
 def test_few_samples_of_large_files_take_little_memory(data: Path) -> None:
     """Each file has 80 MB, but only a few of its rows are needed."""
     for node in range(4):
@@ -163,7 +160,6 @@ def test_few_samples_of_large_files_take_little_memory(data: Path) -> None:
         tracemalloc.stop()
 
 
-@pytest.mark.slow
 def test_too_little_memory_is_no_damage(data: Path) -> None:
     large = np.lib.format.open_memmap(data / "outputs" / "net0.npy", "w+", "f4", (10**6, 1000))
     del large

@@ -90,7 +90,6 @@ def test_agreed_boxes_are_saved_as_detectors_save_theirs(
     assert "4 nodes agree on 3 boxes" in shown.out
 
 
-@pytest.mark.slow
 def test_true_boxes_tell_the_precision(capsys: pytest.CaptureFixture[str]) -> None:
     coco = pytest.importorskip("pycocotools.coco")
     annotations = {

@@ -13,8 +13,6 @@ import pytest
 
 from poqi.main import main
 
-pytestmark = pytest.mark.slow
-
 SAMPLES = 12
 CLASSES = ("ship", "cat", "dog")
 TRUE = np.arange(SAMPLES) * 2 % 3

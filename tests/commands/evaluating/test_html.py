@@ -28,7 +28,6 @@ def words() -> str:
     return " ".join(unescape(re.sub(r"<style>.*?</style>|<[^>]*>", " ", page, flags=re.S)).split())
 
 
-@pytest.mark.slow
 def test_evaluate_counts_most_votes_and_names_the_classes(capsys: Captured) -> None:
     assert main(["evaluate", "--samples", "200", "--json", *PAGE]) == 0
     accuracy = json.loads(capsys.readouterr().out)["accuracy"]
@@ -40,7 +39,6 @@ def test_evaluate_counts_most_votes_and_names_the_classes(capsys: Captured) -> N
     assert "No guarantee" in words()
 
 
-@pytest.mark.slow
 def test_robustness_adds_its_sentence_and_table(capsys: Captured) -> None:
     assert main(["robustness", "--data-set", "fashion_mnist", "--samples", "30", *PAGE]) == 0
     sentence, table, _ = capsys.readouterr().out.split("\n\n")
@@ -49,7 +47,6 @@ def test_robustness_adds_its_sentence_and_table(capsys: Captured) -> None:
     assert "Warning: 5 models tolerate one liar" in words()
 
 
-@pytest.mark.slow
 def test_certify_adds_its_table_and_names_the_liars(capsys: Captured) -> None:
     liars = ["-f", "2", "--faulty-nodes", "2,3", "--profile", "hardened"]
     assert main(["certify", *liars, "--samples", "50", *PAGE]) == 0
@@ -60,7 +57,6 @@ def test_certify_adds_its_table_and_names_the_liars(capsys: Captured) -> None:
     assert "What if 2 lie?" in words()
 
 
-@pytest.mark.slow
 def test_the_results_of_the_functions_have_pages_too() -> None:
     votes = {"ann": [*"aab"], "bob": [*"aab"], "eve": [*"aac"], "joe": [*"abd"]}
     pickle.loads(pickle.dumps(poqi.certify(votes, [*"aab"]))).save("report.html")
@@ -78,8 +74,8 @@ def test_the_results_of_the_functions_have_pages_too() -> None:
     "command",
     [
         "evaluate",
-        pytest.param("robustness", marks=pytest.mark.slow),
-        pytest.param("certify -f 0 --profile hardened", marks=pytest.mark.slow),
+        "robustness",
+        "certify -f 0 --profile hardened",
     ],
 )
 def test_the_terminal_names_classes_by_their_names(command: str, capsys: Captured) -> None:

@@ -21,7 +21,6 @@ def unanimous(tmp_path: Path) -> list[str]:
     return ["--outputs", str(tmp_path / "outputs"), "--labels", str(tmp_path / "labels.npy")]
 
 
-@pytest.mark.slow  # The link to the proof takes long with seven nodes.
 def test_a_sentence_a_table_and_the_scope(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["robustness", "--samples", "40"]) == 0
     shown = capsys.readouterr()
@@ -45,7 +44,6 @@ def test_a_sentence_a_table_and_the_scope(capsys: pytest.CaptureFixture[str]) ->
     ]
 
 
-@pytest.mark.slow
 def test_no_attack_gets_below_the_guarantee(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["robustness", "--samples", "60", "--json"]) == 0
     result = json.loads(capsys.readouterr().out)
@@ -80,7 +78,6 @@ def test_a_warning_where_more_lie_than_the_quorum_assumes(
     assert "  worst pair  the one that harms a majority vote most\n" in shown.out
 
 
-@pytest.mark.slow
 def test_a_reading_changes_what_the_nodes_follow(
     unanimous: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -92,7 +89,6 @@ def test_a_reading_changes_what_the_nodes_follow(
     assert "samples cannot be certified" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_all_samples_count_and_the_first_few_get_a_warning(tmp_path: Path, capsys) -> None:
     rows = ["neg,neg,neg,neg,neg"] * 1000 + ["pos,pos,neg,neg,pos"] * 1000
     (tmp_path / "votes.csv").write_text("\n".join(["a,b,c,d,truth", *rows]), encoding="utf-8")
@@ -103,7 +99,6 @@ def test_all_samples_count_and_the_first_few_get_a_warning(tmp_path: Path, capsy
     assert "the first 10 samples have only 1 of the 2 classes" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_f_is_that_of_the_vote() -> None:
     votes = [["cat", "dog"]] * 10
     assert poqi.robustness(votes, ["cat", "dog"]).faults == poqi.agree(votes).faults == 3

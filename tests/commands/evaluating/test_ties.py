@@ -34,7 +34,6 @@ def answer(data: Path, capsys: pytest.CaptureFixture[str], command: str, *option
     return capsys.readouterr().out
 
 
-@pytest.mark.slow
 def test_accuracies_that_add_up_to_the_same_are_a_tie(
     data: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

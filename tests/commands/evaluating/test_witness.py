@@ -33,7 +33,6 @@ def paper(table: str, folder: Path, capsys, *options: str) -> dict:
     return json.loads(printed)["methods"][0]
 
 
-@pytest.mark.slow
 def test_a_sample_after_a_split_is_broken_by_the_command_that_ends_the_report(
     tmp_path: Path, capsys, monkeypatch
 ) -> None:
@@ -50,8 +49,7 @@ def test_a_sample_after_a_split_is_broken_by_the_command_that_ends_the_report(
     assert all("bob" in Path(name).read_text("utf-8") for name in ("slide.svg", "page.html"))
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("profile", ["paper", pytest.param("hardened", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("profile", ["paper", "hardened"])
 def test_the_explorer_continues_a_witness(profile: str, tmp_path: Path) -> None:
     votes = [[0, 1], [0, 1], [0, 1], [2, 1]]
     scores = {f"net{node}": 0.1 + 0.7 * np.eye(3)[own] for node, own in enumerate(votes)}
@@ -78,12 +76,11 @@ def test_paper_is_certified_until_the_nodes_can_be_out_of_step(
     assert paper(table, tmp_path, capsys)["every_placement"]["certified"] == certified
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("nodes", "faults", "classes"),
     [
         (4, 1, 3),
-        pytest.param(4, 1, 30, marks=pytest.mark.slow),
+        (4, 1, 30),
         *in_soak((7, 2, 30), (7, 1, 2)),
     ],
 )
@@ -125,7 +122,7 @@ def test_witnesses_run_on_the_real_scores_and_stay_within_the_figures(
         ("paper", 0, "differ", "violated", "agreement"),
         ("paper", 1, "differ", "violated", "agreement"),  # Through the sample before.
         ("paper", 1, "blocked", "violated", "termination"),
-        pytest.param("paper", 2, "breakable", "undetermined", None, marks=pytest.mark.slow),
+        ("paper", 2, "breakable", "undetermined", None),
         ("experiments", 2, "breakable", "violated", "true-label"),  # Nodes obey a lying primary.
         ("experiments", 2, "differ", "violated", "agreement"),
         ("hardened", 1, "blocked", "holds", None),
@@ -172,7 +169,7 @@ def after_a_split(samples: int) -> tuple[dict[str, list[str]], list[str]]:
     [
         (3, "breakable", "0 1 2 3 4"),
         (3, "differ", "0 1 2 3 4"),  # The nodes differ on sample 1 already.
-        pytest.param(38, "breakable", "0 38 39", marks=pytest.mark.slow),
+        (38, "breakable", "0 38 39"),
     ],
 )
 def test_a_node_stays_behind_and_the_trace_has_the_damage_on_the_sample_asked_for(
@@ -204,7 +201,7 @@ def test_one_run_breaks_all_samples_after_a_split_and_none_of_hardened() -> None
     [
         ("b,a,a,a,a b,b,b,b,b", "1", "breakable"),
         ("b,b,a,a,a,a,a c,c,c,c,c,c,c", "1", "differ"),
-        pytest.param("a,a,b,b,c,c,a,a b,b,b,b,b,b,b,b", "0", "breakable", marks=pytest.mark.slow),
+        ("a,a,b,b,c,c,a,a b,b,b,b,b,b,b,b", "0", "breakable"),
     ],
 )
 def test_liars_relay_no_prepare_before_the_primary_has_sent_it(
@@ -259,7 +256,6 @@ def test_a_model_that_sends_its_own_answer_has_not_lied(liar: str, deed: str) ->
     assert "lied" not in text
 
 
-@pytest.mark.slow
 def test_the_last_sample_is_left_to_a_node_that_goes_ahead() -> None:
     votes, truth = after_a_split(3)
     middle, last = (poqi.witness(votes, truth, sample=at, profile="paper") for at in (1, 2))
@@ -267,7 +263,6 @@ def test_the_last_sample_is_left_to_a_node_that_goes_ahead() -> None:
     assert "bob decides b" in last.sentence
 
 
-@pytest.mark.slow
 def test_every_view_of_a_witness_has_its_names(tmp_path: Path, capsys) -> None:
     rows = "1,cat,dog,cat,cat,cat", "0,cat,cat,cat,cat,cat", "7,dog,dog,dog,dog,dog"
     table = "\n".join(["id,ann,bob,eve,joe,truth", *rows])
@@ -297,7 +292,6 @@ def test_every_view_of_a_witness_has_its_names(tmp_path: Path, capsys) -> None:
             assert "node 1 classifies sample 1 as dog" in words, name
 
 
-@pytest.mark.slow
 def test_a_search_finds_the_witness_that_no_plan_has(monkeypatch) -> None:
     votes = [[1, 1, 0], [0, 1, 0], [0, 0, 0], [1, 1, 0]]
     scores = {f"net{node}": 0.1 + 0.8 * np.eye(2)[own] for node, own in enumerate(votes)}

@@ -41,7 +41,6 @@ def rows_of(text: str) -> list[list[str]]:
     return [[cell.strip() for cell in line.split("|")[1:-1]] for line in text.splitlines()]
 
 
-@pytest.mark.slow
 def test_the_tables_of_the_paper_beside_ours(tmp_path: Path, capsys) -> None:
     options = "--samples 10 --seeds 1 --workers 1 --output"
     assert main(["paper", "tables", *options.split(), str(tmp_path)]) == 0
@@ -58,7 +57,6 @@ def test_the_tables_of_the_paper_beside_ours(tmp_path: Path, capsys) -> None:
     assert ["PoQI", "published", "SVHN", "-", *["93.18", "93.18", "-"] * 2] in rows
 
 
-@pytest.mark.slow
 def test_all_tables_for_who_asks(data: Path, capsys) -> None:
     assert main(command(data, "--workers", "1", "--all")) == 0
     rows = rows_of(capsys.readouterr().out)
@@ -74,7 +72,6 @@ def test_all_tables_for_who_asks(data: Path, capsys) -> None:
     assert sum(map(float, shares[0])) == 100
 
 
-@pytest.mark.slow
 def test_a_variant_has_rows_of_its_own(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     options = ("--workers", "1", "--samples", "5", "--seeds", "1", "--reading", "conflict_after=2")
     assert main(command(data, *options)) == 0
@@ -96,7 +93,6 @@ def test_a_full_disk_is_no_misuse(
     assert "No space left on device" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_ctrl_c_says_that_the_runs_are_kept(
     data: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -108,7 +104,6 @@ def test_ctrl_c_says_that_the_runs_are_kept(
     assert "the same command resumes from there" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_after_kill_9_the_same_command_continues(
     data: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

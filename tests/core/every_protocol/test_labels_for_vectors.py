@@ -14,7 +14,6 @@ from collections.abc import Sequence
 from dataclasses import replace
 from random import Random
 
-import pytest
 from core_strategies import RandomEvents, configs
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -72,7 +71,6 @@ def abstract(state: NodeState) -> NodeState:
     )
 
 
-@pytest.mark.slow
 @settings(max_examples=scaled(ci=50, soak=300))
 @given(config=configs(), seed=st.integers(0, 2**32 - 1), length=st.integers(1, 60))
 def test_law_labels_before_a_step_or_after_it(config: Config, seed: int, length: int) -> None:

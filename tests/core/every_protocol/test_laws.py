@@ -10,7 +10,6 @@ from dataclasses import replace
 from itertools import pairwise
 from random import Random
 
-import pytest
 from core_strategies import RandomEvents, configs
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -133,7 +132,6 @@ def assert_lawful(
         assert not after.conflicts
 
 
-@pytest.mark.slow
 @settings(max_examples=300)
 @given(config=configs(), seed=SEEDS, length=st.integers(1, 60))
 def test_law_step_is_pure_and_total(config: Config, seed: int, length: int) -> None:
@@ -182,7 +180,6 @@ def perform(config: Config, random: Random, length: int) -> SimulatedNodes:
     return nodes_of_run
 
 
-@pytest.mark.slow
 @settings(max_examples=200)
 @given(config=configs(), seed=SEEDS, length=st.integers(1, 300))
 def test_law_of_every_step_of_a_run(config: Config, seed: int, length: int) -> None:
@@ -201,7 +198,6 @@ def random_messages(
     ]
 
 
-@pytest.mark.slow
 @settings(max_examples=100)
 @given(config=configs(), seed=SEEDS)
 def test_law_a_message_outside_the_views_heard_has_no_effect(config: Config, seed: int) -> None:
@@ -216,7 +212,6 @@ def test_law_a_message_outside_the_views_heard_has_no_effect(config: Config, see
                 assert after is state
 
 
-@pytest.mark.slow
 @settings(max_examples=100)
 @given(config=configs(), seed=SEEDS)
 def test_law_what_need_not_be_heeded_has_no_effect_then_or_later(config: Config, seed: int) -> None:
@@ -234,7 +229,6 @@ def test_law_what_need_not_be_heeded_has_no_effect_then_or_later(config: Config,
                     assert step(config, executed, event)[0] is executed
 
 
-@pytest.mark.slow
 @settings(max_examples=100)
 @given(config=configs(), seed=SEEDS)
 def test_law_only_a_next_sample_or_a_decision_ends_a_sample_without_conflict(
@@ -250,7 +244,6 @@ def whereabouts(state: NodeState) -> tuple[object, ...]:
     return state.view, state.sample, state.prediction, state.ballots.ballot
 
 
-@pytest.mark.slow
 @settings(max_examples=scaled(ci=20, soak=100))
 @given(config=configs(), seed=SEEDS)
 def test_law_a_reason_that_lasts_holds_as_long_as_the_node_is_in_that_view(

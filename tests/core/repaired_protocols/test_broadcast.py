@@ -237,10 +237,7 @@ def violated(seed: int, nodes: int, faults: int, readings: Readings) -> set[str]
     }
 
 
-@pytest.mark.parametrize(
-    ("nodes", "faults"),
-    [(3, 1), *(pytest.param(*size, marks=pytest.mark.slow) for size in [(4, 1), (5, 2), (7, 3)])],
-)
+@pytest.mark.parametrize(("nodes", "faults"), [(3, 1), (4, 1), (5, 2), (7, 3)])
 def test_every_promise_is_kept_whatever_faulty_nodes_send(nodes: int, faults: int) -> None:
     for seed in range(40 if nodes < 7 else 10):
         assert violated(seed, nodes, faults, SYNCHRONOUS) == set()

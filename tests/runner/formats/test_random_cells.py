@@ -45,7 +45,6 @@ WAYS = st.fixed_dictionaries(
 """Random options with which pandas writes a table."""
 
 
-@pytest.mark.slow
 @seed(1)
 @settings(max_examples=80)
 @given(
@@ -80,7 +79,6 @@ PLAIN = st.sampled_from(
 AWKWARD = st.sampled_from(["", " a", "NA", "0.5", '"a,b"', '"a\nb"', "a,b", "a\rb", "w" * 41])
 
 
-@pytest.mark.slow
 @seed(1)
 @settings(max_examples=25)
 @given(

@@ -15,8 +15,6 @@ from read_files import vote_and_warnings, vote_on
 from poqi_runner.formats.registry import read_tables
 from poqi_runner.formats.table import TableOptions
 
-pytestmark = pytest.mark.slow
-
 FRAME = pd.DataFrame({"image": ["a.png", "b.png"], "cat": [0.25, 0.5], "dog": [0.75, 0.5]})
 
 

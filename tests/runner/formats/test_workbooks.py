@@ -11,8 +11,6 @@ import pytest
 from openpyxl import Workbook
 from read_files import vote_on
 
-pytestmark = pytest.mark.slow
-
 ROWS = [["image", "cat", "dog"], ["a.png", 0.25, 0.75], ["b.png", 1, 0]]
 
 

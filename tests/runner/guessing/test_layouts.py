@@ -168,7 +168,6 @@ def json_with_a_matrix_for_each_model(folder: Path) -> None:
     (folder / "all.json").write_text(json.dumps(held | {"class_names": ANIMALS}))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "write",
     [
@@ -380,7 +379,6 @@ def test_an_option_says_that_the_models_are_rows(tmp_path: Path) -> None:
     assert np.array(vote.classes)[vote.predictions].tolist() == np.array(ANIMALS)[ANSWERS].tolist()
 
 
-@pytest.mark.slow
 def test_more_than_fifty_models_can_vote(tmp_path: Path) -> None:
     votes = pd.DataFrame({f"worker{n}": np.array(ANIMALS)[ANSWERS[n % 3]] for n in range(70)})
     votes.to_csv(tmp_path / "votes.csv")

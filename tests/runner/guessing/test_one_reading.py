@@ -25,7 +25,6 @@ def assert_that_all_vote(votes: Columns, others: Columns, folder: Path, **option
         assert answers_of(given) == expected, type(given)
 
 
-@pytest.mark.slow
 def test_no_panel_of_fitted_models_is_refused(tmp_path: Path) -> None:
     for seed in seed_range(ci=16, soak=320):
         votes, truth, options = panel(seed)

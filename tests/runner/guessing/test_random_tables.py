@@ -190,7 +190,6 @@ def check(seed: int, folder: Path) -> str:
     return ""
 
 
-@pytest.mark.slow
 def test_random_tables_are_read_right_or_asked_about(tmp_path: Path) -> None:
     asked = []
     for seed in range(80):

@@ -108,7 +108,6 @@ def test_raw_texts_and_the_answers_parsed_from_them_are_one_model(tmp_path: Path
         assert vote_on(given, schema=parsed).nodes == (*columns,)[::2]
 
 
-@pytest.mark.slow
 @SEEDS
 def test_models_that_are_alike_for_good_reasons_pass(seed: int, tmp_path: Path) -> None:
     random = Random(seed)
@@ -131,7 +130,6 @@ def test_models_that_are_alike_for_good_reasons_pass(seed: int, tmp_path: Path) 
         assert models_in(report) == [*votes]
 
 
-@pytest.mark.slow
 @SEEDS
 @pytest.mark.parametrize("shuffled", [1, 3])
 def test_a_key_by_which_models_disagree_is_asked_about(

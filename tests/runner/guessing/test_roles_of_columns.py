@@ -42,7 +42,6 @@ def tables(
     return folder
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("outputs", [PROBABILITIES, LOGITS], ids=["probabilities", "logits"])
 @pytest.mark.parametrize(
     ("header", "row", "samples"),
@@ -75,7 +74,6 @@ def test_only_what_a_network_says_about_a_class_is_a_class(
         assert report_on(tmp_path)["classes"] == CLASSES
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("classes", "labels"),
     [
@@ -99,7 +97,6 @@ def test_labels_name_their_class(
     assert true_labels(outputs, truth=tmp_path / "truth.npy") == TRUE.tolist()
 
 
-@pytest.mark.slow
 def test_the_number_and_the_name_of_a_class_are_labels(tmp_path: Path) -> None:
     outputs = tables(tmp_path, NAMES, lambda node, sample: [], PROBABILITIES)
     rows = [[label, NAMES[label]] for label in TRUE]
@@ -133,7 +130,6 @@ def test_names_can_look_like_numbers_to_python(names: tuple[str, ...], tmp_path:
     assert (len(vote.labels), vote.classes) == (SAMPLES, names)
 
 
-@pytest.mark.slow
 def test_numbers_for_classes_in_several_orders_are_asked_about(tmp_path: Path) -> None:
     save(tmp_path / "a.csv", NAMES, PROBABILITIES[0])
     save(tmp_path / "b.csv", NAMES[::-1], PROBABILITIES[1][:, ::-1])
@@ -169,7 +165,6 @@ def test_a_models_own_answer_is_never_the_truth(
             true_labels(outputs)
 
 
-@pytest.mark.slow
 def test_a_file_of_answers_among_the_outputs_is_no_truth(tmp_path: Path) -> None:
     tables(tmp_path, NAMES, lambda node, sample: [], LOGITS)
     save(tmp_path / "m4.csv", ["label"], [[NAMES[answer]] for answer in ANSWERS[0]])
@@ -205,7 +200,6 @@ def test_a_first_row_that_could_be_names_or_a_sample(tmp_path: Path) -> None:
     assert len(vote_on([*files, tmp_path / "other.npy"]).labels) == 20
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("first", ["0", "3"])
 @pytest.mark.filterwarnings("ignore:.* has only one model")
 def test_the_outputs_tell_whether_labels_have_a_header(first: str, tmp_path: Path) -> None:

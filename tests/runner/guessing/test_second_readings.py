@@ -41,7 +41,6 @@ def assert_that_the_first_offer_is_right(given: object, doubt: str, truth: list)
     assert len(vote_on(given, schema=guess).answers)
 
 
-@pytest.mark.slow
 @SEEDS
 @pytest.mark.parametrize(
     ("labels", "cell"),
@@ -64,7 +63,6 @@ def test_a_status_does_not_vote_beside_the_choices(
         assert_that_the_first_offer_is_right(given, "the votes in answer hardly vary", truth)
 
 
-@pytest.mark.slow
 @SEEDS
 @pytest.mark.parametrize("gold", [0, 0.3, 1])
 def test_tasks_by_workers_are_found_whatever_they_are_called(

@@ -70,7 +70,6 @@ def test_each_status_from_500_on_is_repeated_and_no_refusal() -> None:
         assert model(statuses) == ["yes"] * 8 + [None] * 2
 
 
-@pytest.mark.slow
 def test_inputs_that_an_outage_has_cost_get_another_turn() -> None:
     def answer(asked: Asked) -> object:
         tries = Counter(one.question for one in requests)[asked.question]
@@ -81,7 +80,6 @@ def test_inputs_that_an_outage_has_cost_get_another_turn() -> None:
     assert len(requests) == 12 + 2 * 4
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("status", [500, 522])
 def test_a_server_that_keeps_failing_ends_the_run(status: int) -> None:
     with chat_server(lambda _: (status, {}) if requests[5:] else reply("yes")) as (api, requests):
@@ -122,7 +120,6 @@ def test_a_wrong_system_prompt_is_refused(system: str, reason: str) -> None:
     assert not requests
 
 
-@pytest.mark.slow
 def test_the_command_prints_the_system_prompt(capsys: pytest.CaptureFixture[str]) -> None:
     Path("a.txt").write_text("text")
     with chat_server() as (api, requests):

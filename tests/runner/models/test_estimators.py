@@ -91,11 +91,10 @@ KINDS += ["lightgbm in a pipeline", "xgboost in a pipeline"]
 SOURCES = ["a.csv", "frame", *[*FILES][1:]]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "source"),
     [
-        pytest.param(kind, source, marks=() if row < 2 and source == "a.csv" else pytest.mark.slow)
+        (kind, source)
         for row, kind in enumerate(KINDS)
         for column, source in enumerate(SOURCES)
         if column < 2 or (row + column) % 2
@@ -143,7 +142,7 @@ def wrapped(kind: str) -> object:
         ("plain", ["NA", "EU", ""]),
         ("plain", ["007", "7", "7.0"]),
         *(
-            pytest.param(kind, ["NA", "None", "EU"], marks=pytest.mark.slow)
+            (kind, ["NA", "None", "EU"])
             for kind in ("search", "ensemble", "imputed", "own step", "lightgbm", "xgboost")
         ),
     ],
@@ -161,7 +160,6 @@ def test_the_categories_of_an_estimator_decide_between_two_readings(
 TABLE = pd.DataFrame({"size": [1234.5, 2.5, 2.5, 2.5], "place": ["a", "a", "b", np.nan]})
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "content",
     [
@@ -199,7 +197,6 @@ class Scaling:
         return table
 
 
-@pytest.mark.slow
 def test_estimators_that_name_no_columns() -> None:
     TABLE.to_csv("a.csv", index=False)
     model = make_pipeline(Scaling(), encoding(["place"]), Tree()).fit(TABLE.copy(), range(4))
@@ -212,7 +209,6 @@ def test_estimators_that_name_no_columns() -> None:
     assert votes(model, "b.csv") == [*"0123"]
 
 
-@pytest.mark.slow
 def test_a_frame_keeps_its_types() -> None:
     seen = []
     table = pd.DataFrame(
@@ -239,7 +235,6 @@ def test_a_frame_keeps_its_types() -> None:
     assert votes(model, polars, batch_size=1) == [*"012"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["encoded", "lightgbm", "xgboost"])
 def test_a_node_answers_one_record_as_the_estimator_does(kind: str) -> None:
     table = pd.DataFrame({"home town": ["a", "b", np.nan] * 8, "code": 1.5})
@@ -250,7 +245,6 @@ def test_a_node_answers_one_record_as_the_estimator_does(kind: str) -> None:
     assert said == [0, 1, 2]
 
 
-@pytest.mark.slow
 def test_cells_on_which_it_was_not_fitted_are_named() -> None:
     table = pd.DataFrame({"size": 1, "place": pd.Categorical(["a", "b", None] * 8)})
     Path("a.csv").write_text("size,place\n1,b\n1, a\n")
@@ -259,8 +253,7 @@ def test_cells_on_which_it_was_not_fitted_are_named() -> None:
     assert len(said) == 2
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("name", ["m.joblib", pytest.param("mine:m", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("name", ["m.joblib", "mine:m"])
 def test_the_cache_tells_apart_what_the_estimator_does(name: str) -> None:
     places = ["north", " north", "NA", np.nan]
     model = make_pipeline(encoding(["place"]), Tree())

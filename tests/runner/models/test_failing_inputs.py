@@ -22,7 +22,7 @@ def ask(model: str, texts: list[str]) -> list[str]:
     [
         (0, 503),
         (1, 400),
-        *(pytest.param(*case, marks=pytest.mark.slow) for case in enumerate((402, 503, 504), 2)),
+        *enumerate((402, 503, 504), 2),
     ],
 )
 def test_failing_inputs_cost_only_their_own_votes_in_each_run(seed: int, status: int) -> None:
@@ -43,7 +43,6 @@ def test_failing_inputs_cost_only_their_own_votes_in_each_run(seed: int, status:
             assert said == ["" if bad else "yes" for bad in is_bad]
 
 
-@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:no model uses prompt")
 def test_one_input_does_not_stop_a_server_of_tensors() -> None:
     def answer(asked: Asked) -> object:

@@ -44,7 +44,6 @@ def test_numbered_classes_get_the_names_of_the_folders(function: str, names: lis
         assert [str(result.classes[number]) for number in result.answers] == truth
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("names", [NAMES, [*"123"]])
 def test_a_program_gives_and_gets_the_numbers_of_the_models(names: list[str]) -> None:
     write(names, 1)
@@ -54,7 +53,6 @@ def test_a_program_gives_and_gets_the_numbers_of_the_models(names: list[str]) ->
         assert result.answers.tolist() == [*result.to_frame()["agreed_label"]] == [0, 1, 2]
 
 
-@pytest.mark.slow
 def test_the_report_and_the_page_name_a_confusion(capsys: pytest.CaptureFixture[str]) -> None:
     write([*NAMES, *"cdefghi"], 25)
     models = [*(f"--model={name}=zoo:wide" for name in "abc"), "--model=d=zoo:confused"]

@@ -72,7 +72,6 @@ def test_a_longer_text_can_be_stored_among_the_answers(tmp_path):
     assert answers[:2].tolist() == ["to be reviewed", "ants"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("values", [*VALUES][:-1])
 def test_estimators_that_saw_only_some_classes_vote_as_they_predict(values, tmp_path):
     for seed in seed_range(ci=3, soak=30):
@@ -137,7 +136,6 @@ def test_a_numeric_frame_is_the_same_input_as_its_records(dtype, tmp_path):
     assert asked.arrays["remember"]["hashes"].tobytes() == b"".join(digests)
 
 
-@pytest.mark.slow
 def test_a_numeric_frame_takes_no_more_memory_in_another_dtype(tmp_path):
     numbers = np.random.default_rng(0).integers(1000, 2000, size=(500, 40))
     kept = {}

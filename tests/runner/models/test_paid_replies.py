@@ -28,8 +28,7 @@ def answers(model: str, inputs: object, prompt: str = "{input}", **options: obje
     return arrays["answers"].tolist()
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in (1, 2))])
+@pytest.mark.parametrize("seed", range(3))
 def test_no_request_is_sent_twice(seed: int) -> None:
     random = np.random.default_rng(seed)
     with chat_server(echo) as (api, requests):
@@ -69,8 +68,7 @@ def test_fresh_uses_no_stored_reply(voter: str) -> None:
     assert len(requests) == 12
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in (1, 2))])
+@pytest.mark.parametrize("seed", range(3))
 def test_voters_share_replies_only_under_one_alias(seed: int) -> None:
     """One port serves one model after the other, and calls all alike."""
     random, paid = np.random.default_rng(seed), set()
@@ -99,7 +97,6 @@ def test_voters_that_sample_from_one_model_keep_their_own_replies() -> None:
     assert said == [["draw 1"], ["draw 2"]] * 2
 
 
-@pytest.mark.slow
 def test_the_replies_of_a_model_count_again_when_it_is_back() -> None:
     loaded = ["old"]
     with chat_server(lambda _: reply(loaded[0], loaded[0])) as (api, requests):

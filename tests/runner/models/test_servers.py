@@ -31,7 +31,6 @@ def answers(model: str, texts: list[str] = TEXTS) -> list[str]:
     return poqi.ask({"m": model}, texts, prompt="{input}").arrays["m"]["answers"].tolist()
 
 
-@pytest.mark.slow
 def test_one_model_under_several_names_is_named_beside_the_guarantees(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -58,7 +57,6 @@ def test_one_model_under_several_names_is_named_beside_the_guarantees(
         assert warning in repr(poqi.agree("poqi-outputs"))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("form", ["chat", "function"])
 def test_the_cache_never_mixes_two_models(form: str) -> None:
     loaded = ["old"]
@@ -89,7 +87,6 @@ def test_an_alias_tells_apart_models_that_their_servers_call_alike() -> None:
     assert not any("alias" in one.body or "alias" in one.path for one in requests)
 
 
-@pytest.mark.slow
 def test_files_with_one_name_are_listed(capsys: pytest.CaptureFixture[str]) -> None:
     for folder in "ab":
         Path(folder).mkdir()
@@ -99,7 +96,6 @@ def test_files_with_one_name_are_listed(capsys: pytest.CaptureFixture[str]) -> N
     assert "model is a/model.joblib, b_model.joblib is b/model.joblib" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_a_fallback_costs_only_its_own_answers() -> None:
     def answer(asked: Asked) -> object:
         name = "spare" if asked.question == "hard" else "main"
@@ -113,7 +109,6 @@ def test_a_fallback_costs_only_its_own_answers() -> None:
         assert len(requests) <= 10
 
 
-@pytest.mark.slow
 def test_a_model_that_takes_over_during_a_run_stops_it() -> None:
     with chat_server(lambda _: reply("yes", "a" if len(requests) < 2 else "b")) as (api, requests):
         with pytest.raises(ValueError, match="b answers in place of a since the middle"):
@@ -133,7 +128,6 @@ def test_only_what_can_change_an_answer_is_in_the_key(monkeypatch: pytest.Monkey
         assert len(requests) == 2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "failure",
     [
@@ -152,14 +146,12 @@ def test_an_error_with_the_status_200_is_not_stored(failure: object) -> None:
         assert answers(f"chat:m@{api}", [*replies]) == ["yes", "no"]
 
 
-@pytest.mark.slow
 def test_a_rate_limit_with_the_status_200_is_waited_for() -> None:
     replies = [reply("yes"), {"error": {"code": 429}}]
     with chat_server(lambda _: replies.pop()) as (api, _):
         assert answers(f"chat:m@{api}", ["one"]) == ["yes"]
 
 
-@pytest.mark.slow
 def test_only_its_code_tells_an_account_without_credit_from_a_busy_server() -> None:
     replies = [reply("yes"), (429, {"error": {"message": "busy, but no insufficient_quota"}})]
     with chat_server(lambda _: replies.pop()) as (api, _):
@@ -186,7 +178,6 @@ def test_answers_of_release_0_5_stay_except_the_empty_ones() -> None:
         assert Counter(request.question for request in requests) == {"a": 1, "-": 2}
 
 
-@pytest.mark.slow
 def test_a_query_stays_in_the_address(monkeypatch: pytest.MonkeyPatch) -> None:
     def answer(asked: Asked) -> object:
         return (400, {"error": "unknown field 'tenant'"}) if "tenant" in asked.body else reply("y")
@@ -202,7 +193,6 @@ def test_a_query_stays_in_the_address(monkeypatch: pytest.MonkeyPatch) -> None:
     assert "ecret" not in str(np.load("poqi-outputs/m.npz")["note"])
 
 
-@pytest.mark.slow
 def test_other_servers_keep_their_query_and_name_their_model() -> None:
     said = {"model_name": "net", "outputs": [{"name": "label", "data": ["cat"]}]}
     with chat_server(lambda asked: said if asked.body else {}) as (api, requests):
@@ -213,7 +203,6 @@ def test_other_servers_keep_their_query_and_name_their_model() -> None:
         poqi.agree(asked)
 
 
-@pytest.mark.slow
 def test_a_server_that_refuses_a_second_request_loses_none() -> None:
     slot = Lock()
 
@@ -237,7 +226,6 @@ def test_a_deadline_counts_from_the_last_reply(monkeypatch: pytest.MonkeyPatch) 
         assert deadline.left() == left
 
 
-@pytest.mark.slow
 def test_a_server_that_queues_requests_loses_none() -> None:
     slot = Lock()
 
@@ -250,7 +238,6 @@ def test_a_server_that_queues_requests_loses_none() -> None:
         assert answers(f"chat:m@{api}?seconds=5", TEXTS[:9]) == ["yes"] * 9
 
 
-@pytest.mark.slow
 def test_a_late_request_is_hung_up() -> None:
     """Otherwise a local server would go on working on it, while the next ones wait."""
     with socket.create_server(("127.0.0.1", 0)) as server:

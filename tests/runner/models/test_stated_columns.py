@@ -22,11 +22,6 @@ CLASSES = ["no", "yes"]
 NAMES = ["smoker", "y", "class", "category", "target", "id", "name"]
 
 
-def seeds(count: int, quick: int) -> list[object]:
-    slow = (pytest.param(seed, marks=pytest.mark.slow) for seed in range(quick, count))
-    return [*range(quick), *slow]
-
-
 def patients(seed: int) -> tuple[pd.DataFrame, np.ndarray]:
     """Return features, of which one is called like something else or looks like the classes."""
     random = np.random.default_rng(seed)
@@ -41,7 +36,7 @@ def patients(seed: int) -> tuple[pd.DataFrame, np.ndarray]:
     return table.assign(**{name: odd})[random.permutation(["age", "bmi", name])], ill
 
 
-@pytest.mark.parametrize("seed", seeds(14, quick=4))
+@pytest.mark.parametrize("seed", range(14))
 def test_an_estimator_gets_the_columns_on_which_it_was_fitted(seed: int) -> None:
     table, ill = patients(seed)
     encoder = make_column_transformer(
@@ -57,7 +52,7 @@ def test_an_estimator_gets_the_columns_on_which_it_was_fitted(seed: int) -> None
         assert asked.truth == (ill.tolist() if seed % 2 else None)
 
 
-@pytest.mark.parametrize("seed", seeds(14, quick=4))
+@pytest.mark.parametrize("seed", range(14))
 def test_a_prompt_gets_the_columns_that_it_names(seed: int) -> None:
     table, ill = patients(seed)
     (table.assign(label=ill) if seed % 2 else table).head(6).to_csv("a.csv", index=False)
@@ -124,7 +119,7 @@ CELLS = [
 ]
 
 
-@pytest.mark.parametrize("seed", seeds(12, quick=2))
+@pytest.mark.parametrize("seed", range(12))
 def test_a_cell_reaches_a_prompt_as_it_is_written(seed: int) -> None:
     random = np.random.default_rng(seed)
     columns = {f"c{n}": random.choice(cells, 6).tolist() for n, cells in enumerate(CELLS)}

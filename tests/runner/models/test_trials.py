@@ -66,7 +66,6 @@ ALL = [
 ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("functions", "labels", "place"),
     scaled(ci=[one for one in ALL if one in QUICK], soak=ALL),
@@ -91,14 +90,12 @@ def test_a_trial_is_as_accurate_as_the_full_run(
         assert (accuracy and accuracy["nodes"]) == (full and full["nodes"])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("place", ["column", "list", "table"])
 def test_a_trial_of_numbers(place: str, capsys: pytest.CaptureFixture[str]) -> None:
     command = [*command_for("size size size", [0.5, 1.5, 2.5], place), "--kind=numbers"]
     assert main([*command, "--samples=10"]) == 0, capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_a_trial_may_be_larger_than_the_inputs(capsys: pytest.CaptureFixture[str]) -> None:
     command = command_for("name name name name", LABELS["words"], "column")
     assert main([*command, "--samples=100", "--json"]) == 0

@@ -26,9 +26,7 @@ def received(inputs: object, **options: object) -> tuple[list[object], str]:
     return given, " ".join(str(one.message) for one in said)
 
 
-@pytest.mark.parametrize(
-    "seed", [*range(4), *(pytest.param(n, marks=pytest.mark.slow) for n in range(4, 12))]
-)
+@pytest.mark.parametrize("seed", range(12))
 def test_any_renaming_of_the_labels_is_withheld_and_no_other_column(seed: int) -> None:
     random = np.random.default_rng(seed)
     count = random.integers(2, 6)
@@ -75,7 +73,6 @@ def test_columns_that_match_only_because_all_labels_differ_stay() -> None:
     assert "include 'solution'" in received(table.assign(solution=["So 0.", "So 1."]))[1]
 
 
-@pytest.mark.slow
 def test_any_column_can_be_named_and_then_counts_for_the_cache() -> None:
     with chat_server() as (api, requests):
 
@@ -94,7 +91,6 @@ def test_any_column_can_be_named_and_then_counts_for_the_cache() -> None:
             sent("{sum}")
 
 
-@pytest.mark.slow
 def test_the_first_prompt_is_printed_as_it_is_sent(capsys: pytest.CaptureFixture[str]) -> None:
     REVIEWS.to_csv("a.csv", index=False)
     Path("true.txt").write_text("\n".join("01" * 3))
@@ -112,7 +108,7 @@ def test_the_first_prompt_is_printed_as_it_is_sent(capsys: pytest.CaptureFixture
 CAPITALS = {"France": "Paris", "Italy": "Rome", "Peru": "Lima", "Japan": "Tokyo"}
 
 
-@pytest.mark.parametrize("styles", [2, pytest.param(9, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("styles", [2, 9])
 @pytest.mark.parametrize("truth", ["expected", "answer"])
 @pytest.mark.parametrize(
     ("name", "question", "has_seeds"),

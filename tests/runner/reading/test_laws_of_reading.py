@@ -263,7 +263,6 @@ def test_a_liar_cannot_use_the_reader(seed: int, tmp_path: Path) -> None:
             assert others_are_as_before(world.read(source, **keys), world, liar)
 
 
-@pytest.mark.slow
 @seeds(2, 12)
 def test_a_liar_cannot_stop_the_vote_with_its_file(seed: int, tmp_path: Path) -> None:
     world = World(seed)

@@ -77,9 +77,7 @@ def test_a_marker_that_is_not_named_stays_a_gap() -> None:
     assert result.answers.tolist() == ["Na", None, "none", "K"]
 
 
-@pytest.mark.parametrize(
-    "seed", [*range(4), *(pytest.param(n, marks=pytest.mark.slow) for n in range(4, 11))]
-)
+@pytest.mark.parametrize("seed", range(11))
 def test_own_files_are_read_by_their_format(seed: int) -> None:
     """Neither the spelling of an answer nor the name of a model changes how they are read."""
     classes, labels = drawn(seed)

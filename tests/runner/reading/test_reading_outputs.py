@@ -77,7 +77,6 @@ def test_a_missing_folder_an_empty_one_and_a_missing_node(folder: Path, tmp_path
     assert "cannot read" in refusal(folder)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("array", "complaint"),
     [
@@ -112,7 +111,6 @@ def test_damaged_files_are_refused_in_one_line(tmp_path: Path, name: str) -> Non
         assert f"{name} is not a NumPy file, or is damaged" in refusal(path)
 
 
-@pytest.mark.slow
 def test_labels_that_fit_and_labels_that_do_not(folder: Path, tmp_path: Path) -> None:
     outputs = folder
     np.savez(tmp_path / "test.npz", labels=np.array([2, 0]), images=np.zeros(3))
@@ -143,7 +141,6 @@ def networks(classes: int, samples: int = 500) -> list[NDArray[np.float64]]:
     return found
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("classes", "decimals"), [(2, 2), (10, 2), (100, 3), (1000, 4)])
 def test_logits_and_probabilities_are_told_apart(
     tmp_path: Path, classes: int, decimals: int
@@ -190,7 +187,6 @@ def test_twenty_thousand_classes_take_little_memory() -> None:
     assert most < 5 * 2**20
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", SHIPPED)
 def test_real_networks_give_no_warning_however_few_samples(name: str) -> None:
     names, vectors, labels, *_ = read(shipped_outputs(name)).labelled_scores()
@@ -200,7 +196,6 @@ def test_real_networks_give_no_warning_however_few_samples(name: str) -> None:
         assert warnings_about_accuracy(names, said, true, 10) == ()
 
 
-@pytest.mark.slow
 def test_the_file_of_poqi_paper_outputs_is_read_as_it_was_written(tmp_path: Path) -> None:
     path = tmp_path / "o.npz"
     vectors = np.stack([rounded(softmax(logits)) for logits in networks(5, 4)])
@@ -219,7 +214,6 @@ def test_the_file_of_poqi_paper_outputs_is_read_as_it_was_written(tmp_path: Path
         read_outputs(path)
 
 
-@pytest.mark.slow
 @given(st.lists(st.floats(-30, 30), min_size=2, max_size=10), st.data())
 def test_rounding_keeps_the_label_and_is_hardly_off(
     logits: list[float], data: st.DataObject

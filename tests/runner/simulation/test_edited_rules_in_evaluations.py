@@ -75,7 +75,6 @@ def simulation(readings: Readings, seed: int) -> Simulation:
     return Simulation(config, vectors_of(labels.tolist()), attack, network)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", EDITS)
 @pytest.mark.parametrize("seed", [0, *in_soak(1, 2, 3, 4, 5)])
 def test_an_edited_rule_is_followed(name: str, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -66,7 +66,6 @@ def attacked(
     return held
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("attack", list(ATTACKS))
 @pytest.mark.parametrize("profile", ["paper", "hardened"])
 def test_decisions_under_attack_stay_within_their_certificates(attack: str, profile: str) -> None:

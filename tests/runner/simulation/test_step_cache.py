@@ -68,7 +68,7 @@ def settings_of_runs(draw: st.DrawFn) -> tuple[list[list[int]], str, tuple[int, 
 
 @pytest.mark.parametrize(
     "name",
-    [name if name == "paper" else pytest.param(name, marks=pytest.mark.slow) for name in READINGS],
+    READINGS,
 )
 @settings(max_examples=5)
 @given(setting=settings_of_runs(), asynchronous=st.booleans())
