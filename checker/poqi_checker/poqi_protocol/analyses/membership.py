@@ -29,6 +29,7 @@ from poqi_checker.poqi_protocol.adversary.byzantine import EvidenceAdversary
 from poqi_checker.poqi_protocol.monolithic.system import HonestMessage, PoqiSystem, PossibleEvent
 from poqi_checker.system import EverSeen, EverShown, Ignored, Outcome, Predicate, System
 from poqi_checker.verdict import Verdict
+from poqi_common.words import counted
 from poqi_core.config import Config
 from poqi_core.interning import Numbering
 from poqi_core.messages.events import BallotCollectionClosed, Received, Sample
@@ -574,13 +575,15 @@ def check_changes(
         if found[-1].verdict is not Verdict.HOLDS:
             break
     liars = " or ".join(node_names(faulty_in(change.patterns[0])) for change in changes)
+    before, after = (counted(ballots, "ballot") for ballots in changes[0].ballots)
+    bounds = f"sample 0 decides the change in up to {before}, sample 1 follows in {after}"
     return replace(
         found[-1],
         scope=f"every run with {liars} Byzantine before the change, and two sets of predictions to "
         "choose from; sample 0 decides the change, and sample 1 follows",
         scope_rows=(
             ("faults", f"{liars} Byzantine before the change"),
-            ("bounds", "sample 0 decides the change, sample 1 follows; two sets of predictions"),
+            ("bounds", f"{bounds}; two sets of predictions"),
         ),
         states=sum(one.states for one in found),
         transitions=sum(one.transitions for one in found),

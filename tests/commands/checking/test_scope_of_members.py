@@ -1,0 +1,12 @@
+"""The scope of ``poqi check --members`` names the bounds of its search."""
+
+import pytest
+
+from poqi.main import main
+
+
+@pytest.mark.parametrize(("option", "bound"), [("", "1 ballot"), ("--ballots 2", "2 ballots")])
+def test_the_scope_names_the_bound_on_ballots(option, bound, capsys):
+    assert main(f"check --profile hardened -n 1 -f 0 --members 0 {option}".split()) == 0
+    told = " ".join(capsys.readouterr().out.split())
+    assert f"decides the change in up to {bound}, sample 1 follows in 1 ballot" in told
