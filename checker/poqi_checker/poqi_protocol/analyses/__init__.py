@@ -1,1 +1,1 @@
-"""Questions beside those of ``poqi check``: a sample's worst case, and a membership change."""
+"""Further questions: a sample's worst case, attacks on a sample, and a membership change."""

@@ -13,11 +13,13 @@ other:
 - :mod:`.alone` follows one node that may receive anything, which settles integrity.
 - :mod:`.any_order` settles one sample by single views, if the order of primaries cannot matter.
 - :mod:`.premises` checks the automata against the protocol's code, which may have been edited.
+- :mod:`.independence` tests on random events that views do not influence each other.
+- :mod:`.conditions` says whether the engine can answer a question.
+- :mod:`.bounds` gives lower bounds on the length of a counterexample.
 - :mod:`.liveness` finds nodes that never leave a view.
 - :mod:`.engine` checks the properties.
 - :mod:`.counterexamples` expands the views of a run into single events, and :mod:`.replay` tries
   them in lock-step rounds.
 
-``docs/design/engine-composed.md`` explains when the engine applies and why it is
-exact.
+``docs/design/engine-composed.md`` explains when the engine applies and why it is exact.
 """
