@@ -1,1 +1,1 @@
-"""``poqi.agree`` for each kind of answers: from what was read to a result that can be saved."""
+"""The one vote on class numbers, its result ``Agreement``, and the writer of agreed answers."""

@@ -1,1 +1,1 @@
-"""Simulate the protocol on a test set for ``poqi evaluate``, with optional liars."""
+"""Simulate the protocol on a test set, message by message, with optional liars."""
