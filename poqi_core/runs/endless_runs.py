@@ -16,7 +16,8 @@ from functools import lru_cache
 from typing import NamedTuple, TypeVar, cast
 
 from poqi_core.config import Config
-from poqi_core.messages.events import Event
+from poqi_core.messages.events import Event, Received
+from poqi_core.messages.quoted_signatures import Statement, quoted
 from poqi_core.node.state import NodeState, finished
 from poqi_core.node.step_outputs import Send
 from poqi_core.properties import Property, Violation, is_termination
@@ -157,11 +158,16 @@ def steps_of_loop(run: Run) -> list[Delivery]:
 
 
 class _Effect(NamedTuple):
-    """All of a step that the clock and the other nodes can see."""
+    """All of a step that the clock and the other nodes can see.
+
+    Attributes:
+        quotes: the signatures that must exist for the sent messages, or for a lie, to arrive.
+    """
 
     changes_state: bool
     sends: tuple[Send, ...]
     timers: tuple[Event, Event]
+    quotes: tuple[Statement, ...]
 
 
 class _LoopStep(NamedTuple):
@@ -239,7 +245,7 @@ def repeats(
 ) -> bool:
     """Return whether the steps of a loop do the same in that many repetitions, and in a far one.
 
-    The same messages and timers make the same events due, so this needs no clock.
+    The same messages, quotes and timers make the same events due, so this needs no clock.
     """
     states = {state.node: state for state in start}
     script = []
@@ -263,7 +269,11 @@ def _take(config: Config, states: dict[int, NodeState], node: int, event: Event)
     states[node] = after
     sends = tuple([output for output in outputs if isinstance(output, Send)])
     timers = collection_timer(config, after), time_out(config, after)
-    return _Effect(after != before, sends, timers)
+    messages = [send.message for send in sends]
+    if isinstance(event, Received) and event.sender not in states:
+        messages.append(event.message)
+    quotes = tuple([statement for message in messages for statement in quoted(message)])
+    return _Effect(after != before, sends, timers, quotes)
 
 
 def _is_cut_off(execution: Execution) -> bool:

@@ -13,6 +13,7 @@ import poqi_core
 import poqi_traces
 from poqi_checker.answer import answer
 from poqi_checker.instance import QuestionError
+from poqi_checker.poqi_protocol.adversary import timely
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.question import Question, properties_named
@@ -159,6 +160,23 @@ def test_a_loop_is_tested_on_each_of_its_first_thousand_repetitions(monkeypatch)
         assert confirmed_shift(run, repetitions) is None
     assert confirmed_shift(run, 7) == shift
     repeats.cache_clear()
+
+
+def test_a_loop_ends_where_peers_can_verify_its_messages(monkeypatch):
+    """Proposals quote a signature that does not exist, but only in the low ballots."""
+    quotes = (
+        "case Proposal():\n            if message.ballot < HEALS:\n"
+        "                yield from (EvidencePrepare(n, 9, message.ballot, ()) for n in range(4))"
+    )
+    edit(monkeypatch, quoted_signatures, "quoted", "case Proposal():", quotes)
+    monkeypatch.setattr(quoted_signatures, "HEALS", 1 << 30, raising=False)
+    monkeypatch.setattr(timely, "confirmed_shift", lambda run, *_: confirmed_shift(run, 3))
+    runs = (random_run(replace(DRAWN, fault=SILENCE), 0, number).run for number in range(9))
+    run = next(run for run in runs if run.loop is not None)
+    assert confirmed_shift(run, 50) is not None
+    repeats.cache_clear()
+    monkeypatch.setattr(quoted_signatures, "HEALS", 100)
+    assert confirmed_shift(run, 50) is None
 
 
 def test_steps_that_do_not_repeat_are_no_loop():
