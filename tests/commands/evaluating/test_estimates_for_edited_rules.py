@@ -128,6 +128,14 @@ def table(tmp_path):
     return ["--outputs", str(file)]
 
 
+def test_shipped_rules_without_timeouts_guarantee_nothing(table, monkeypatch, capsys):
+    monkeypatch.setattr(check, "forbidden_step", lambda *_, **__: None)
+    assert main(["robustness", *table, "--reading", "timeout=none", "--json"]) == 3
+    assert "silent leader" in json.loads(capsys.readouterr().out)["undetermined"]
+    # Without a liar no leader is silent.
+    assert check.gap_in_certificate(Config(3, 0, replace(HARDENED, timeout="none"))) is None
+
+
 def always_node_0(config, sample, ballot):
     return 0
 
