@@ -25,7 +25,7 @@ from poqi_checker.poqi_protocol.conformance.invariant import (
 from poqi_core.config import Config
 from poqi_core.messages.events import Event, Received, RoundEnded, Sample
 from poqi_core.messages.message_types import Endorsement, Evidence, Relay, SignedPrediction
-from poqi_core.node.state import NodeState
+from poqi_core.node.state import NodeState, awaited_sample
 from poqi_core.node.step_outputs import Send
 from poqi_core.protocols.running_timers import round_end
 
@@ -78,6 +78,8 @@ def in_rounds(
         yield "settles before the end of round f+1", not settled
     waits = round_end(config, after) == RoundEnded(after.sample, new.round)
     yield "does not wait for the end of its round", waits
+    if after is not before:
+        yield from of_input(after)
     taken = due(config, before, event)
     for send in sends:
         yield "endorses what it has not accepted", _may_send(config, before, taken, send.message)
@@ -87,6 +89,12 @@ def in_rounds(
             yield from _of_author(config, before, after, taken, node)
     if taken is not None:
         yield from _of_relay(signatures, before, taken, sends)
+
+
+def of_input(state: NodeState) -> Obligations:
+    """Yield that a node asks for its input.  Without one, its peers would take it for faulty."""
+    if state.prediction is None:
+        yield "does not ask for its input", awaited_sample(state) == state.sample
 
 
 def _of_relay(

@@ -8,6 +8,7 @@ module.
 from fractions import Fraction
 from typing import NamedTuple
 
+from poqi_checker.poqi_protocol.conformance.broadcast import of_input
 from poqi_checker.poqi_protocol.conformance.invariant import (
     LockReport,
     Obligations,
@@ -73,4 +74,6 @@ def of_first_state(
     if given.ballot > 0:
         own = LockReport(given.node, given.sample, given.ballot, ballot_of(given.lock))
         signatures = signatures._replace(made=(own,))
+    if config.has_broadcast:  # For ballots this is a duty, which only termination needs.
+        yield from of_input(state)
     yield from invariant(signatures, state)
