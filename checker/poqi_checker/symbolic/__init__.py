@@ -9,7 +9,7 @@ CPython can do, and maybe more: a proof is sound, and a counterexample has to be
 
 This package is trusted code, and knows nothing of PoQI.  Each module imports only earlier ones:
 :mod:`.terms`, :mod:`.solver`, :mod:`.source`, :mod:`.remedies`, :mod:`.fingerprint`,
-:mod:`.values`, :mod:`.log_calls`, :mod:`.purity`, :mod:`.paths`, :mod:`.integers`,
-:mod:`.containers`, :mod:`.functions`, :mod:`.executor`.  The last begins with an example.
-``docs/design/python-subset.md`` lists the subset.
+:mod:`.values`, :mod:`.log_calls`, :mod:`.import_time`, :mod:`.purity`, :mod:`.paths`,
+:mod:`.integers`, :mod:`.containers`, :mod:`.functions`, :mod:`.executor`.  The last begins with an
+example.  ``docs/design/python-subset.md`` lists the subset.
 """

@@ -74,7 +74,8 @@ def _has_current_bytecode(spec: ModuleSpec) -> bool:
 
 
 @lru_cache(maxsize=128)
-def _parsed(text: str) -> ast.Module:
+def parsed(text: str) -> ast.Module:
+    """Return the syntax tree of a text; it is empty if the text is no Python."""
     try:
         return ast.parse(text)
     except SyntaxError:  # The file is being edited, so it is not the source of anything.
@@ -84,9 +85,9 @@ def _parsed(text: str) -> ast.Module:
 @lru_cache(maxsize=128)
 def _compiled(text: str, *, by_statement: bool) -> list[types.CodeType]:
     """Return the code of all functions in a text; a notebook compiles it ``by_statement``."""
-    modules = [_parsed(text)]
+    modules = [parsed(text)]
     if by_statement:
-        modules = [ast.Module([statement], []) for statement in _parsed(text).body]
+        modules = [ast.Module([statement], []) for statement in parsed(text).body]
     found: list[types.CodeType] = []
     for module in modules:
         found += nested_code(compile(module, "", "exec", dont_inherit=True))
@@ -97,7 +98,7 @@ def _compiled(text: str, *, by_statement: bool) -> list[types.CodeType]:
 def _definitions(text: str) -> dict[tuple[str, int], list[Definition]]:
     """Return the functions in a text by their name and first line, as their code gives these."""
     starts: dict[tuple[str, int], list[Definition]] = {}
-    for node in ast.walk(_parsed(text)):
+    for node in ast.walk(parsed(text)):
         if isinstance(node, ast.FunctionDef):
             line = min([node.lineno, *(part.lineno for part in node.decorator_list)])
             starts.setdefault((node.name, line), []).append(node)

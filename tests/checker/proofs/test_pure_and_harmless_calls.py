@@ -4,6 +4,7 @@ import logging
 import math
 import os
 import random
+import sys
 from dataclasses import replace
 from functools import cache
 
@@ -24,7 +25,7 @@ from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import forget_terms, fresh
 from poqi_core import Config
 from poqi_core.messages import quoted_signatures
-from poqi_core.messages.events import BallotTimeOut
+from poqi_core.messages.events import BallotTimeOut, RoundEnded
 from poqi_core.node import state
 from poqi_core.protocols import hardened, outcome_from_evidence, plurality, rules
 from poqi_core.readings import HARDENED, SYNCHRONOUS
@@ -118,6 +119,13 @@ PURE = {
     "a log call": ("LOG.info('%d', x)\nlogging.getLogger('a').info('b')\nlogging.info('c')", ""),
     "a guarded log call": ("if x and LOG.isEnabledFor(10):\n    LOG.debug('%d', len(x))", ""),
     "an object": ("return K(x).x", "class K:\n    def __init__(self, x): self.x = x"),
+    "an object that counts": ("K().count()", "class K:\n    def count(self): self.n = 1"),
+    "a computed constant": ("return A", "def g(n): return n\nB = 2\nA = g(math.floor(B))"),
+    "a filled table": ("return T[x]", "T = {}\nfor id in range(3):\n    T[id] = len(T)"),
+    "a constant set": ("return x in S", "S = frozenset({'a', 'b'})"),
+    "a logger of the module": ("L.info('a')", "L = logging.getLogger(__name__)"),
+    "the largest size": ("return sys.maxsize", "import sys"),
+    "a constant beside chance": ("return A", "if True:\n    A = 1\n    B = random.random() + A"),
 }
 IMPURE = {
     "a hash": ("return hash('a') % 2", ""),
@@ -150,12 +158,43 @@ IMPURE = {
     "a property": ("return K().a", "class K:\n    @property\n    def a(self): return id(self)"),
     "a cache": ("return g(x)", "@cache\ndef g(x): return [x]"),
     "a computed attribute": ("return getattr(x, x)", ""),
+    "keys in a variable": ("k = x.keys()\nreturn list(k - x)", ""),
+    "a counter in a class": ("K.g()", "class K:\n    @classmethod\n    def g(cls): cls.n = 1"),
+    "a counter in an enum": (
+        "K.A.g()",
+        "import enum\nclass K(enum.Enum):\n    A = 1\n    def g(self): self.n = 1",
+    ),
+    "the time zone": ("return timezone", "from time import timezone"),
+    "the arguments of the process": ("return len(sys.argv)", "import sys"),
+    "a hash at import": ("return A", "B = hash('a')\nA = B % 2"),
+    "a hash in a default": ("return g()", "def g(salt=hash('a')): return salt"),
+    "a hash in a class": ("return K.salt", "class K:\n    salt = hash('a')"),
+    "a hash put into a class": ("return K.salt", "class K: pass\nK.salt = hash('a')"),
+    "a hash in a closure": ("return g()", "def h(n): return lambda: n\ng = h(hash('a'))"),
+    "a call at import": ("return A", "def g(): return random.random()\nA = g()"),
+    "the log level at import": ("return A", "A = logging.getLogger().isEnabledFor(10)"),
+    "the environment at import": ("return A", "A = 0\nif 'A' not in os.environ:\n    A = 1"),
+    "the order of a set at import": ("return A", "A = tuple({'a', 'b'})"),
+    "a shuffled table": ("return T[x]", "T = [0, 1]\nrandom.shuffle(T)"),
 }
 
 
 @pytest.mark.parametrize("name", PURE | IMPURE)
 def test_a_function_is_pure_only_if_it_reads_nothing_but_arguments_and_constants(name):
     assert (impurity_of([function_of(*(PURE | IMPURE)[name])]) is None) == (name in PURE)
+
+
+@pytest.mark.parametrize("use", ["SALT", "salts.SALT"])
+def test_a_constant_is_followed_into_the_module_that_computes_it(use, tmp_path, monkeypatch):
+    file = tmp_path / "salts.py"
+    file.write_text("PLAIN = 1\nSEED = hash('a')\nSALT = SEED % 2\n", encoding="utf-8")
+    monkeypatch.syspath_prepend(tmp_path)
+    imports = "import salts\nfrom salts import PLAIN, SALT"
+    try:
+        assert impurity_of([function_of("return PLAIN", imports)]) is None
+        assert impurity_of([function_of(f"return {use}", imports)])[1:] == (str(file), 2)
+    finally:
+        del sys.modules["salts"]
 
 
 def test_the_shipped_functions_are_pure():
@@ -184,6 +223,23 @@ def leader_by_hash(config, sample, ballot):
 def test_all_nodes_must_have_the_same_leader(monkeypatch):
     monkeypatch.setattr(Config, "leader", leader_by_hash)
     assert "uses hash" in impure_function(BALLOTS).reason
+
+
+def limit_by_log_level(config):
+    return 1 << (31 + logging.getLogger().isEnabledFor(logging.DEBUG))
+
+
+def test_all_nodes_must_take_the_same_labels(monkeypatch):
+    monkeypatch.setattr(Config, "largest_label", property(limit_by_log_level))
+    assert "log level" in impure_function(BALLOTS).reason
+
+
+def test_a_broadcast_needs_nodes_that_ask_for_their_input(monkeypatch):
+    config = Config(2, 0, SYNCHRONOUS)
+    stops = "if state.sample > 99:\n        return None\n    if state.decided:"
+    edit(monkeypatch, state, "awaited_sample", "if state.decided:", stops)
+    assert "ask for its input" in check_start(config, True, WORK).reason
+    assert "ask for its input" in refutation.check(StepKind(config, True, RoundEnded), WORK).reason
 
 
 def test_a_reward_must_not_divide_by_zero(monkeypatch):

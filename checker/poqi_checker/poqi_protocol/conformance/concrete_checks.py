@@ -1,11 +1,12 @@
 """The checks that need no solver: the initial states, the thresholds, and what must be pure."""
 
+import inspect
 from collections.abc import Iterator
 
 from poqi_checker.poqi_protocol.conformance.duties import first_missed
 from poqi_checker.poqi_protocol.conformance.summaries import of_first_state
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
-from poqi_checker.symbolic.purity import impurity_of
+from poqi_checker.symbolic.purity import function_in, impurity_of
 from poqi_checker.symbolic.remedies import cannot_be_followed
 from poqi_core.config import Config
 from poqi_core.messages.message_types import SignedPrediction
@@ -43,7 +44,9 @@ def impure_function(config: Config) -> ForbiddenStep | None:
     """
     rules = type(config)
     shared = compute_outcome, initial, rules.leader, rules.next_sample, rules.support
-    impurity = impurity_of((*shared, SignedPrediction, Batch), [config])
+    # A node with a lower limit on labels would refuse the evidence that its peers have decided.
+    limit = function_in(inspect.getattr_static(rules, "largest_label"))
+    impurity = impurity_of((*shared, limit, SignedPrediction, Batch), [config])
     if impurity is None:
         return None
     reason = cannot_be_followed(impurity.what, f" in {impurity.file}, line {impurity.line}")
