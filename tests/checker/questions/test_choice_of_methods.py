@@ -313,3 +313,13 @@ def test_ctrl_c_in_one_method_asks_no_further_one(monkeypatch) -> None:
     found = answer(asked("agreement", "termination", "blame-soundness"))
     assert [bool(result) for result in found.results] == [True, False, False]
     assert (found.exhausted, found.states) == (Resource.CTRL_C, 0)
+
+
+def test_runs_that_have_followed_a_refuted_duty_are_not_played_again(monkeypatch) -> None:
+    def step(config, workers):
+        return ForbiddenStep(config, initial(config, 0), (), "waits", is_confirmed=False)
+
+    monkeypatch.setattr(termination, "missed_duty", step)
+    (result,) = answer(asked("termination"), LIMITS).results
+    assert (result.verdict, result.obstacles) == (Verdict.UNDETERMINED, ())
+    assert result.reason == f"{proof.NOT_COVERED}; no violation in 1 random run"
