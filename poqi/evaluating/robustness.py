@@ -96,12 +96,12 @@ class Robustness:
 
     @property
     def _promise(self) -> str:
-        one, pair = self._with_one_liar, self.rows[-1]
+        with_one_liar, pair = self._with_one_liar, self.rows[-1]
         begin = f"If one of your {len(self.names)} models lies, "
-        if not one:
+        if not with_one_liar:
             return f"{begin}no sample is guaranteed to get the right label."
         return (
-            f"{begin}the agreed label is still right for at least {percent(one)} % of the "
+            f"{begin}the agreed label is still right for at least {percent(with_one_liar)} % of the "
             "samples, whatever the liar does; if two lie, "
             + (
                 f"for {percent(pair.guaranteed)} %."
@@ -127,13 +127,13 @@ class Robustness:
         """Return the content of the report that :meth:`save` writes and a notebook shows."""
         if self.vote is None:
             raise ValueError("this result has no votes for a report; call poqi.robustness again")
-        one = self._with_one_liar
-        headline = f"{percent(one)} %" if one else "No guarantee"
+        with_one_liar = self._with_one_liar
+        headline = f"{percent(with_one_liar)} %" if with_one_liar else "No guarantee"
         if self.undetermined is not None:
             headline = "Undetermined"
         figures = figure_table(_HEADER, _titled_rows(self), percent)
         return vote_report(self.vote).with_analysis(
-            ShortAnswer(headline, self.sentence, is_alarming=not one),
+            ShortAnswer(headline, self.sentence, is_alarming=not with_one_liar),
             section("If one or two lie", self.scope, figures),
         )
 

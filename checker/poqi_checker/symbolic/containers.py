@@ -88,9 +88,11 @@ class Containers(Integers):
         if isinstance(x, Either):
             found = self.mapped(x.cases, self.contents)
             slots = [
-                slot._replace(there=and_(c, slot.there)) for c, one in found for slot in one.slots
+                slot._replace(there=and_(c, slot.there))
+                for c, items in found
+                for slot in items.slots
             ]
-            return Items(slots, set if any(one.cls is set for _, one in found) else tuple)
+            return Items(slots, set if any(items.cls is set for _, items in found) else tuple)
         if isinstance(x, Lazy):
             run, x.run = x.run, None
             if run is None or x.serial < self.repeated_since:
@@ -109,7 +111,7 @@ class Containers(Integers):
             if x.hidden_as:
                 raise UnsupportedError(f"reads {x.hidden_as}")
             self.seen.add(x)
-            keys = (ItemSlot(one.there, self.fixed(one.item)[0]) for one in x.slots)
+            keys = (ItemSlot(slot.there, self.fixed(slot.item)[0]) for slot in x.slots)
             return Items(list(x.slots if x.cls is list else keys))
         if isinstance(x, Struct) and issubclass(x.cls, tuple):
             return tuple_of(x.fields.values())
@@ -328,11 +330,11 @@ class Containers(Integers):
             return self._equal_numbers(a, b)
         if isinstance(a, Opaque) and isinstance(b, Opaque) and a.name == b.name:
             return eq(a.number, b.number)
-        one, other = class_of(a), class_of(b)
-        if isinstance(a, Struct) and isinstance(b, Struct) and one is other:
+        class_a, other = class_of(a), class_of(b)
+        if isinstance(a, Struct) and isinstance(b, Struct) and class_a is other:
             return and_(*map(self.equal, a.fields.values(), b.fields.values()))
         # A named tuple equals any other tuple with the same items.
-        if (issubclass(one, tuple) and issubclass(other, tuple)) or one is other is list:
+        if (issubclass(class_a, tuple) and issubclass(other, tuple)) or class_a is other is list:
             return self._equal_sequences(a, b)
         # What remains are values of different kinds, which are unequal, and constants.
         constants = [self._constant(x) for x in (a, b) if not _is_data(x)]
@@ -353,7 +355,7 @@ class Containers(Integers):
         if are_tuples and Vector in (type(a), type(b)):
             return eq(self.number(a), self.number(b))
         left, right = self.slots(a), self.slots(b)
-        classes = {getattr(one.item, "cls", None) for one in left + right}
+        classes = {getattr(slot.item, "cls", None) for slot in left + right}
         if are_tuples and left and right and classes.issubset(self.numbered):
             return eq(self.number(a), self.number(b))
         # Both have as many filled slots, and two slots at the same index hold the same.
@@ -371,14 +373,14 @@ class Containers(Integers):
 
     def is_among(self, x: Value, cases: Sequence[Case]) -> Bool:
         """Return whether ``x`` equals one of the values that are there."""
-        return or_(*(and_(*one) for one in self.mapped(cases, lambda y: self.equal(x, y))))
+        return or_(*(and_(*case) for case in self.mapped(cases, lambda y: self.equal(x, y))))
 
     def contains(self, container: Value, x: Value) -> Bool:
         """Return ``x in container``."""
-        for _, one in cases_of(container):
-            if type(one) is str:
+        for _, collection in cases_of(container):
+            if type(collection) is str:
                 raise UnsupportedError("searches a text")
-            if isinstance(one, Items | Mutable) and one.cls in (set, *DICTIONARIES):
+            if isinstance(collection, Items | Mutable) and collection.cls in (set, *DICTIONARIES):
                 self.check_hashable(x)
         slots = self.slots(container, in_order=False)
         cases = [(slot.there, slot.item) for slot in slots]

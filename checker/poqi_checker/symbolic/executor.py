@@ -163,7 +163,7 @@ class Executor(Functions):
             return Struct(cls, fields, next(self._identities))
         assert isinstance(x, Iterable)
         slots = [
-            ItemSlot(True, self.lift(one)) for one in (x.items() if isinstance(x, dict) else x)
+            ItemSlot(True, self.lift(item)) for item in (x.items() if isinstance(x, dict) else x)
         ]
         if cls is frozenset:
             return Items(slots, set)
@@ -174,11 +174,11 @@ class Executor(Functions):
     def attribute(self, x: Value, name: Value, default: Value = MISSING) -> Value:
         """Return ``getattr(x, name, default)``."""
         if isinstance(name, Either):
-            return self.each(name, lambda one: self.attribute(x, one, default))
+            return self.each(name, lambda case: self.attribute(x, case, default))
         if type(name) is not str:
             raise UnsupportedError("reads an attribute whose name is not a constant")
         if isinstance(x, Either):
-            return self.each(x, lambda one: self.attribute(one, name, default))
+            return self.each(x, lambda case: self.attribute(case, name, default))
         if isinstance(x, Struct) and name in x.fields:
             return x.fields[name]
         if isinstance(x, Mutable) and name in x.cells:
@@ -251,7 +251,9 @@ class Executor(Functions):
         if cls.__bases__ != (object,) or not {"__slots__", "__init__"} <= vars(cls).keys():
             raise UnsupportedError(f"makes a {cls.__name__}")
         self.check_plain(cls, "__init__")
-        slots = (name for name, one in vars(cls).items() if isinstance(one, MemberDescriptorType))
+        slots = (
+            name for name, member in vars(cls).items() if isinstance(member, MemberDescriptorType)
+        )
         made = Mutable(cls, self.path, cells={name: Binding() for name in slots})
         self.call(vars(cls)["__init__"], [made, *args], named)
         return made
@@ -259,11 +261,11 @@ class Executor(Functions):
     def call(self, function: Value, args: Sequence[Value], named: Mapping[str, Value]) -> Value:
         """Return ``function(*args, **named)``."""
         if isinstance(function, Either):
-            return self.each(function, lambda one: self.call(one, args, named))
+            return self.each(function, lambda case: self.call(case, args, named))
         native = function.run if isinstance(function, Native) else self.natives.get(function)
         if isinstance(function, FunctionType) and native is None and not is_of_python(function):
             return self._call_python(function, args, named)
-        if any(isinstance(one, _Spread) for one in args):
+        if any(isinstance(argument, _Spread) for argument in args):
             raise UnsupportedError("passes a variable number of arguments")
         if callable(native):
             return native(*args, **named)
@@ -278,7 +280,7 @@ class Executor(Functions):
         for name, parameter in signature.parameters.items():
             x = given.get(name, parameter.default)
             if parameter.kind is parameter.VAR_POSITIONAL:
-                slots = (_slots_of_argument(one) for one in given.get(name, ()))
+                slots = (_slots_of_argument(argument) for argument in given.get(name, ()))
                 bound[name] = Items([slot for some in slots for slot in some])
             elif parameter.kind is parameter.VAR_KEYWORD or isinstance(x, _Spread):
                 raise UnsupportedError("passes a variable number of arguments")
@@ -390,9 +392,9 @@ class Executor(Functions):
         x, index = self._value(node.value, frame), node.slice
         if isinstance(index, ast.Slice) and index.step is None:
             start, stop = self._value(index.lower, frame), self._value(index.upper, frame)
-            return self.each(x, lambda one: self.sliced(one, start, stop))
+            return self.each(x, lambda case: self.sliced(case, start, stop))
         key = self._value(index, frame)
-        return self.each(x, lambda one: self.subscript(one, key))
+        return self.each(x, lambda case: self.subscript(case, key))
 
     def _display(self, nodes: Sequence[ast.expr], frame: _Frame) -> list[ItemSlot]:
         slots = []
@@ -475,7 +477,7 @@ class Executor(Functions):
         return self._either(goes_on, rest, lambda: stopped)
 
     def _IfExp(self, node: ast.IfExp, frame: _Frame) -> Value:
-        then, otherwise = (partial(self._value, one, frame) for one in (node.body, node.orelse))
+        then, otherwise = (partial(self._value, arm, frame) for arm in (node.body, node.orelse))
         return self._either(self._test(node.test, frame), then, otherwise)
 
     def _Compare(self, node: ast.Compare, frame: _Frame) -> Value:
@@ -516,20 +518,20 @@ class Executor(Functions):
         args: list[Value] = []
         while slots and slots[0].there is True and slots[0].many is False:
             args.append(slots.pop(0).item)
-        if any(one.arg is None for one in node.keywords):
+        if any(keyword.arg is None for keyword in node.keywords):
             raise UnsupportedError("passes arguments with **")
-        named = {str(one.arg): self._value(one.value, frame) for one in node.keywords}
+        named = {str(keyword.arg): self._value(keyword.value, frame) for keyword in node.keywords}
         return self.call(function, [*args, _Spread(slots)] if slots else args, named)
 
     def _check_lambda(self, node: ast.Lambda) -> None:
         if any(
-            isinstance(one, ast.Yield | ast.YieldFrom | ast.NamedExpr) for one in ast.walk(node)
+            isinstance(part, ast.Yield | ast.YieldFrom | ast.NamedExpr) for part in ast.walk(node)
         ):
             raise UnsupportedError("yields or assigns inside a lambda")
 
     def _Lambda(self, node: ast.Lambda, frame: _Frame) -> Value:
         self._check_lambda(node)
-        names = [one.arg for one in node.args.args]
+        names = [parameter.arg for parameter in node.args.args]
         if ast.unparse(node.args) != ", ".join(names):
             raise UnsupportedError("makes a lambda with other than plain parameters")
 
@@ -546,8 +548,8 @@ class Executor(Functions):
     ) -> Callable[[], Items]:
         """Evaluate the first iterable at once, as CPython does, and return the rest of the work."""
         first = self._value(loops[0].iter, frame)
-        targets = (one for loop in loops for one in ast.walk(loop.target))
-        cells = {one.id: Binding() for one in targets if isinstance(one, ast.Name)}
+        targets = (part for loop in loops for part in ast.walk(loop.target))
+        cells = {target.id: Binding() for target in targets if isinstance(target, ast.Name)}
         inner = _Frame(frame.function, cells, frame)
 
         # For each `for` clause: loop_over goes through the slots, take handles one of them, and
@@ -555,19 +557,21 @@ class Executor(Functions):
         def loop_over(depth: int, x: Value) -> Items:
             with self.iterating(x) as source:
                 found = [
-                    one
+                    taken
                     for slot in source.slots
-                    for _, one in self.under(slot.there, partial(take, depth, slot))
+                    for _, taken in self.under(slot.there, partial(take, depth, slot))
                 ]
-            has_order = not any(one.cls is set for one in (source, *found))
-            return Items([slot for one in found for slot in one.slots], tuple if has_order else set)
+            has_order = not any(items.cls is set for items in (source, *found))
+            return Items(
+                [slot for items in found for slot in items.slots], tuple if has_order else set
+            )
 
         def take(depth: int, slot: ItemSlot) -> Items:
             if slot.many is False:
                 return passing(depth, slot.item, slot.there)
             with self.in_block():
                 made = passing(depth, slot.item, slot.there)
-            return Items([_of_block(slot, one) for one in made.slots], made.cls)
+            return Items([_of_block(slot, inner) for inner in made.slots], made.cls)
 
         def passing(depth: int, x: Value, there: Bool) -> Items:
             self._assign(loops[depth].target, x, inner)
@@ -578,7 +582,7 @@ class Executor(Functions):
                 return Items([ItemSlot(there, self._value(item, inner))])
             made = loop_over(depth + 1, self._value(loops[depth + 1].iter, inner))
             return Items(
-                [one._replace(there=and_(there, one.there)) for one in made.slots], made.cls
+                [inner._replace(there=and_(there, inner.there)) for inner in made.slots], made.cls
             )
 
         def run() -> Items:
@@ -634,7 +638,7 @@ class Executor(Functions):
     def _unpack(self, x: Value, targets: Sequence[ast.expr]) -> list[Value]:
         """Return a value for each target of an assignment such as ``a, *rest, b = x``."""
         items = Items([ItemSlot(*case) for case in self.singles(x)])
-        stars = [at for at, one in enumerate(targets) if isinstance(one, ast.Starred)]
+        stars = [at for at, target in enumerate(targets) if isinstance(target, ast.Starred)]
         if not stars:
             has_length = self.equal(self.length(items), len(targets))
             self.problem(not_(has_length), "unpacks a sequence of another length")
@@ -780,7 +784,9 @@ class Executor(Functions):
             self.problem(and_(goes_on, *tests), f"loops more than {_MOST_ROUNDS} times")
             return False
 
-        return self._loop(node, [partial(begin, one) for one in range(_MOST_ROUNDS + 1)], frame)
+        return self._loop(
+            node, [partial(begin, number) for number in range(_MOST_ROUNDS + 1)], frame
+        )
 
     # Loops of any length.  One round, from any values of the variables, stands for all rounds.
 
@@ -912,7 +918,7 @@ class Executor(Functions):
                 self.under(fits, partial(self._assign, ast.Name(name), x, frame))
             if (guard := case.guard) is not None:
                 fits = or_(
-                    *(and_(*one) for one in self.under(fits, lambda: self._test(guard, frame)))
+                    *(and_(*case) for case in self.under(fits, lambda: self._test(guard, frame)))
                 )
             then = self._branch(fits, case.body, frame)
             others = self.under(not_(fits), lambda: from_here(at + 1))
@@ -924,14 +930,16 @@ class Executor(Functions):
     def _matches(
         self, pattern: ast.pattern, x: Value, frame: _Frame, bound: dict[str, Value]
     ) -> Bool:
-        captures = [one for one in ast.walk(pattern) if isinstance(one, ast.MatchAs) and one.name]
+        captures = [
+            part for part in ast.walk(pattern) if isinstance(part, ast.MatchAs) and part.name
+        ]
         match pattern:
             case ast.MatchAs(None, name):
                 if name is not None:
                     bound[name] = x
                 return True
             case ast.MatchOr(patterns) if not captures:
-                return or_(*(self._matches(one, x, frame, bound) for one in patterns))
+                return or_(*(self._matches(option, x, frame, bound) for option in patterns))
             case ast.MatchValue(value):
                 return self.equal(x, self._value(value, frame))
             case ast.MatchSingleton(constant):
@@ -971,7 +979,7 @@ class Executor(Functions):
     ) -> Bool:
         for part, item in zip(parts, items, strict=self.known(fits) is not False):
             found = self.under(fits, partial(self._matches, part, item, frame, bound))
-            fits = or_(*(and_(*one) for one in found))
+            fits = or_(*(and_(*case) for case in found))
         return fits
 
 
@@ -1007,7 +1015,7 @@ def _is_immutable(x: Value) -> bool:
 
 
 def _has_star(patterns: Iterable[ast.pattern]) -> bool:
-    return any(isinstance(one, ast.MatchStar) for one in patterns)
+    return any(isinstance(pattern, ast.MatchStar) for pattern in patterns)
 
 
 def _of_block(block: ItemSlot, made: ItemSlot) -> ItemSlot:

@@ -176,11 +176,11 @@ class Fingerprint:
             except ValueError:  # The variable is not bound yet.
                 yield _MISSING
         builtins = getattr(function, "__builtins__")  # noqa: B009
-        for one in sorted(names):
-            if one in function.__globals__:
-                yield one, function.__globals__[one]
-            elif one in builtins:
-                yield one, builtins[one]
+        for variable in sorted(names):
+            if variable in function.__globals__:
+                yield variable, function.__globals__[variable]
+            elif variable in builtins:
+                yield variable, builtins[variable]
 
     def _body_of(self, function: FunctionType) -> tuple[object, set[str]]:
         """Return what stands for the code of ``function``, and all globals that it may read."""
@@ -199,7 +199,7 @@ class Fingerprint:
         members = dict(vars(cls))
         if issubclass(cls, Enum):
             yield tuple(cls.__members__.items())
-            members = {key: one for key, one in members.items() if key not in cls.__members__}
+            members = {key: member for key, member in members.items() if key not in cls.__members__}
         if is_record(cls):
             yield from _parts_of_record(cls)
         yield from _own_members(members)
@@ -227,7 +227,9 @@ _WITHOUT_EFFECT = "annotation", "ctx", "decorator_list", "kind", "returns", "typ
 def _syntax_of(node: object, names: set[str]) -> str:
     """Return a tree as text, and add its variables to ``names``; ``ast.dump`` has versions."""
     if isinstance(node, list):
-        return f"[{', '.join(_syntax_of(one, names) for one in node if not _is_docstring(one))}]"
+        return (
+            f"[{', '.join(_syntax_of(child, names) for child in node if not _is_docstring(child))}]"
+        )
     if not isinstance(node, ast.AST):
         return repr(node)
     if isinstance(node, ast.Name):
@@ -280,8 +282,8 @@ def _refusal_of(cls: type) -> str:
 
 def _parts_of_record(cls: type) -> Iterator[object]:
     """Yield how a record is built and compared, which its generated methods follow, and hints."""
-    for one in inspect.signature(cls).parameters.values():
-        yield one.name, one.kind.name, one.default
+    for parameter in inspect.signature(cls).parameters.values():
+        yield parameter.name, parameter.kind.name, parameter.default
     if dataclasses.is_dataclass(cls):
         for field in dataclasses.fields(cls):
             yield field.name, field.compare, field.hash
@@ -302,7 +304,7 @@ def _parts_of_instance(value: object) -> Iterator[object]:
     elif isinstance(value, Mapping):
         yield from value.items()
     elif dataclasses.is_dataclass(value):
-        yield from (getattr(value, one.name, _MISSING) for one in dataclasses.fields(value))
+        yield from (getattr(value, field.name, _MISSING) for field in dataclasses.fields(value))
         for name in getattr(value, "__dict__", ()):
             if not isinstance(getattr(type(value), name, None), cached_property):
                 yield name

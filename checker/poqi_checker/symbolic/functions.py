@@ -132,7 +132,9 @@ class Functions(Containers):
             }
         elif class_of(x) in (tuple, list):
             methods = {
-                "count": lambda item: count(self.is_among(item, [one]) for one in self.singles(x)),
+                "count": lambda item: count(
+                    self.is_among(item, [case]) for case in self.singles(x)
+                ),
                 "index": lambda item: self._index(x, item),
             }
             if isinstance(x, Mutable):
@@ -154,7 +156,7 @@ class Functions(Containers):
                 self._appended.items.setdefault(x, []).extend(self.slots(added))
                 return
             here = self.changing(x)
-            x.slots += [one._replace(there=and_(here, one.there)) for one in self.slots(added)]
+            x.slots += [slot._replace(there=and_(here, slot.there)) for slot in self.slots(added)]
 
     def _insert(self, x: Mutable, at: Value, item: Value) -> None:
         here, index = self.changing(x), self.integer(at)
@@ -173,9 +175,9 @@ class Functions(Containers):
             ordered = self._sorted(items, key=key, reverse=reverse).slots
         if x in read:
             raise UnsupportedError("reads a list while it is being sorted")
-        slots = [one._replace(there=and_(not_(here), one.there)) for one in x.slots]
-        slots += [one._replace(there=and_(here, one.there)) for one in ordered]
-        x.slots = [one for one in slots if one.there is not False]
+        slots = [slot._replace(there=and_(not_(here), slot.there)) for slot in x.slots]
+        slots += [slot._replace(there=and_(here, slot.there)) for slot in ordered]
+        x.slots = [slot for slot in slots if slot.there is not False]
 
     def delete(self, x: Value, key: Value) -> None:
         """Do ``del x[key]``."""
@@ -212,7 +214,7 @@ class Functions(Containers):
         return Items([slot._replace(there=and_(slot.there, new)) for slot, new in pairs], set)
 
     def _counter(self, x: Value = "") -> Mutable:
-        if any(isinstance(one, Mutable) and one.cls is not list for _, one in cases_of(x)):
+        if any(isinstance(case, Mutable) and case.cls is not list for _, case in cases_of(x)):
             raise UnsupportedError("makes a counter from a dictionary")
         cases = self.singles(x)
         slots = []
@@ -297,7 +299,7 @@ class Functions(Containers):
         for cls in plain:
             if type(cls) is not type:
                 self.check_plain(cls)
-        found = [c for c, one in cases_of(x) if issubclass(class_of(one), plain)]
+        found = [c for c, case in cases_of(x) if issubclass(class_of(case), plain)]
         return len(found) == len(cases_of(x)) or or_(*found)
 
     def _any(self, x: Value, *, is_negated: bool) -> Bool:
@@ -339,7 +341,7 @@ class Functions(Containers):
         with self.without_effects():
             cases = self.singles(x, in_order=key is not None)
             found = self.mapped(
-                cases, lambda one: (one if key is None else self.call(key, [one], {}), one)
+                cases, lambda item: (item if key is None else self.call(key, [item], {}), item)
             )
         return [(there, rank, item) for there, (rank, item) in found]
 
@@ -433,12 +435,14 @@ class Functions(Containers):
                     self.problem(and_(is_here, is_taken), "sorts two records with the same number")
                     fields = {name: at if x is lead else x for name, x in item.fields.items()}
                     bucket.append((is_here, Struct(item.cls, fields, item.identity)))
-        return [ItemSlot(or_(*(c for c, _ in one)), first_of(one)) for one in buckets if one]
+        return [
+            ItemSlot(or_(*(c for c, _ in bucket)), first_of(bucket)) for bucket in buckets if bucket
+        ]
 
 
 def _among(x: Value, ranked: Sequence[tuple[Bool, Value, Value]]) -> Value:
     """Return a sorted number in a form that plainly is one of the items, which spares a proof."""
-    if not all(type(one) in (int, Expr) and not is_truth(one) for _, _, one in ranked):
+    if not all(type(item) in (int, Expr) and not is_truth(item) for _, _, item in ranked):
         return x
     cases = [(there, as_integer(item)) for there, _, item in ranked]
     whole = term("+", as_integer(x), 0)  # A sum, so that comparisons are not split by its cases.

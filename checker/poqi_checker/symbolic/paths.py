@@ -64,7 +64,7 @@ class Paths:
         each = parts(condition) if condition.op == "and" else ()
         if each and self.path.issuperset(each):
             return True
-        is_denied = not self.path.isdisjoint([one.negation for one in (condition, *each)])
+        is_denied = not self.path.isdisjoint([part.negation for part in (condition, *each)])
         return False if is_denied else condition
 
     def assume(self, condition: Bool) -> None:

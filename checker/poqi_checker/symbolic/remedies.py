@@ -47,7 +47,7 @@ _OTHERWISE = "rule out this case before, or write the line in another way"
 
 def remedy_for(what: str) -> str:
     """Return what to do about a problem of the executor, as an imperative sentence."""
-    remedy = next((one for words, one in _REMEDIES.items() if words in what), _OTHERWISE)
+    remedy = next((advice for words, advice in _REMEDIES.items() if words in what), _OTHERWISE)
     return f"{remedy} (docs/design/python-subset.md lists what can be proved)"
 
 

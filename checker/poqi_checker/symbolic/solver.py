@@ -77,12 +77,16 @@ class Solver:
         rest, groups = list[z3.BoolRef](), list[Sequence[Bool]]()
         for soft_constraints in ranks or [()]:
             # Each assumption slows down every question, so they go in groups until one is blamed.
-            added = _in_groups([one for one in soft_constraints if isinstance(one, Expr)], 100)
+            added = _in_groups(
+                [constraint for constraint in soft_constraints if isinstance(constraint, Expr)], 100
+            )
             groups += added
             rest += self._switches([and_(*group) for group in added])
             while (answer := self._check(first, *rest)) == z3.unsat:
-                core = {one.get_id() for one in self._solver.unsat_core()}
-                blamed = [place for place, one in enumerate(rest) if one.get_id() in core]
+                core = {assumption.get_id() for assumption in self._solver.unsat_core()}
+                blamed = [
+                    place for place, assumption in enumerate(rest) if assumption.get_id() in core
+                ]
                 if not blamed:
                     return None
                 # Split the last group that is blamed; a single constraint is dropped.
@@ -110,30 +114,30 @@ class Solver:
     def _switches(self, conditions: Sequence[Bool]) -> list[z3.BoolRef]:
         """Return for each condition a variable of z3 that implies it."""
         script = self._definitions(conditions)
-        names = [f"only_if_{_name(one)}" for one in conditions]
-        for name, one in zip(names, conditions, strict=True):
+        names = [f"only_if_{_name(condition)}" for condition in conditions]
+        for name, condition in zip(names, conditions, strict=True):
             if name not in self._declared:
                 self._declared.add(name)
-                script += f"(declare-const {name} Bool)(assert (=> {name} {_name(one)}))"
+                script += f"(declare-const {name} Bool)(assert (=> {name} {_name(condition)}))"
         self._solver.from_string(script)
         return [z3.Bool(name, self._solver.ctx) for name in names]
 
     def _definitions(self, roots: Iterable[Int]) -> str:
         lines = []
-        for one in _subterms(roots, self._defined):
-            self._defined.add(one)
-            sort, names = "Bool" if one.is_bool else "Int", [*map(_name, one.args)]
-            if one.op.startswith("?") and one.op not in self._declared:
-                self._declared.add(one.op)
-                lines.append(f"(declare-fun {one.op} ({'Int ' * len(names)}) {sort})")
-            body = f"({one.op} {' '.join(names)})" if names else one.op
-            if one.op == "unary":
+        for subterm in _subterms(roots, self._defined):
+            self._defined.add(subterm)
+            sort, names = "Bool" if subterm.is_bool else "Int", [*map(_name, subterm.args)]
+            if subterm.op.startswith("?") and subterm.op not in self._declared:
+                self._declared.add(subterm.op)
+                lines.append(f"(declare-fun {subterm.op} ({'Int ' * len(names)}) {sort})")
+            body = f"({subterm.op} {' '.join(names)})" if names else subterm.op
+            if subterm.op == "unary":
                 body = f"(+ 0 {' '.join(f'(ite {name} 1 0)' for name in names)})"
-            if one.op == "mod":
-                self._withheld.append(f"(assert (= {_name(one)} {body}))")
+            if subterm.op == "mod":
+                self._withheld.append(f"(assert (= {_name(subterm)} {body}))")
                 body = f"(remainder {' '.join(names)})"
                 lines.append(f"(assert (and (<= 0 {body}) (< {body} {names[1]})))")
-            lines.append(f"(define-fun {_name(one)} () {sort} {body})")
+            lines.append(f"(define-fun {_name(subterm)} () {sort} {body})")
         return "\n".join(lines)
 
 
@@ -147,17 +151,21 @@ class Assignment:
     def __getitem__(self, wanted: Int) -> int:
         if isinstance(wanted, int):
             return wanted
-        for one in _subterms([wanted], self._values):
-            args = [self._values[arg] if isinstance(arg, Expr) else arg for arg in one.args]
-            is_known = one.op in _MEANINGS
-            self._values[one] = _MEANINGS[one.op](args) if is_known else self._unknown(one, args)
+        for subterm in _subterms([wanted], self._values):
+            args = [self._values[arg] if isinstance(arg, Expr) else arg for arg in subterm.args]
+            is_known = subterm.op in _MEANINGS
+            self._values[subterm] = (
+                _MEANINGS[subterm.op](args) if is_known else self._unknown(subterm, args)
+            )
         return self._values[wanted]
 
-    def _unknown(self, one: Expr, args: Sequence[int]) -> int:
+    def _unknown(self, unknown: Expr, args: Sequence[int]) -> int:
         integer, truth = z3.IntSort(self._model.ctx), z3.BoolSort(self._model.ctx)
-        function = z3.Function(one.op, *[integer] * len(args), truth if one.is_bool else integer)
+        function = z3.Function(
+            unknown.op, *[integer] * len(args), truth if unknown.is_bool else integer
+        )
         found = self._model.eval(function(*args), model_completion=True)
-        return bool(z3.is_true(found)) if one.is_bool else int(found.as_long())
+        return bool(z3.is_true(found)) if unknown.is_bool else int(found.as_long())
 
 
 def _in_groups(soft_constraints: Sequence[Bool], size: int) -> list[Sequence[Bool]]:
@@ -170,13 +178,17 @@ def _subterms(roots: Iterable[Int], known: Container[Expr]) -> list[Expr]:
     """Return the parts of ``roots`` that are not ``known``, each after its own parts."""
     found, left = set[Expr](), list(roots)
     while left:
-        if isinstance(one := left.pop(), Expr) and one not in found and one not in known:
-            found.add(one)
-            left += one.args
-    return sorted(found, key=lambda one: one.serial)
+        if (
+            isinstance(subterm := left.pop(), Expr)
+            and subterm not in found
+            and subterm not in known
+        ):
+            found.add(subterm)
+            left += subterm.args
+    return sorted(found, key=lambda term: term.serial)
 
 
-def _name(one: Int) -> str:
-    if isinstance(one, Expr):
-        return f"t{one.serial}"
-    return str(one).lower() if one >= 0 else f"(- {-one})"
+def _name(x: Int) -> str:
+    if isinstance(x, Expr):
+        return f"t{x.serial}"
+    return str(x).lower() if x >= 0 else f"(- {-x})"

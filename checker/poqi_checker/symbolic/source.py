@@ -157,7 +157,7 @@ def fields_of(cls: type) -> tuple[str, ...]:
     names = tuple(inspect.signature(cls).parameters)
     if dataclasses.is_dataclass(cls):
         settings = inspect.getattr_static(cls, "__dataclass_params__")
-        compared = tuple(one.name for one in dataclasses.fields(cls) if one.compare)
+        compared = tuple(field.name for field in dataclasses.fields(cls) if field.compare)
         is_complete = len(compared) == len(dataclasses.fields(cls))
         if not (settings.eq and settings.frozen and is_complete and compared == names):
             raise UnsupportedError(f"uses {cls.__name__}, which is not a plain frozen data class")

@@ -72,11 +72,15 @@ def not_(a: Bool) -> Bool:
 def and_(*conditions: Bool) -> Bool:
     """Return the conjunction."""
     found: set[Expr] = set()
-    for one in conditions:
-        if one is False:
+    for condition in conditions:
+        if condition is False:
             return False
-        if isinstance(one, Expr):
-            found.update(parts(one) if one.op == "and" and len(one.args) < _FLATTENED else (one,))
+        if isinstance(condition, Expr):
+            found.update(
+                parts(condition)
+                if condition.op == "and" and len(condition.args) < _FLATTENED
+                else (condition,)
+            )
     if len(found) < 2:
         return found.pop() if found else True
     if not found.isdisjoint(map(_NEGATION, found)):  # Some part is there with its negation.
@@ -124,7 +128,7 @@ def le(a: Int, b: Int) -> Bool:
         return True
     if isinstance(b, Expr) and b.op == "unary":
         # The k-th of these says that the count ``b`` is at least k.
-        reached: list[Bool] = [True, *(one if isinstance(one, Expr) else one > 0 for one in b.args)]
+        reached: list[Bool] = [True, *(arg if isinstance(arg, Expr) else arg > 0 for arg in b.args)]
         if isinstance(a, int):
             return a < len(reached) and reached[max(a, 0)]
         return or_(*(and_(has, le(a, k)) for k, has in enumerate(reached)))
@@ -158,16 +162,16 @@ def predicate(name: str, *args: Int) -> Bool:
 
 def _has_cases(*args: Int) -> bool:
     """Return whether the choices among ``args`` have one condition; more would multiply cases."""
-    return len({one.args[0] for one in args if isinstance(one, Expr) and one.op == "ite"}) == 1
+    return len({arg.args[0] for arg in args if isinstance(arg, Expr) and arg.op == "ite"}) == 1
 
 
 @cache
 def _by_cases(atom: Callable[[Int, Int], Bool] | str, args: tuple[Int, ...]) -> Bool:
     """Split an atom by a condition in its arguments, so that it is made of atoms that z3 knows."""
-    split = [one for one in args if isinstance(one, Expr) and one.op == "ite"]
+    split = [arg for arg in args if isinstance(arg, Expr) and arg.op == "ite"]
     condition = parts(split[0])[0]
     a, b = (
-        [one.args[arm] if isinstance(one, Expr) and one in split else one for one in args]
+        [arg.args[arm] if isinstance(arg, Expr) and arg in split else arg for arg in args]
         for arm in (1, 2)
     )
     if isinstance(atom, str):
@@ -177,8 +181,8 @@ def _by_cases(atom: Callable[[Int, Int], Bool] | str, args: tuple[Int, ...]) -> 
 
 def add(*summands: Int) -> Int:
     """Return the sum."""
-    constant = sum(one for one in summands if isinstance(one, int))
-    rest: list[Int] = [one for one in summands if isinstance(one, Expr)]
+    constant = sum(summand for summand in summands if isinstance(summand, int))
+    rest: list[Int] = [summand for summand in summands if isinstance(summand, Expr)]
     if constant or not rest:
         rest.append(constant)
     return rest[0] if len(rest) == 1 else term("+", *rest)
@@ -200,7 +204,9 @@ def count(conditions: Iterable[Bool]) -> Int:
     A count is a ``unary`` term, whose k-th argument says that it is at least k.  Given a sum, the
     solver would try every subset of the conditions.
     """
-    return _unary(_at_least(tuple(one for one in conditions if one is not False))[1:])
+    return _unary(
+        _at_least(tuple(condition for condition in conditions if condition is not False))[1:]
+    )
 
 
 @cache
@@ -213,8 +219,8 @@ def _at_least(conditions: tuple[Bool, ...]) -> tuple[Bool, ...]:
 
 
 def _unary(reached: Iterable[Bool]) -> Int:
-    possible = list(itertools.takewhile(lambda one: one is not False, reached))
-    return len(possible) if all(one is True for one in possible) else term("unary", *possible)
+    possible = list(itertools.takewhile(lambda level: level is not False, reached))
+    return len(possible) if all(level is True for level in possible) else term("unary", *possible)
 
 
 def _is_unary(a: Int) -> bool:
@@ -223,6 +229,8 @@ def _is_unary(a: Int) -> bool:
 
 def _common_limit(a: Int, b: Int) -> int | None:
     """Return a bound of both, if one is a count and the other is a count or a small constant."""
-    limits = [one if isinstance(one, int) else len(one.args) for one in (a, b)]
-    are_small = all(0 <= one < 64 if isinstance(one, int) else _is_unary(one) for one in (a, b))
+    limits = [operand if isinstance(operand, int) else len(operand.args) for operand in (a, b)]
+    are_small = all(
+        0 <= operand < 64 if isinstance(operand, int) else _is_unary(operand) for operand in (a, b)
+    )
     return max(limits) if are_small and (_is_unary(a) or _is_unary(b)) else None

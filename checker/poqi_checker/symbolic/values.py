@@ -167,7 +167,7 @@ def cases_of(x: Value) -> list[Case]:
 def leaves_of(x: Value) -> Iterator[Value]:
     """Yield the parts of ``x`` other than alternatives, records and tuples of known items."""
     if isinstance(x, Either | Struct):
-        for part in x.fields.values() if isinstance(x, Struct) else (one for _, one in x.cases):
+        for part in x.fields.values() if isinstance(x, Struct) else (case for _, case in x.cases):
             yield from leaves_of(part)
     elif isinstance(x, Items) and x.cls is tuple:
         for slot in x.slots:
@@ -186,8 +186,8 @@ def sources_of(x: Value) -> list[Case]:
     else:
         return [(True, x)]
     for outer, part in cases:
-        for inner, one in sources_of(part):
-            found[id(one)] = or_(found.get(id(one), (False,))[0], and_(outer, inner)), one
+        for inner, source in sources_of(part):
+            found[id(source)] = or_(found.get(id(source), (False,))[0], and_(outer, inner)), source
     return list(found.values())
 
 

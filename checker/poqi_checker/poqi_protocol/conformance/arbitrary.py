@@ -97,7 +97,7 @@ class Arbitrary:
         """Each piece of evidence among the inputs."""
         shape = self.shape_of(SignedPrediction)
         values = (part.value for part in self.parts)
-        return [one for one in values if isinstance(one, Vector) and one.shape is shape]
+        return [value for value in values if isinstance(value, Vector) and value.shape is shape]
 
     # Any value of a type
 
@@ -123,13 +123,15 @@ class Arbitrary:
 
     def _make(self, hint: object, name: str, unknowns: _Unknowns) -> Value:
         if len(members := alternatives(hint)) > 1:
-            values = [self._of(one, name, unknowns.at(at)) for at, one in enumerate(members)]
+            values = [self._of(member, name, unknowns.at(at)) for at, member in enumerate(members)]
             return _any_among(values, unknowns)
         if hint is NoneType:
             return None
         if hint is int and name in _MASKS:
             places = range(self._executor.width)
-            return Mask([unknowns.at(one).make(is_bool=True) for one in places], unknowns.make())
+            return Mask(
+                [unknowns.at(place).make(is_bool=True) for place in places], unknowns.make()
+            )
         if hint in (int, bool):
             return unknowns.make(is_bool=hint is bool)
         if isinstance(hint, type) and issubclass(hint, Enum):
@@ -183,7 +185,7 @@ class Arbitrary:
 
     def is_item_of(self, x: Value, buffer: Vector) -> bool:
         """Return whether ``x`` was made as an item of a buffer of messages."""
-        return any(x is one for one in self._items.get((Received, buffer.number), {}).values())
+        return any(x is item for item in self._items.get((Received, buffer.number), {}).values())
 
     # Any state with the layout
 
@@ -204,7 +206,9 @@ class Arbitrary:
             return Items([self._slot(hint, node=node) for node in range(self._executor.width)])
         if path in bounded:
             return Items([self._slot(hint) for _ in range(bounded[path])])
-        if any(one[: len(path)] == path for one in (*constants, *layout.by_node, *bounded)):
+        if any(
+            narrowed[: len(path)] == path for narrowed in (*constants, *layout.by_node, *bounded)
+        ):
             cls = _record_class(hint)
             fields = {}
             for name, inner in self._fields_of(cls).items():
@@ -226,8 +230,8 @@ class Arbitrary:
         members = alternatives(hint)
         if isinstance(x, Either) or len(members) > 1:
             conditions = []
-            for applies, one in cases_of(x):
-                fits_any = or_(*(self.fits(one, member) for member in members))
+            for applies, case in cases_of(x):
+                fits_any = or_(*(self.fits(case, member) for member in members))
                 conditions.append(implies(applies, fits_any))
             return and_(*conditions)
         if hint is NoneType:
@@ -243,7 +247,7 @@ class Arbitrary:
             return and_(*(self.fits(x.fields[name], fields[name]) for name in fields))
         if (item := _item_of(hint)) is not None:
             if isinstance(x, Items) and x.cls is tuple:
-                return and_(*(implies(one.there, self.fits(one.item, item)) for one in x.slots))
+                return and_(*(implies(slot.there, self.fits(slot.item, item)) for slot in x.slots))
             return isinstance(x, Vector) and x.shape is self.shape_of(item)
         # An opaque value stands for anything that cannot change.
         return not any(isinstance(leaf, Mutable | Lazy | Native) for leaf in leaves_of(x))
@@ -259,7 +263,9 @@ def _item_of(hint: object) -> object:
     if typing.get_origin(hint) is not tuple or typing.get_args(hint)[1:] != (...,):
         return None
     item = typing.get_args(hint)[0]
-    are_records = all(isinstance(one, type) and is_record(one) for one in alternatives(item))
+    are_records = all(
+        isinstance(member, type) and is_record(member) for member in alternatives(item)
+    )
     return item if item is int or are_records else None
 
 

@@ -53,7 +53,9 @@ ACTIONS = tuple(action for action in GUARDS if action != "certify")
 
 def _in_words(action: str, parts: Sequence[Formula]) -> tuple[tuple[Formula, str], ...]:
     """Return each part of a guard with the words for a node that misses it."""
-    return tuple((one, f"misses the condition of {action} that {CONDITIONS[one]}") for one in parts)
+    return tuple(
+        (part, f"misses the condition of {action} that {CONDITIONS[part]}") for part in parts
+    )
 
 
 def _parts_of(guard: Formula) -> Sequence[Formula]:
@@ -90,7 +92,9 @@ class _Knowledge(NamedTuple):
         if variable in ("v", "w"):
             return (None,)  # What is possible does not depend on the evidence.
         # The variable is a ballot.
-        known = [one.lock for one in self.reports] + [one.ballot for one in self.signatures.made]
+        known = [report.lock for report in self.reports] + [
+            made.ballot for made in self.signatures.made
+        ]
         return ballots_to_try(known)
 
     def holds(self, relation: str, row: tuple[object, ...], *, surely: bool) -> bool:
@@ -109,7 +113,9 @@ class _Knowledge(NamedTuple):
             case "committed", (int(node), int(ballot), tuple(evidence)):
                 return signatures.has(EvidenceCommit(node, sample, ballot, evidence))
             case "changed", (node, ballot):
-                return any(one.node == node and one.ballot == ballot for one in self.reports)
+                return any(
+                    report.node == node and report.ballot == ballot for report in self.reports
+                )
         return False
 
     def _is_possible(self, relation: str, row: tuple[object, ...]) -> bool:
@@ -124,15 +130,15 @@ class _Knowledge(NamedTuple):
                 return ballot < log.ballot
             case "reported", (node, ballot, int(lock)):
                 return not any(
-                    one.node == node and one.ballot == ballot and one.lock < lock
-                    for one in self.reports
+                    report.node == node and report.ballot == ballot and report.lock < lock
+                    for report in self.reports
                 )
         return relation != "decided"  # A node decides at most once in a step, and then moves on.
 
     def _signs(self, vote: type, ballot: int) -> bool:
         return any(
-            isinstance(one, vote) and one.ballot == ballot and one != self.acting
-            for one in self.signatures.made
+            isinstance(made, vote) and made.ballot == ballot and made != self.acting
+            for made in self.signatures.made
         )
 
 
@@ -143,17 +149,17 @@ def signatures_made(
     me, sample, log = before.node, before.sample, after.ballots
     # A node counts its own vote without a message, and may later quote it in a lock or a proof.
     made: list[EvidencePrepare | EvidenceCommit | LockReport] = []
-    made += [one for one in sent if isinstance(one, EvidencePrepare | EvidenceCommit)]
-    made += [report_of(one) for one in sent if isinstance(one, BallotChange)]
+    made += [message for message in sent if isinstance(message, EvidencePrepare | EvidenceCommit)]
+    made += [report_of(message) for message in sent if isinstance(message, BallotChange)]
     counted: list[EvidencePrepare | EvidenceCommit | LockReport] = []
-    if (own := next((one for one in log.changes if one.node == me), None)) is not None:
+    if (own := next((change for change in log.changes if change.node == me), None)) is not None:
         counted.append(report_of(own))
     if log.candidate is not None:
         counted.append(EvidencePrepare(me, sample, log.ballot, log.candidate.evidence))
         if log.candidate.commits >> me & 1:
             counted.append(EvidenceCommit(me, sample, log.ballot, log.candidate.evidence))
-    unsent = [one for one in counted if one not in made and after is not before]
-    return tuple(one for one in (*made, *unsent) if not signatures.signed(one))
+    unsent = [signature for signature in counted if signature not in made and after is not before]
+    return tuple(signature for signature in (*made, *unsent) if not signatures.signed(signature))
 
 
 def actions(
@@ -169,30 +175,30 @@ def actions(
     """
     me, log = before.node, before.ballots
     got = event.message if isinstance(event, Received) else None
-    shown = [one.lock for one in (*sent, got) if isinstance(one, Proposal)]
+    shown = [message.lock for message in (*sent, got) if isinstance(message, Proposal)]
     locks = [lock for lock in (*shown, log.lock) if lock is not None]
-    for one in each_of(signatures.made):
-        if isinstance(one, LockReport):
-            if one.lock == NO_LOCK:
-                yield "change-free", one, {"n": me, "c": one.ballot}
+    for made in each_of(signatures.made):
+        if isinstance(made, LockReport):
+            if made.lock == NO_LOCK:
+                yield "change-free", made, {"n": me, "c": made.ballot}
             else:
-                yield "change-locked", one, {"n": me, "c": one.ballot, "d": one.lock}
+                yield "change-locked", made, {"n": me, "c": made.ballot, "d": made.lock}
             continue
-        values: dict[str, object] = {"n": me, "b": one.ballot, "v": one.evidence}
-        if isinstance(one, EvidenceCommit):
-            yield "commit", one, values
-        elif one.ballot == 0 or not signatures.agrees:
-            yield "prepare-first", one, values
+        values: dict[str, object] = {"n": me, "b": made.ballot, "v": made.evidence}
+        if isinstance(made, EvidenceCommit):
+            yield "commit", made, values
+        elif made.ballot == 0 or not signatures.agrees:
+            yield "prepare-first", made, values
         else:
-            same = (lock for lock in locks if lock.evidence == one.evidence)
-            lock = next((lock for lock in same if lock.ballot < one.ballot), None)
+            same = (lock for lock in locks if lock.evidence == made.evidence)
+            lock = next((lock for lock in same if lock.ballot < made.ballot), None)
             if lock is None:
-                yield "prepare-free", one, values
+                yield "prepare-free", made, values
             else:
                 for source in by_source(lock):
                     yield (
                         "prepare-locked",
-                        one,
+                        made,
                         {**values, "e": source.ballot, "v": source.evidence},
                     )
     for evidence in each_of(settled):
@@ -217,9 +223,13 @@ def in_ballots(
         yield "decides invalid evidence", is_good
     # The ballot changes that can justify a prepare: stored, just received, or just signed.
     got = [event.message] if isinstance(event, Received) else []
-    heard = [report_of(one) for one in (*old.changes, *got) if isinstance(one, BallotChange)]
-    reports = [one for one in heard if one.sample == before.sample and signatures.signed(one)]
-    reports += [one for one in signatures.made if isinstance(one, LockReport)]
+    heard = [
+        report_of(message) for message in (*old.changes, *got) if isinstance(message, BallotChange)
+    ]
+    reports = [
+        report for report in heard if report.sample == before.sample and signatures.signed(report)
+    ]
+    reports += [signature for signature in signatures.made if isinstance(signature, LockReport)]
     for action, signature, values in actions(signatures, before, event, sent, settled):
         knowledge = _Knowledge(signatures, before, reports, signature)
         parts = _PARTS[action]
@@ -233,13 +243,13 @@ def in_ballots(
     yield "returns to an earlier ballot", new.ballot >= old.ballot
     yield "forgets a prepare", last_prepared(new) >= last_prepared(old)
     yield "gives up its lock", ballot_of(new.lock) >= ballot_of(old.lock) or not signatures.agrees
-    for one in each_of(signatures.made):
-        if isinstance(one, LockReport):
-            yield "stays in a ballot that it has left", new.ballot >= one.ballot
-        elif isinstance(one, EvidencePrepare):
-            yield "forgets a prepare", last_prepared(new) >= one.ballot
+    for made in each_of(signatures.made):
+        if isinstance(made, LockReport):
+            yield "stays in a ballot that it has left", new.ballot >= made.ballot
+        elif isinstance(made, EvidencePrepare):
+            yield "forgets a prepare", last_prepared(new) >= made.ballot
         elif signatures.agrees:
-            yield "keeps no lock of its commit", ballot_of(new.lock) >= one.ballot
+            yield "keeps no lock of its commit", ballot_of(new.lock) >= made.ballot
 
 
 def of_message(signatures: Signatures, me: int, sample: int, message: Message) -> Obligations:

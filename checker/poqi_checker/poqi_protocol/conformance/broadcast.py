@@ -110,7 +110,7 @@ def _of_relay(
             yield "counts a signature that `quoted` omits", is_verified
         elif node != before.node and before.broadcast.round <= config.faults:
             relay = Relay(before.node, prediction, taken.signers | 1 << before.node)
-            is_sent = any(node in one.recipients and one.message == relay for one in sends)
+            is_sent = any(node in send.recipients and send.message == relay for send in sends)
             yield "does not relay what it accepts, with all signatures, to all who lack it", is_sent
 
 
@@ -118,8 +118,8 @@ def _of_author(
     config: Config, before: NodeState, after: NodeState, taken: Relay | None, node: int
 ) -> Obligations:
     """Yield what the next state must hold of the predictions of ``node``."""
-    had = [one for one in before.broadcast.accepted if one.node == node]
-    has = [one for one in after.broadcast.accepted if one.node == node]
+    had = [signed for signed in before.broadcast.accepted if signed.node == node]
+    has = [signed for signed in after.broadcast.accepted if signed.node == node]
     was_caught = node in members(config, before.broadcast.equivocators)
     is_caught = node in members(config, after.broadcast.equivocators)
     if taken is None or taken.prediction.node != node:

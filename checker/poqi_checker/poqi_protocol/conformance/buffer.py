@@ -79,11 +79,11 @@ class BeforeRetries:
         return Opaque("the result of the retries of kept messages", fresh())
 
     def _tuple(self, x: Value = "") -> Value:
-        def of_one(one: Value) -> Value:
+        def of_one(case: Value) -> Value:
             assert callable(self._make_tuple)
-            return one if one is self._later_outputs else self._make_tuple(one)
+            return case if case is self._later_outputs else self._make_tuple(case)
 
-        if any(one is self._later_outputs for _, one in cases_of(x)):
+        if any(case is self._later_outputs for _, case in cases_of(x)):
             return self._executor.each(x, of_one)
         return of_one(x)
 
@@ -103,10 +103,10 @@ class BeforeRetries:
         )
 
     def _before(self, returned: Value, later: Opaque, retries: Bool, before: Value) -> Value:
-        is_later = or_(*(applies for applies, one in cases_of(returned) if one is later))
+        is_later = or_(*(applies for applies, case in cases_of(returned) if case is later))
         what = f"returns something else than {later.name}"
         self._executor.problems.append(Problem(and_(retries, not_(is_later)), what, *self._place))
-        others = [(applies, one) for applies, one in cases_of(returned) if one is not later]
+        others = [(applies, case) for applies, case in cases_of(returned) if case is not later]
         return first_of([(retries, before), *others])
 
 
@@ -126,7 +126,9 @@ class AnyRetry:
         self._buffers: list[Vector] = []
         self._cut: Cut | None = None
         executor.check_plain(Node, "__init__")
-        self._node = Mutable(Node, executor.path, cells={one: Binding() for one in Node.__slots__})
+        self._node = Mutable(
+            Node, executor.path, cells={name: Binding() for name in Node.__slots__}
+        )
 
     def run(self, retry: Value) -> Cut | None:
         """Call ``retry``; return the end of any one round, or None if it has no loop."""

@@ -84,9 +84,11 @@ class MoveFormula(StepFormula):
                 premises.append(self.meaning_of_valid(fields["sample"], fields["evidence"]))
         if isinstance(message := self.event.fields.get("message"), Struct):
             named = message.fields["sample"]
-            premises += [self.meaning_of_valid(named, one) for one in self._evidence_in_event]
+            premises += [
+                self.meaning_of_valid(named, evidence) for evidence in self._evidence_in_event
+            ]
         sample = self.state.fields["sample"]
-        premises += [self.meaning_of_valid(sample, one) for one in self.inputs.evidence]
+        premises += [self.meaning_of_valid(sample, evidence) for evidence in self.inputs.evidence]
         return and_(*premises)
 
     def transition(self) -> tuple[Value, Bool]:

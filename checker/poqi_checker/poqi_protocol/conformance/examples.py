@@ -78,8 +78,8 @@ class Examples:
                 same_items.append(self._have_same_items(vectors[-1], built))
         for vector in vectors:
             self._executor.contents(vector)  # This makes its items, which should be small too.
-        ranked = [one for part in self._inputs.parts for one in self._to_be_small(part)]
-        ranked.sort(key=lambda one: one[0])
+        ranked = [wish for part in self._inputs.parts for wish in self._to_be_small(part)]
+        ranked.sort(key=lambda wish: wish[0])
         important = [constraint for rank, constraint in ranked if rank < 2]
         others = [constraint for rank, constraint in ranked if rank >= 2]
         for _ in range(_MOST_TRIES):
@@ -124,7 +124,7 @@ class Examples:
     def _have_same_items(self, a: Value, b: Value) -> Bool:
         lists = []  # Lists are compared item by item, where tuples would be by their numbers.
         for x in (a, b):
-            singles = [one for one in self._executor.slots(x) if one.many is False]
+            singles = [slot for slot in self._executor.slots(x) if slot.many is False]
             lists.append(Mutable(list, None, singles))
         return self._executor.equal(*lists)
 
@@ -135,11 +135,11 @@ class Examples:
             NoExampleError: ``x`` has an opaque part of a type of which no value is known.
         """
         if isinstance(x, Either):
-            return self.real(next(one for applies, one in x.cases if model[applies]), model)
+            return self.real(next(case for applies, case in x.cases if model[applies]), model)
         if isinstance(x, Struct):
-            return x.cls(**{name: self.real(one, model) for name, one in x.fields.items()})
+            return x.cls(**{name: self.real(field, model) for name, field in x.fields.items()})
         if isinstance(x, Items):
-            return tuple(self.real(one.item, model) for one in x.slots if model[one.there])
+            return tuple(self.real(slot.item, model) for slot in x.slots if model[slot.there])
         if isinstance(x, Vector):
             return self._real_tuple(x, model)
         if isinstance(x, Opaque):

@@ -82,7 +82,7 @@ class Formulas:
         found = executor.under(True, lambda: executor.call(function, args, {}))
         if not found:
             return None, True
-        return found[0][1], or_(*(one.condition for one in executor.problems[known:]))
+        return found[0][1], or_(*(problem.condition for problem in executor.problems[known:]))
 
     def run_native(self, function: Callable[[], Value]) -> tuple[Value, Bool]:
         """Return :meth:`run` for a function that drives the executor itself."""

@@ -102,18 +102,18 @@ def _is_by_node(
 ) -> bool:
     nodes = [record.node for record in records]
     are_nodes = all(0 <= node < config.nodes for node in nodes)
-    return are_nodes and all(one < other for one, other in pairwise(nodes))
+    return are_nodes and all(lower < other for lower, other in pairwise(nodes))
 
 
 def _are_signed(
     config: Config, sample: int, signed: Signed, predictions: Evidence, like: LabelOrBatch
 ) -> bool:
     return _is_by_node(config, predictions) and all(
-        one.sample == sample
-        and is_answer(config, one.label)
-        and inputs_of(one.label) == inputs_of(like)
-        and signed(one)
-        for one in predictions
+        prediction.sample == sample
+        and is_answer(config, prediction.label)
+        and inputs_of(prediction.label) == inputs_of(like)
+        and signed(prediction)
+        for prediction in predictions
     )
 
 
@@ -160,13 +160,13 @@ class Signatures(NamedTuple):
     ) -> bool:
         """Return whether each node in ``mask`` exists and has signed that vote."""
         votes = (vote(node, sample, ballot, evidence) for node in members(self.config, mask))
-        return mask >> self.config.nodes == 0 and all(self.has(one) for one in votes)
+        return mask >> self.config.nodes == 0 and all(self.has(statement) for statement in votes)
 
     def is_lock(self, lock: PreparedCertificate | None, sample: int, latest: int) -> bool:
         """Return whether there is no lock, or a true one of a ballot up to ``latest``."""
         return lock is None or (
             0 <= lock.ballot <= latest
-            and all(self._is_signed(one, sample) for one in by_source(lock))
+            and all(self._is_signed(source, sample) for source in by_source(lock))
         )
 
     def _is_signed(self, lock: PreparedCertificate, sample: int) -> bool:
@@ -232,7 +232,10 @@ def _of_rounds(config: Config, log: BroadcastLog) -> Obligations:
     yield "has a round that does not exist", 0 <= log.round <= config.faults + 1
     yield "has an equivocator that does not exist", log.equivocators >> config.nodes == 0
     caught = members(config, log.equivocators)
-    yield "accepts an equivocator's prediction", all(one.node not in caught for one in log.accepted)
+    yield (
+        "accepts an equivocator's prediction",
+        all(signed.node not in caught for signed in log.accepted),
+    )
 
 
 def _of_ballots(signatures: Signatures, state: NodeState) -> Obligations:
@@ -271,7 +274,7 @@ def is_verified(signed: Signed, state: NodeState, event: Event) -> bool:
     own = report_of(message) if isinstance(message, BallotChange) else message
     if isinstance(own, Statement | LockReport) and own.node == event.sender and not signed(own):
         return False
-    return all(signed(one) for one in quoted(message))
+    return all(signed(statement) for statement in quoted(message))
 
 
 def is_kept_verified(signed: Signed, state: NodeState, kept: Received) -> bool:

@@ -20,20 +20,24 @@ from poqi_core.protocols.outcome_from_evidence import Fact, compute_outcome
 def _may_win(config: Config, labels: Sequence[Label], label: Label) -> bool:
     support = max(1, config.support(len(labels)))
     if config.decides_numbers:
-        below = sum(ABSTAINS < one <= label for one in labels)
-        return below >= support and sum(one >= label for one in labels) >= support
+        below = sum(ABSTAINS < vote <= label for vote in labels)
+        return below >= support and sum(vote >= label for vote in labels) >= support
     votes = labels.count(label)
-    leads = all(votes >= labels.count(one) for one in labels if one != ABSTAINS)
+    leads = all(votes >= labels.count(rival) for rival in labels if rival != ABSTAINS)
     return label != ABSTAINS and votes >= support and leads
 
 
 def _is_tied(config: Config, labels: Sequence[Label], label: Label) -> bool:
-    rivals = (one for one in labels if one not in (ABSTAINS, label))
-    return config.counts_votes and any(labels.count(one) >= labels.count(label) for one in rivals)
+    rivals = (vote for vote in labels if vote not in (ABSTAINS, label))
+    return config.counts_votes and any(
+        labels.count(rival) >= labels.count(label) for rival in rivals
+    )
 
 
 def _may_stay_open(config: Config, labels: Sequence[Label]) -> bool:
-    return all(_is_tied(config, labels, one) for one in labels if _may_win(config, labels, one))
+    return all(
+        _is_tied(config, labels, label) for label in labels if _may_win(config, labels, label)
+    )
 
 
 def _results(
@@ -69,11 +73,11 @@ def outcome_obligations(
 ) -> Obligations:
     """Call ``compute_outcome``, and yield what it must meet."""
     outcome = compute_outcome(config, view, rewards, sample, evidence)
-    decisions = [one for one in outcome.facts if isinstance(one, Decided)]
+    decisions = [fact for fact in outcome.facts if isinstance(fact, Decided)]
     due: tuple[Fact, ...] = ()
-    votes = zip(*[_labels_in(one.label) for one in evidence], strict=True)
+    votes = zip(*[_labels_in(signed.label) for signed in evidence], strict=True)
     for number, labels in enumerate(votes, sample):
-        label = next((one.label for one in decisions if one.sample == number), None)
+        label = next((decision.label for decision in decisions if decision.sample == number), None)
         if label is None:
             yield "decides no label though one wins", _may_stay_open(config, labels)
         else:

@@ -38,12 +38,15 @@ def usual(config: Config, state: NodeState) -> Obligations:
     log, me = state.ballots, state.node
     yield "a limit or a buffer", config.samples is None and not config.keep_early
     yield "a resumed node", state.prediction is not None or log == BallotLog()
-    later = [one for one in log.changes if one.ballot > log.ballot]
+    later = [change for change in log.changes if change.ballot > log.ballot]
     yield "changes that it would have followed", len(later) <= config.faults
-    yield "stale changes", all(one.ballot > last_prepared(log) for one in log.changes)
+    yield "stale changes", all(change.ballot > last_prepared(log) for change in log.changes)
     own = [BallotChange(me, state.sample, log.ballot, log.lock)]
     has_own = log.ballot > 0 and log.candidate is None
-    yield "another own change", [one for one in log.changes if one.node == me] == own[:has_own]
+    yield (
+        "another own change",
+        [change for change in log.changes if change.node == me] == own[:has_own],
+    )
     leads = config.leader(state.sample, log.ballot) == me
     if (votes := log.candidate) is not None:
         is_locked = ballot_of(log.lock) == log.ballot
@@ -83,7 +86,11 @@ def _events_towards(config: Config, aim: NodeState) -> Iterator[Event]:
     sample, log = aim.sample, aim.ballots
 
     def received(messages: Iterable[Message]) -> Iterator[Event]:
-        return (Received(author(one), one) for one in messages if author(one) != aim.node)
+        return (
+            Received(author(message), message)
+            for message in messages
+            if author(message) != aim.node
+        )
 
     def enter(ballot: int) -> Iterator[Event]:
         peers = range(config.nodes if ballot else 0)
@@ -105,7 +112,7 @@ def _events_towards(config: Config, aim: NodeState) -> Iterator[Event]:
         yield from prepare(log.ballot, votes.evidence, votes.prepares)
         voters = members(config, votes.commits)
         yield from received(
-            EvidenceCommit(one, sample, log.ballot, votes.evidence) for one in voters
+            EvidenceCommit(voter, sample, log.ballot, votes.evidence) for voter in voters
         )
     elif log.ballot:
         yield from enter(log.ballot - 1)
@@ -115,6 +122,8 @@ def _events_towards(config: Config, aim: NodeState) -> Iterator[Event]:
         yield RoundEnded(sample, number)
         for node in members(config, aim.broadcast.equivocators) if number == 0 else ():
             both = (SignedPrediction(node, sample, label) for label in (0, 1))
-            yield from received(Relay(node, one, 1 << node) for one in both)
+            yield from received(Relay(node, prediction, 1 << node) for prediction in both)
         first = aim.broadcast.accepted if number == 0 else ()
-        yield from received(Relay(one.node, one, 1 << one.node) for one in first)
+        yield from received(
+            Relay(prediction.node, prediction, 1 << prediction.node) for prediction in first
+        )

@@ -84,7 +84,7 @@ class Refutation:
         left, doubts = list(goals), []
         latest: Assignment | None = model
         while latest is not None:
-            goal = next(one for one in left if latest[one])
+            goal = next(candidate for candidate in left if latest[candidate])
             found = self._tried(self._smaller(goal) or latest)
             if found.is_confirmed:
                 return found
@@ -96,12 +96,12 @@ class Refutation:
     def _explain_stored_evidence(self) -> None:
         """Tell z3 what valid evidence holds; the proof needs only the name of that fact."""
         formula, fields = self._formula, self._formula.state.fields
-        stored = [(fields["sample"], one) for one in formula.inputs.evidence]
+        stored = [(fields["sample"], evidence) for evidence in formula.inputs.evidence]
         for _, proof in formula.executor.singles(fields["proofs"]):
             parts = formula.record(proof).fields
             if isinstance(parts["evidence"], Vector):
                 stored.append((parts["sample"], parts["evidence"]))
-        self._solver.assume(and_(*(formula.meaning_of_valid(*one) for one in stored)))
+        self._solver.assume(and_(*(formula.meaning_of_valid(*pair) for pair in stored)))
 
     def _smaller(self, goal: Bool) -> Assignment | None:
         formula = self._formula
@@ -127,7 +127,7 @@ class Refutation:
 
     def _is_enough(self, model: Assignment) -> bool:
         """Return whether ``model`` is confirmed, or shows a line that cannot be followed."""
-        has_problem = any(model[one.condition] for one in self._formula.executor.problems)
+        has_problem = any(model[problem.condition] for problem in self._formula.executor.problems)
         return has_problem or self._tried(model).is_confirmed
 
     def _tried(self, model: Assignment) -> ForbiddenStep:

@@ -84,7 +84,9 @@ class StepFormula(Formulas):
         premises.append(or_(is_unclear, self.executor.truth(verified)))
         # The code tests the evidence that it receives, so z3 must know what makes it valid.
         sample = self.state.fields["sample"]
-        premises += [self.meaning_of_valid(sample, one) for one in self._evidence_in_event]
+        premises += [
+            self.meaning_of_valid(sample, evidence) for evidence in self._evidence_in_event
+        ]
         return and_(*premises)
 
     def transition(self) -> tuple[Value, Bool]:

@@ -91,8 +91,12 @@ def in_all_votes(config: Config, size: int, batch: int, work: int) -> Proved | F
     executor.natives[Fraction] = formulas.fraction
     view, sample, digest = fresh(), fresh(), fresh()
     rewards = [reward(fresh()) for _ in range(config.nodes)]
-    numerators = [executor.integer(executor.attribute(one, "numerator")) for one in rewards]
-    denominators = [executor.integer(executor.attribute(one, "denominator")) for one in rewards]
+    numerators = [
+        executor.integer(executor.attribute(fraction, "numerator")) for fraction in rewards
+    ]
+    denominators = [
+        executor.integer(executor.attribute(fraction, "denominator")) for fraction in rewards
+    ]
     nodes: list[Int] = [fresh() if size < config.nodes else node for node in range(size)]
     labels = [[fresh() for _ in range(max(batch, 1))] for _ in nodes]
     all_labels = [label for own in labels for label in own]

@@ -90,7 +90,9 @@ def _unknown(hint: type, path: str, lists: dict[int, tuple[str, type]]) -> Value
     if hint in (int, bool, object):
         return term(f"?{path}", is_bool=hint is bool)
     hints = typing.get_type_hints(hint)
-    fields = {name: _unknown(one, f"{path}.{name}", lists) for name, one in hints.items()}
+    fields = {
+        name: _unknown(field_hint, f"{path}.{name}", lists) for name, field_hint in hints.items()
+    }
     return Struct(hint, fields, fresh())
 
 
@@ -106,8 +108,8 @@ def _terms(function: Function) -> dict[str, Bool]:
         body = executor.truth(executor.call(test, [_unknown(item, "each", lists)], {}))
         return term(f"{name} {path}", body, is_bool=True)
 
-    for one in _THRESHOLDS:
-        executor.natives[one] = partial(threshold, one.__name__)
+    for counting in _THRESHOLDS:
+        executor.natives[counting] = partial(threshold, counting.__name__)
     executor.natives[duties.more_than_f_turns] = executor.natives[duties.more_than_f]
     hints = typing.get_type_hints(function)
     arguments = [_unknown(hint, name, lists) for name, hint in hints.items() if name != "return"]
@@ -140,14 +142,16 @@ class DutyFormulas:
 
     def shown(self, function: Function, **summaries: Summary) -> z3.BoolRef:
         """Return what the code is shown to do: the duties that ``function`` yields."""
-        kept = [one for words, one in _terms(function).items() if words != self._dropped]
+        kept = [duty for words, duty in _terms(function).items() if words != self._dropped]
         done: dict[Expr, z3.ExprRef] = {}
-        return z3.And([self._translated(one, summaries, done) for one in kept])
+        return z3.And([self._translated(duty, summaries, done) for duty in kept])
 
     def stated(self, function: Function, **summaries: Summary) -> z3.BoolRef:
         """Return the same as :meth:`shown`, but never without a duty."""
         done: dict[Expr, z3.ExprRef] = {}
-        return z3.And([self._translated(one, summaries, done) for one in _terms(function).values()])
+        return z3.And(
+            [self._translated(duty, summaries, done) for duty in _terms(function).values()]
+        )
 
     def _translated(
         self, x: Int, summaries: Mapping[str, Summary], done: dict[Expr, z3.ExprRef]
@@ -160,7 +164,7 @@ class DutyFormulas:
             if x.op.startswith("?"):
                 done[x] = _at(summaries, x.op[1:])
             elif x.op in _OPERATORS:
-                parts = [self._translated(one, summaries, done) for one in x.args]
+                parts = [self._translated(argument, summaries, done) for argument in x.args]
                 done[x] = _OPERATORS[x.op](*parts)
             else:
                 name, path = x.op.split()

@@ -52,8 +52,8 @@ _NUMBERS = (
     SUPPORT >= 1,
     # The list is sorted.  Stating this for the indices that the theorems use is enough.
     *(
-        z3.Implies(one <= other, ASCENDING(one) <= ASCENDING(other))
-        for one, other in permutations(_PLACES, 2)
+        z3.Implies(place <= other, ASCENDING(place) <= ASCENDING(other))
+        for place, other in permutations(_PLACES, 2)
     ),
 )
 _AT_MOST_F_LIES = (

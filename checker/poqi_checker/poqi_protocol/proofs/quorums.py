@@ -112,8 +112,8 @@ def _two_quorums(model: z3.ModelRef) -> str:
             for name in region:
                 members[name].append(str(node))
             node += 1
-    faulty, one, other = ("{" + ", ".join(nodes) + "}" for nodes in members.values())
-    return f"{_n_and_f(model)}: quorums {one} and {other}, faulty {faulty}"
+    faulty, first, second = ("{" + ", ".join(nodes) + "}" for nodes in members.values())
+    return f"{_n_and_f(model)}: quorums {first} and {second}, faulty {faulty}"
 
 
 HONEST_FOR, HONEST_OTHER, HONEST_SILENT, FAULTY = z3.Ints(

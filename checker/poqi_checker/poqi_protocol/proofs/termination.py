@@ -75,9 +75,9 @@ Message = Mapping[str, z3.ExprRef]
 Pair = tuple[z3.ExprRef, z3.ExprRef]
 
 
-def _at_most(one: Pair, other: Pair) -> z3.BoolRef:
+def _at_most(pair: Pair, other: Pair) -> z3.BoolRef:
     """Compare two pairs of a sample and a ballot."""
-    return Or(one[0] < other[0], And(one[0] == other[0], one[1] <= other[1]))
+    return Or(pair[0] < other[0], And(pair[0] == other[0], pair[1] <= other[1]))
 
 
 def _place(s: State, n: z3.ExprRef) -> Pair:
@@ -516,7 +516,7 @@ def queries(dropped: str | None = None, named: str = "") -> Iterator[Lemma]:
     if "input".startswith(named):
         yield _input(dropped)
     yield from (
-        one for one in (_thresholds(), _turns(dropped), _sum()) if one.name.startswith(named)
+        query for query in (_thresholds(), _turns(dropped), _sum()) if query.name.startswith(named)
     )
     for lemma in ALWAYS, FOLLOW, ADVANCE, LATE, MEET, DECIDE:
         yield from lemma.queries(dropped, named)

@@ -147,7 +147,7 @@ def any_state() -> State:
 
 def any_message(name: str) -> dict[str, z3.ExprRef]:
     """Return any :class:`.MessageSummary`."""
-    fields = {one: z3.Int(f"{name}_{one}") for one in ("kind", "sample", "ballot", "lock")}
+    fields = {field: z3.Int(f"{name}_{field}") for field in ("kind", "sample", "ballot", "lock")}
     return {**fields, "evidence": z3.Int(f"{name}_evidence"), "is_valid": z3.Bool(f"{name}_valid")}
 
 
