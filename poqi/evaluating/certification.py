@@ -143,9 +143,11 @@ def certified_answer(
 ) -> ShortAnswer:
     """Say what a number of ``liars`` can do, such as "any 2 of 7 models"; add a ``remark``."""
     # Under the published protocol, a silent liar can keep any sample from getting a label.
-    promise, bound = "get the right label all the same", ""
+    promise = "get the right label all the same"
+    bound = ""
     if profile_named(profile).agree_on == "label":
-        promise, bound = f"can get no label but the right one (profile {profile})", "at most "
+        promise = f"can get no label but the right one (profile {profile})"
+        bound = "at most "
     share = f"{percent(float(certified.mean()))}"
     return ShortAnswer(
         f"{share} %",
@@ -165,7 +167,8 @@ def certify_protocol(
     Raises:
         QuestionError: the checker cannot compute the result for these rules, or so many models.
     """
-    nodes, faults = request.outputs.nodes, request.faults
+    nodes = request.outputs.nodes
+    faults = request.faults
     if readings.agree_on == "label":
         return certify_published(request, readings, placements).as_read
     protocol = RepairedProtocol(nodes, faults, readings, request.workers)
@@ -223,7 +226,8 @@ def certify_published(
     _check_size(outputs.nodes, placements)
     protocol = PublishedProtocol(outputs.nodes, request.faults, readings)
     alone = _searched(request, protocol, request.worst_labels, placements)
-    keeps_in_step, canonical = cache(protocol.keeps_in_step), cache(protocol.canonical)
+    keeps_in_step = cache(protocol.keeps_in_step)
+    canonical = cache(protocol.canonical)
     first_with: dict[Pattern, int] = {}
     for sample, row in enumerate(request.worst_labels.T.tolist()):
         first_with.setdefault(by_frequency((*row,))[0], sample)

@@ -96,12 +96,13 @@ class Robustness:
 
     @property
     def _promise(self) -> str:
-        with_one_liar, pair = self._with_one_liar, self.rows[-1]
+        share = self._with_one_liar
+        pair = self.rows[-1]
         begin = f"If one of your {len(self.names)} models lies, "
-        if not with_one_liar:
+        if not share:
             return f"{begin}no sample is guaranteed to get the right label."
         return (
-            f"{begin}the agreed label is still right for at least {percent(with_one_liar)} % of the "
+            f"{begin}the agreed label is still right for at least {percent(share)} % of the "
             "samples, whatever the liar does; if two lie, "
             + (
                 f"for {percent(pair.guaranteed)} %."
@@ -127,13 +128,13 @@ class Robustness:
         """Return the content of the report that :meth:`save` writes and a notebook shows."""
         if self.vote is None:
             raise ValueError("this result has no votes for a report; call poqi.robustness again")
-        with_one_liar = self._with_one_liar
-        headline = f"{percent(with_one_liar)} %" if with_one_liar else "No guarantee"
+        share = self._with_one_liar
+        headline = f"{percent(share)} %" if share else "No guarantee"
         if self.undetermined is not None:
             headline = "Undetermined"
         figures = figure_table(_HEADER, _titled_rows(self), percent)
         return vote_report(self.vote).with_analysis(
-            ShortAnswer(headline, self.sentence, is_alarming=not with_one_liar),
+            ShortAnswer(headline, self.sentence, is_alarming=not share),
             section("If one or two lie", self.scope, figures),
         )
 
@@ -171,7 +172,8 @@ def robustness(outputs: LabelledScores, readings: Readings = HARDENED) -> Robust
         ConfigError: the rules cannot be used with this number of models.
         QuestionError: the checker cannot compute the result for these rules.
     """
-    nodes, truth = outputs.nodes, outputs.truth
+    nodes = outputs.nodes
+    truth = outputs.truth
     if nodes <= MOST_LIARS:
         raise DataError(
             f"robustness needs at least three models, but there are only {nodes}; add the "
@@ -186,14 +188,17 @@ def robustness(outputs: LabelledScores, readings: Readings = HARDENED) -> Robust
     config = Rules(changed_readings=readings).config(nodes)
     if config.has_broadcast:
         raise QuestionError("with these readings, nodes do not agree on evidence in ballots")
-    faults, support = config.faults, config.support(nodes)
-    single, pairs = [(node,) for node in range(nodes)], [*combinations(range(nodes), MOST_LIARS)]
+    faults = config.faults
+    support = config.support(nodes)
+    single = [(node,) for node in range(nodes)]
+    pairs = [*combinations(range(nodes), MOST_LIARS)]
     placements = [(), *single, *pairs]
     tolerable = [liars for liars in placements if len(liars) <= faults]
 
     request = CertificationRequest(outputs, faults, MOST_LIARS, cores())
     harm = certify_protocol(request, readings, tolerable)
-    guaranteed, voted = {}, {}
+    guaranteed = {}
+    voted = {}
     with StepProgress(len(placements), "choices of liars") as progress:
         for liars in placements:
             voted[liars] = float(request.margins.holds(liars, support).mean())
@@ -208,21 +213,25 @@ def robustness(outputs: LabelledScores, readings: Readings = HARDENED) -> Robust
     protocol = RepairedProtocol(nodes, faults, readings, request.workers)
     # An edited rule may take most votes and still break a tie otherwise, so it is simulated.
     is_counted = protocol.takes_most_votes and are_voting_rules_shipped()
-    answers, classes = outputs.votes, outputs.vectors.shape[2]
+    answers = outputs.votes
+    classes = outputs.vectors.shape[2]
 
     def right_with_random_lies(liars: Placement) -> float:
         """Return the accuracy if ``liars`` answer at random."""
         if is_counted:
-            votes, random = answers.copy(), np.random.default_rng(0)
+            votes = answers.copy()
+            random = np.random.default_rng(0)
             votes[[*liars]] = random.integers(classes, size=(len(liars), len(truth)))
             # Without liars it is the plain vote, in which scores break a tie.  Nodes sign none.
             scores = None if liars else lambda rows: outputs.vectors[:, rows]
             return float((decide(votes, Gate(0, support), scores=scores).labels == truth).mean())
-        attack, network = ATTACKS["random"](liars) if liars else NOBODY, NETWORKS["rounds"](0)
+        attack = ATTACKS["random"](liars) if liars else NOBODY
+        network = NETWORKS["rounds"](0)
         run = Simulation(config, outputs.vectors, attack, network).run()
         return float((run.labels == truth).all(axis=0).mean())
 
-    chosen, measured = [(), *single, worst], {}
+    chosen = [(), *single, worst]
+    measured = {}
     with StepProgress(len(chosen), "runs") as progress:
         # Simulations with more liars take longer, so start them first.
         workers = 1 if is_counted else request.workers

@@ -94,13 +94,15 @@ class Containers(Integers):
             ]
             return Items(slots, set if any(items.cls is set for _, items in found) else tuple)
         if isinstance(x, Lazy):
-            run, x.run = x.run, None
+            run = x.run
+            x.run = None
             if run is None or x.serial < self.repeated_since:
                 raise UnsupportedError("uses an iterator twice")
             with self.without_effects():
                 return run()
         if isinstance(x, Vector):
-            shape, length = x.shape, self.length(x)
+            shape = x.shape
+            length = self.length(x)
             slots = [
                 ItemSlot(lt(at, length), shape.item(x.number, at)) for at in range(shape.known)
             ]
@@ -190,7 +192,8 @@ class Containers(Integers):
             return natural(term("?length", x.number))
         # A block counts as one item and some more.  A set may have fewer than its source.
         name = f"?more_in_{class_of(x).__name__}"
-        slots, more = self.slots(x, in_order=False), []
+        slots = self.slots(x, in_order=False)
+        more = []
         for slot in slots:
             is_block = and_(slot.there, slot.many)
             more.append(ite_int(is_block, natural(term(name, slot.origin)), 0))
@@ -200,7 +203,8 @@ class Containers(Integers):
 
     def hits(self, cases: Sequence[Case], index: Value) -> list[Bool]:
         """Return for each item of a sequence the condition that it has this index."""
-        at, present = self.integer(index), [there for there, _ in cases]
+        at = self.integer(index)
+        present = [there for there, _ in cases]
         if isinstance(at, int) and at < 0:  # To count from the end needs no length.
             return self.hits(cases[::-1], -1 - at)[::-1]
         length = count(present)
@@ -218,7 +222,8 @@ class Containers(Integers):
             self.problem(not_(or_(*(hit for hit, _ in found))), "uses a key that is missing")
             return self.choose(found)
         if isinstance(x, Vector):
-            at, length = self.integer(index), self.length(x)
+            at = self.integer(index)
+            length = self.length(x)
             at = ite_int(lt(at, 0), add(at, length), at)
             self.problem(or_(lt(at, 0), le(length, at)), "uses an index that is out of range")
             return x.shape.item(x.number, at)

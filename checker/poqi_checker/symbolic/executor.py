@@ -127,7 +127,8 @@ class Executor(Functions):
         super().__init__(width)
         self.induction: Induction | None = None
         self.witnesses: dict[Value, Callable[[Bool], Value]] = {}
-        self._depth, self._identities = 0, itertools.count()
+        self._depth = 0
+        self._identities = itertools.count()
         self._lifted: dict[int, tuple[object, Value]] = {}
         self._fields_of = cache(source.fields_of)
         self._methods = cache(self._method_for)
@@ -276,7 +277,8 @@ class Executor(Functions):
     def _bind(
         self, signature: inspect.Signature, args: Sequence[Value], named: Mapping[str, Value]
     ) -> dict[str, Value]:
-        given, bound = signature.bind(*args, **named).arguments, dict[str, Value]()
+        given = signature.bind(*args, **named).arguments
+        bound = dict[str, Value]()
         for name, parameter in signature.parameters.items():
             x = given.get(name, parameter.default)
             if parameter.kind is parameter.VAR_POSITIONAL:
@@ -371,7 +373,8 @@ class Executor(Functions):
         return node.value
 
     def _Name(self, node: ast.Name, frame: _Frame) -> Value:
-        name, function = _unmangled(node.id), frame.function
+        name = _unmangled(node.id)
+        function = frame.function
         # Python's order: local variables, those of enclosing scopes, globals, and builtins.
         scope: _Frame | None = frame
         while scope is not None:
@@ -389,7 +392,8 @@ class Executor(Functions):
         return self.attribute(self._value(node.value, frame), _unmangled(node.attr))
 
     def _Subscript(self, node: ast.Subscript, frame: _Frame) -> Value:
-        x, index = self._value(node.value, frame), node.slice
+        x = self._value(node.value, frame)
+        index = node.slice
         if isinstance(index, ast.Slice) and index.step is None:
             start, stop = self._value(index.lower, frame), self._value(index.upper, frame)
             return self.each(x, lambda case: self.sliced(case, start, stop))
@@ -469,7 +473,8 @@ class Executor(Functions):
         first = self._value(node.values[start], frame)
         if start == len(node.values) - 1:
             return first
-        is_or, truth = isinstance(node.op, ast.Or), self.truth(first)
+        is_or = isinstance(node.op, ast.Or)
+        truth = self.truth(first)
         goes_on = not_(truth) if is_or else truth
         # Where the evaluation stops, a truth value is a constant: True for `or`, False for `and`.
         stopped = is_or if is_truth(first) else first
@@ -513,7 +518,8 @@ class Executor(Functions):
         return x
 
     def _Call(self, node: ast.Call, frame: _Frame) -> Value:
-        function, slots = self._value(node.func, frame), self._display(node.args, frame)
+        function = self._value(node.func, frame)
+        slots = self._display(node.args, frame)
         # Arguments have their own places up to the first one that a `*` may or may not supply.
         args: list[Value] = []
         while slots and slots[0].there is True and slots[0].many is False:
@@ -657,10 +663,12 @@ class Executor(Functions):
         if isinstance(target, ast.Name) and target.id in frame.cells:
             return partial(self._Name, target, frame), partial(self.write, frame.cells[target.id])
         if isinstance(target, ast.Subscript):
-            owner, key = self._value(target.value, frame), self._value(target.slice, frame)
+            owner = self._value(target.value, frame)
+            key = self._value(target.slice, frame)
             return partial(self.subscript, owner, key), partial(self.store, owner, key)
         if isinstance(target, ast.Attribute):
-            owner, name = self._value(target.value, frame), _unmangled(target.attr)
+            owner = self._value(target.value, frame)
+            name = _unmangled(target.attr)
             return partial(self.attribute, owner, name), partial(self._set_attribute, owner, name)
         raise UnsupportedError(f"assigns to {ast.unparse(target)}")
 
@@ -694,7 +702,8 @@ class Executor(Functions):
             return old
 
         read, assign = self._place_of(node.target, frame)
-        before, x = read(), self._value(node.value, frame)
+        before = read()
+        x = self._value(node.value, frame)
         assign(self.each(before, changed))
 
     def _Delete(self, node: ast.Delete, frame: _Frame) -> None:
@@ -741,7 +750,8 @@ class Executor(Functions):
         self, node: ast.For | ast.While, rounds: Iterable[Callable[[Bool], Bool]], frame: _Frame
     ) -> Bool:
         """Unroll a loop.  Each round is given that the loop goes on, and says whether it runs."""
-        outer, breaks = frame.jumps, list[Bool]()
+        outer = frame.jumps
+        breaks = list[Bool]()
         goes_on: Bool = True
         try:
             for begin in rounds:
@@ -858,8 +868,11 @@ class Executor(Functions):
             self._assign(node.target, item, frame)
             self._branch(True, node.body, frame)
 
-        induction, outer = self.induction, self._appended
-        self.induction, self._appended = None, (appended := Appended(next(serials), {}))
+        induction = self.induction
+        outer = self._appended
+        self.induction = None
+        appended = Appended(next(serials), {})
+        self._appended = appended
         try:
             with self.watching() as read:
                 if induction is not None and induction.covers(block.item) and not self._is_in_block:
@@ -869,7 +882,8 @@ class Executor(Functions):
                     with self.in_block():
                         self.under(block.there, partial(run, block.item))
         finally:
-            self.induction, self._appended = induction, outer
+            self.induction = induction
+            self._appended = outer
         if not read.isdisjoint(appended.items):
             raise UnsupportedError("reads a list to which a loop of any length appends")
         return appended.items
@@ -880,7 +894,8 @@ class Executor(Functions):
             raise UnsupportedError("has a loop of any length in a generator")
         induction.forget()
         flags = self._forget_variables(node, frame)
-        outer, frame.jumps = frame.jumps, {ast.Break: [], ast.Continue: []}
+        outer = frame.jumps
+        frame.jumps = {ast.Break: [], ast.Continue: []}
         try:
             with self.repeated():
                 test = self._test(node.test, frame)
@@ -960,7 +975,8 @@ class Executor(Functions):
         self, x: Value, cls: Value, positions: int, keywords: Sequence[str]
     ) -> list[Value]:
         """Return the values for the positional and keyword patterns of a class pattern."""
-        items, names = [], list(keywords)
+        items = []
+        names = list(keywords)
         if positions and cls in (int, bool, tuple):
             items.append(x)  # The pattern of a built-in class matches the whole value.
         elif positions:

@@ -95,7 +95,8 @@ class Fingerprint:
         """Describe the body of each function that ``opens`` accepts, and these ``attributes``."""
         self.opened: set[FunctionType | type] = set()
         self.modules: set[str] = set()
-        self._opens, self._attributes = opens, sorted(attributes)
+        self._opens = opens
+        self._attributes = sorted(attributes)
         self._lines: list[str] = []
         self._waiting: deque[object] = deque()
         self._seen: dict[int, tuple[int, object]] = {}

@@ -159,7 +159,8 @@ class Functions(Containers):
             x.slots += [slot._replace(there=and_(here, slot.there)) for slot in self.slots(added)]
 
     def _insert(self, x: Mutable, at: Value, item: Value) -> None:
-        here, index = self.changing(x), self.integer(at)
+        here = self.changing(x)
+        index = self.integer(at)
         # The place is known if the index is the very term for the length of the first slots.
         for place in range(len(x.slots) + 1):
             if eq(index, self.length(Items(x.slots[:place], list))) is True:
@@ -184,7 +185,8 @@ class Functions(Containers):
         if not (isinstance(x, Mutable) and x.cls in DICTIONARIES):
             raise UnsupportedError(f"deletes from a {class_of(x).__name__}")
         self.subscript(x, key)  # Only a counter accepts a key that is missing.
-        here, pairs = self.changing(x), zip(x.slots, self.lookup(x, key), strict=True)
+        here = self.changing(x)
+        pairs = zip(x.slots, self.lookup(x, key), strict=True)
         x.slots = [ItemSlot(and_(s.there, not_(and_(here, hit))), s.item) for s, (hit, _) in pairs]
 
     # New containers
@@ -245,7 +247,8 @@ class Functions(Containers):
         )
 
     def _map(self, function: Value, x: Value) -> Items:
-        source, slots = self.contents(x), list[ItemSlot]()
+        source = self.contents(x)
+        slots = list[ItemSlot]()
         for slot in source.slots:
             found = self.under(slot.there, partial(self.call, function, [slot.item], {}))
             slots += [slot._replace(item=item, origin=fresh()) for _, item in found]
@@ -276,7 +279,8 @@ class Functions(Containers):
         return Lazy(lambda: Items(slots))
 
     def _pairwise(self, x: Value) -> Items:
-        cases, slots = self.singles(x), []
+        cases = self.singles(x)
+        slots = []
         for at, (there, item) in list(enumerate(cases))[1:]:
             # An item is paired with the nearest earlier one that is there.
             has_pair = and_(there, or_(*(earlier for earlier, _ in cases[:at])))
@@ -365,7 +369,8 @@ class Functions(Containers):
             is_better = self.less(best_rank, rank) if name == "max" else self.less(rank, best_rank)
             replaces = and_(there, or_(not_(has_best), is_better))
             has_best = or_(there, has_best)
-            best_rank, best = merge(replaces, rank, best_rank), merge(replaces, item, best)
+            best_rank = merge(replaces, rank, best_rank)
+            best = merge(replaces, item, best)
         return self._first([(has_best, best)], default, nothing)
 
     def _sorted(self, x: Value, *, key: Value = None, reverse: Value = False) -> Mutable:
@@ -389,7 +394,8 @@ class Functions(Containers):
         """Sort stably: each item in turn moves all that are greater by one place."""
         done: list[Case] = []  # For each place, whether it is filled, and its key and item.
         for there, rank, item in ranked:
-            new, places = tuple_of((rank, item)), []
+            new = tuple_of((rank, item))
+            places = []
             previous: Case = False, new  # Whether the previous place's pair moves up, and the pair.
             for is_filled, pair in done:
                 other = self.fixed(pair)[0]

@@ -103,7 +103,8 @@ class Integers(Paths):
         a = as_mask(a, self.width)
         if by == self.width:
             return a.high
-        has_high_bits, bits = not_(eq(a.high, 0)), list[Bool]()
+        has_high_bits = not_(eq(a.high, 0))
+        bits = list[Bool]()
         for place in range(self.width):
             # This bit comes from a known bit further left, or else from the unknown high ones.
             steps = range(self.width - place)

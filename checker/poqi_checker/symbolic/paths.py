@@ -83,7 +83,8 @@ class Paths:
         """Call ``run`` where ``condition`` is true; return that case, or none if it has no end."""
         if (condition := self.known(condition)) is False:
             return []
-        path, place = self.path, self.place
+        path = self.path
+        place = self.place
         try:
             self.assume(condition)
             return [(condition, run())]
@@ -97,7 +98,8 @@ class Paths:
             self.problem(True, str(error) if is_named else f"may raise {error!r}")
             return []
         finally:
-            self.path, self.place = path, place
+            self.path = path
+            self.place = place
 
     def choose(self, cases: Iterable[Case]) -> Value:
         """Return the value of the first case whose condition is true; one of them must be."""
@@ -153,7 +155,8 @@ class Paths:
     @contextmanager
     def watching(self) -> Iterator[set[Binding | Mutable]]:
         """Yield a set, which collects the variables and mutable values that are read meanwhile."""
-        outer, self.seen = self.seen, set()
+        outer = self.seen
+        self.seen = set()
         try:
             yield self.seen
         finally:
@@ -163,7 +166,8 @@ class Paths:
     @contextmanager
     def without_effects(self) -> Iterator[None]:
         """Refuse changes in code that CPython runs at another time, or another number of times."""
-        outer, self.frozen = self.frozen, next(serials)
+        outer = self.frozen
+        self.frozen = next(serials)
         try:
             yield
         finally:
@@ -172,7 +176,8 @@ class Paths:
     @contextmanager
     def repeated(self) -> Iterator[None]:
         """Run code once for any number of times, so it must leave alone all that is older."""
-        outer, self.repeated_since = self.repeated_since, next(serials)
+        outer = self.repeated_since
+        self.repeated_since = next(serials)
         try:
             with self.without_effects():
                 yield

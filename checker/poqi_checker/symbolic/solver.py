@@ -74,7 +74,8 @@ class Solver:
             OutOfWorkError: z3 does not know.
         """
         (first,) = self._switches([needed])
-        rest, groups = list[z3.BoolRef](), list[Sequence[Bool]]()
+        rest = list[z3.BoolRef]()
+        groups = list[Sequence[Bool]]()
         for soft_constraints in ranks or [()]:
             # Each assumption slows down every question, so they go in groups until one is blamed.
             added = _in_groups(
@@ -90,7 +91,8 @@ class Solver:
                 if not blamed:
                     return None
                 # Split the last group that is blamed; a single constraint is dropped.
-                last, size = blamed[-1], len(groups[blamed[-1]])
+                last = blamed[-1]
+                size = len(groups[blamed[-1]])
                 parts = _in_groups(groups[last], size // 10 or 1) if size > 1 else []
                 groups[last : last + 1] = parts
                 rest[last : last + 1] = self._switches([and_(*part) for part in parts])
@@ -126,7 +128,8 @@ class Solver:
         lines = []
         for subterm in _subterms(roots, self._defined):
             self._defined.add(subterm)
-            sort, names = "Bool" if subterm.is_bool else "Int", [*map(_name, subterm.args)]
+            sort = "Bool" if subterm.is_bool else "Int"
+            names = [*map(_name, subterm.args)]
             if subterm.op.startswith("?") and subterm.op not in self._declared:
                 self._declared.add(subterm.op)
                 lines.append(f"(declare-fun {subterm.op} ({'Int ' * len(names)}) {sort})")
@@ -160,7 +163,8 @@ class Assignment:
         return self._values[wanted]
 
     def _unknown(self, unknown: Expr, args: Sequence[int]) -> int:
-        integer, truth = z3.IntSort(self._model.ctx), z3.BoolSort(self._model.ctx)
+        integer = z3.IntSort(self._model.ctx)
+        truth = z3.BoolSort(self._model.ctx)
         function = z3.Function(
             unknown.op, *[integer] * len(args), truth if unknown.is_bool else integer
         )
@@ -176,7 +180,8 @@ def _in_groups(soft_constraints: Sequence[Bool], size: int) -> list[Sequence[Boo
 
 def _subterms(roots: Iterable[Int], known: Container[Expr]) -> list[Expr]:
     """Return the parts of ``roots`` that are not ``known``, each after its own parts."""
-    found, left = set[Expr](), list(roots)
+    found = set[Expr]()
+    left = list(roots)
     while left:
         if (
             isinstance(subterm := left.pop(), Expr)

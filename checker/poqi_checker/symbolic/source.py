@@ -45,7 +45,8 @@ def definition_of(function: types.FunctionType) -> Definition:
 
 def _sources_of(function: types.FunctionType) -> Iterator[tuple[str, list[types.CodeType]]]:
     """Yield each text from which ``function`` may come, with the functions compiled from it."""
-    file, module = function.__code__.co_filename, function.__globals__
+    file = function.__code__.co_filename
+    module = function.__globals__
     # With the module's globals, its loader is asked too, which can read a zip file.
     text = "".join(linecache.getlines(file, module))
     yield text, _compiled(text, by_statement=False)
@@ -65,7 +66,8 @@ def _has_current_bytecode(spec: ModuleSpec) -> bool:
     """Return False if Python may take stored bytecode for a source that has changed since."""
     if spec.origin is None or spec.cached is None or not Path(spec.cached).is_file():
         return True  # The loader compiles the source, or reads both from one archive.
-    stored, written = Path(spec.cached), Path(spec.origin)
+    stored = Path(spec.cached)
+    written = Path(spec.origin)
     header = stored.read_bytes()[:16]
     if header[4] & 1:  # The header has a hash of the source, which Python need not check (PEP 552).
         return header[8:] == importlib.util.source_hash(written.read_bytes())

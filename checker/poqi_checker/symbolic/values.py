@@ -296,7 +296,8 @@ def _merge_slot(condition: Bool, a: ItemSlot | None, b: ItemSlot | None) -> Item
         return b._replace(there=and_(not_(condition), b.there))
     if b is None:
         return a._replace(there=and_(condition, a.there))
-    there, many = ite_bool(condition, a.there, b.there), ite_bool(condition, a.many, b.many)
+    there = ite_bool(condition, a.there, b.there)
+    many = ite_bool(condition, a.many, b.many)
     return ItemSlot(
         there, merge(condition, a.item, b.item), many, ite_int(condition, a.origin, b.origin)
     )

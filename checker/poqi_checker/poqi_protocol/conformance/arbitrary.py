@@ -196,7 +196,8 @@ class Arbitrary:
         return state
 
     def _narrowed(self, hint: object, path: FieldPath, layout: Layout) -> Value:
-        constants, bounded = dict(layout.constants), dict(layout.bounded)
+        constants = dict(layout.constants)
+        bounded = dict(layout.bounded)
         if path in constants:
             constant = self._executor.lift(constants[path])
             if isinstance(constant, Struct):  # The invariant says only that it equals the constant.

@@ -98,7 +98,8 @@ class _Knowledge(NamedTuple):
         return ballots_to_try(known)
 
     def holds(self, relation: str, row: tuple[object, ...], *, surely: bool) -> bool:
-        signatures, sample = self.signatures, self.before.sample
+        signatures = self.signatures
+        sample = self.before.sample
         match relation, row:
             case "below", (int(ballot), int(later)):
                 return ballot < later
@@ -146,7 +147,9 @@ def signatures_made(
     signatures: Signatures, before: NodeState, after: NodeState, sent: Sequence[Message]
 ) -> tuple[EvidencePrepare | EvidenceCommit | LockReport, ...]:
     """Return the node's new signatures: those that it sends, and those that it only counts."""
-    me, sample, log = before.node, before.sample, after.ballots
+    me = before.node
+    sample = before.sample
+    log = after.ballots
     # A node counts its own vote without a message, and may later quote it in a lock or a proof.
     made: list[EvidencePrepare | EvidenceCommit | LockReport] = []
     made += [message for message in sent if isinstance(message, EvidencePrepare | EvidenceCommit)]
@@ -173,7 +176,8 @@ def actions(
 
     The lock that justifies a prepare is that of the proposal, or else the node's own.
     """
-    me, log = before.node, before.ballots
+    me = before.node
+    log = before.ballots
     got = event.message if isinstance(event, Received) else None
     shown = [message.lock for message in (*sent, got) if isinstance(message, Proposal)]
     locks = [lock for lock in (*shown, log.lock) if lock is not None]

@@ -32,7 +32,9 @@ from poqi_core.protocols.running_timers import round_end
 
 def due(config: Config, state: NodeState, event: Event) -> Relay | None:
     """Return what the node must accept now, with its signers so far; None if nothing."""
-    me, sample, log = state.node, state.sample, state.broadcast
+    me = state.node
+    sample = state.sample
+    log = state.broadcast
     if config.samples is not None and sample >= config.samples:
         return None
     if state.prediction is None:
@@ -40,7 +42,8 @@ def due(config: Config, state: NodeState, event: Event) -> Relay | None:
             own = SignedPrediction(me, sample, answer_of(event.prediction))
             return Relay(me, own, 0) if is_answer(config, own.label) else None
     elif isinstance(event, Received) and isinstance(event.message, Relay):
-        offered, signers = event.message.prediction, members(config, event.message.signers)
+        offered = event.message.prediction
+        signers = members(config, event.message.signers)
         is_signed = event.message.signers >> config.nodes == 0 and 0 < log.round <= len(signers)
         if (
             is_signed
@@ -66,7 +69,9 @@ def in_rounds(
     settled: Sequence[Evidence],
 ) -> Obligations:
     """Yield the obligations of a step with these ``sends``; ``settled`` is what it decides."""
-    config, old, new = signatures.config, before.broadcast, after.broadcast
+    config = signatures.config
+    old = before.broadcast
+    new = after.broadcast
     is_open = config.samples is None or before.sample < config.samples
     ends = (
         is_open and before.prediction is not None and event == RoundEnded(before.sample, old.round)
@@ -101,7 +106,8 @@ def _of_relay(
     signatures: Signatures, before: NodeState, taken: Relay, sends: Sequence[Send]
 ) -> Obligations:
     """Yield what a node owes to each signer of a prediction that it accepts, and to each other."""
-    config, prediction = signatures.config, taken.prediction
+    config = signatures.config
+    prediction = taken.prediction
     for node in range(config.nodes):
         if node in members(config, taken.signers):
             signature = prediction if node == prediction.node else Endorsement(node, prediction)

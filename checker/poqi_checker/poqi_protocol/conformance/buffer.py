@@ -52,7 +52,8 @@ class BeforeRetries:
     """Stands in for the function that retries kept messages, and notes the node that it gets."""
 
     def __init__(self, executor: Executor, config: Struct, retry: object) -> None:
-        self._executor, self._config = executor, config
+        self._executor = executor
+        self._config = config
         self._cut: Cut | None = None
         self._place = executor.place
         # The code can pass these on, and do nothing else with them.
@@ -121,8 +122,11 @@ class AnyRetry:
     def __init__(
         self, executor: Executor, inputs: Arbitrary, config: Struct, state: Struct, kept: Struct
     ) -> None:
-        self._executor, self._inputs = executor, inputs
-        self._config, self._state, self._kept = config, state, kept
+        self._executor = executor
+        self._inputs = inputs
+        self._config = config
+        self._state = state
+        self._kept = kept
         self._buffers: list[Vector] = []
         self._cut: Cut | None = None
         executor.check_plain(Node, "__init__")
@@ -169,13 +173,15 @@ class AnyRetry:
 
     def one_round(self, run: Callable[[Value], None]) -> None:
         """Run the body of the loop on the formula's state and message, and note its end."""
-        executor, node = self._executor, self._node
+        executor = self._executor
+        node = self._node
         if self._cut is not None:
             raise UnsupportedError("retries kept messages in two loops")
         earlier = ItemSlot(fresh(is_bool=True), Opaque("an earlier output", fresh()), True, fresh())
         executor.write(node.cells["state"], self._state)
         executor.write(node.cells["outputs"], Mutable(list, executor.path, [earlier]))
-        serial, node.serial = node.serial, next(serials)  # As if new, so that it may be changed.
+        serial = node.serial
+        node.serial = next(serials)  # As if new, so that it may be changed.
         try:
             run(self._kept)
         finally:

@@ -375,7 +375,8 @@ def _each_of(kinds: Sequence[_Kind], workers: int) -> Proved | ForbiddenStep:
         with nullcontext() if os.getpid() == parent else bounded_by(None):
             return _recalled(kind) or _prove(kind)
 
-    all_reads, actions = list[ReadSet | None](), frozenset[str]()
+    all_reads = list[ReadSet | None]()
+    actions = frozenset[str]()
     with closing(in_order(recall_or_prove, kinds, workers, meanwhile=check_budget)) as results:
         for result in results:
             if isinstance(result, ForbiddenStep):

@@ -62,7 +62,8 @@ def wrong_threshold(config: Config) -> ForbiddenStep | None:
 
 def _wrong_thresholds(config: Config) -> Iterator[str]:
     """Yield what the code does at the N and f of ``config``, against the proof."""
-    nodes, faults = config.nodes, config.faults
+    nodes = config.nodes
+    faults = config.faults
     quorum = (nodes + faults) // 2 + 1
     needed = {"signers in a quorum": (config.quorum, quorum)}
     needed["ballot changes before a proposal"] = config.ballot_changes, quorum

@@ -60,7 +60,8 @@ class Examples:
     """The real values for the inputs of one formula."""
 
     def __init__(self, executor: Executor, inputs: Arbitrary) -> None:
-        self._executor, self._inputs = executor, inputs
+        self._executor = executor
+        self._inputs = inputs
 
     def small_model(
         self,
@@ -70,7 +71,8 @@ class Examples:
         is_enough: Callable[[Assignment], bool],
     ) -> Assignment | None:
         """Return a model of ``goal`` that ``is_enough``, or else the last one that was tried."""
-        vectors, same_items = self._inputs.evidence, list[Bool]()
+        vectors = self._inputs.evidence
+        same_items = list[Bool]()
         for built, number in list(self._executor.numbers.items()):
             is_evidence = self._inputs.fits(built, tuple[SignedPrediction, ...]) is True
             if built.merged is None and is_evidence:
@@ -94,7 +96,8 @@ class Examples:
 
     def _to_be_small(self, part: Part) -> Iterator[tuple[int, Bool]]:
         """Yield soft constraints with their ranks; those of the lowest rank are given up last."""
-        x, nodes = part.value, self._executor.width
+        x = part.value
+        nodes = self._executor.width
         if isinstance(x, Either):
             # A label is plainer than a batch, and None is plainer than a record.
             is_first = x.cases[0][0]
@@ -161,7 +164,8 @@ class Examples:
     def _value_of(self, hint: object) -> object:
         """Return some value of a type into which the formula does not look."""
         hint = alternatives(hint)[0]
-        origin, arguments = typing.get_origin(hint) or hint, typing.get_args(hint)
+        origin = typing.get_origin(hint) or hint
+        arguments = typing.get_args(hint)
         if origin is tuple and arguments[1:] == (...,):
             return (self._value_of(arguments[0]),) * self._executor.width
         if origin is tuple:

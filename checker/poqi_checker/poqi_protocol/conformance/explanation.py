@@ -17,7 +17,8 @@ from poqi_traces.text.steps import delivery_in_words
 
 def step_in_words(step: ForbiddenStep) -> str:
     """Say what the node does, and list the events that lead there, one on each line."""
-    config, start = step.config, step.start
+    config = step.config
+    start = step.start
     does = f"with N={config.nodes} and f={config.faults}, node {start.node} {step.reason}"
     if not (step.events and step.is_confirmed):
         return does
@@ -37,14 +38,16 @@ def step_in_words(step: ForbiddenStep) -> str:
 
 def proved_of_the_code(config: Config) -> str:
     """Say what the conformance check has proved on behalf of ``config``, for which N."""
-    steps, outcome = proved_config(config), outcome_config(config)
+    steps = proved_config(config)
+    outcome = outcome_config(config)
     rounds = "ballots" if config.has_ballots else "rounds"
     is_same = outcome is not None and outcome.nodes == steps.nodes
     what = "every step and outcome" if is_same else "every step"
     proved = f"{what} at N={steps.nodes}, for all {rounds}, samples and labels, and any buffer"
     if outcome is not None and not is_same:
         proved += f"; every outcome at N={outcome.nodes}"
-    small, at_small = smallest_config(steps), []
+    small = smallest_config(steps)
+    at_small = []
     if retry_config(steps).nodes < steps.nodes:
         at_small.append("the retries from the buffer")
     if outcome is not None:
@@ -61,7 +64,8 @@ def is_proved_at_its_size(config: Config) -> bool:
 
 def only_tested_of_the_code(config: Config) -> str:
     """Say what the conformance check leaves to tests."""
-    outcome, parts = outcome_config(config), []
+    outcome = outcome_config(config)
+    parts = []
     if not is_proved_at_its_size(config):
         parts += ["the steps", "the thresholds"]
     elif retry_config(config).nodes < config.nodes:

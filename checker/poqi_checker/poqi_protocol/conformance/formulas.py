@@ -71,14 +71,17 @@ class Formulas:
             name += f".{x.cls.__name__}"
             return self._is_signed(*x.fields.values(), *rest, name=name, args=args)
         if is_number(x):
-            name, number = f"{name}.int", self.executor.integer(x)
+            name = f"{name}.int"
+            number = self.executor.integer(x)
         else:
-            name, number = f"{name}.tuple", self.executor.number(x)
+            name = f"{name}.tuple"
+            number = self.executor.number(x)
         return self._is_signed(*rest, name=name, args=(*args, number))
 
     def run(self, function: object, *args: Value) -> tuple[Value, Bool]:
         """Return the result of a call, and the condition under which it cannot be followed."""
-        executor, known = self.executor, len(self.executor.problems)
+        executor = self.executor
+        known = len(self.executor.problems)
         found = executor.under(True, lambda: executor.call(function, args, {}))
         if not found:
             return None, True
@@ -90,7 +93,8 @@ class Formulas:
 
     def obligations(self, function: object, *args: Value) -> tuple[dict[str, Bool], Bool]:
         """Return :meth:`run` for a generator of ``Obligations``, each under its words."""
-        executor, named = self.executor, dict[str, Bool]()
+        executor = self.executor
+        named = dict[str, Bool]()
 
         def collect() -> None:
             for is_due, pair in executor.singles(executor.call(function, args, {})):

@@ -178,7 +178,8 @@ class Signatures(NamedTuple):
 
     def is_proof(self, proof: DecisionProof) -> bool:
         """Return whether a proof has valid evidence, and quotes only commits that exist."""
-        sample, evidence = proof.sample, proof.evidence
+        sample = proof.sample
+        evidence = proof.evidence
         return is_valid(self.config, sample, self.signed, evidence) and self.have_voted(
             proof.signers, EvidenceCommit, sample, proof.ballot, evidence
         )
@@ -214,7 +215,9 @@ def _of_layout(config: Config, state: NodeState) -> Obligations:
 
 
 def _of_predictions(signatures: Signatures, state: NodeState) -> Obligations:
-    config, sample, log = signatures.config, state.sample, state.ballots
+    config = signatures.config
+    sample = state.sample
+    log = state.ballots
     if state.prediction is None:
         # It may have a ballot, ballot changes and a lock: a node resumes with these.
         is_idle = log.candidate is None and not log.collected and state.broadcast == BroadcastLog()
@@ -239,7 +242,10 @@ def _of_rounds(config: Config, log: BroadcastLog) -> Obligations:
 
 
 def _of_ballots(signatures: Signatures, state: NodeState) -> Obligations:
-    config, me, sample, log = signatures.config, state.node, state.sample, state.ballots
+    config = signatures.config
+    me = state.node
+    sample = state.sample
+    log = state.ballots
     yield "has a ballot that does not exist", log.ballot >= 0
     leads = config.leader(sample, log.ballot) == me
     yield "collects predictions without being the leader", leads or not log.collected

@@ -35,7 +35,8 @@ from poqi_core.step import step
 
 def usual(config: Config, state: NodeState) -> Obligations:
     """Yield what makes a state easy to reach; z3 takes these as soft constraints."""
-    log, me = state.ballots, state.node
+    log = state.ballots
+    me = state.node
     yield "a limit or a buffer", config.samples is None and not config.keep_early
     yield "a resumed node", state.prediction is not None or log == BallotLog()
     later = [change for change in log.changes if change.ballot > log.ballot]
@@ -70,7 +71,8 @@ def usual(config: Config, state: NodeState) -> Obligations:
 
 def as_run(found: ForbiddenStep, agrees: bool) -> ForbiddenStep:
     """Return a step that misses an obligation in a run from an initial state, or else ``found``."""
-    config, aim = replace(found.config, keep_early=False), found.start
+    config = replace(found.config, keep_early=False)
+    aim = found.start
     state = start = initial(config, aim.node, aim.view, aim.sample)
     run: list[Event] = []
     for event in (*_events_towards(config, aim), *found.events):
@@ -83,7 +85,8 @@ def as_run(found: ForbiddenStep, agrees: bool) -> ForbiddenStep:
 
 
 def _events_towards(config: Config, aim: NodeState) -> Iterator[Event]:
-    sample, log = aim.sample, aim.ballots
+    sample = aim.sample
+    log = aim.ballots
 
     def received(messages: Iterable[Message]) -> Iterator[Event]:
         return (

@@ -75,13 +75,16 @@ class Refutation:
         confirm: Callable[[Config, NodeState, Event], str | None],
     ) -> None:
         """Begin a search; ``confirm`` calls the real code, and returns what that misses."""
-        self._formula, self._solver, self._confirm = formula, solver, confirm
+        self._formula = formula
+        self._solver = solver
+        self._confirm = confirm
         self._examples = Examples(formula.executor, formula.inputs)
 
     def best(self, goals: list[Bool], model: Assignment) -> ForbiddenStep:
         """Return a confirmed step for one of the ``goals``, or else the first unconfirmed one."""
         self._explain_stored_evidence()
-        left, doubts = list(goals), []
+        left = list(goals)
+        doubts = []
         latest: Assignment | None = model
         while latest is not None:
             goal = next(candidate for candidate in left if latest[candidate])
@@ -95,7 +98,8 @@ class Refutation:
 
     def _explain_stored_evidence(self) -> None:
         """Tell z3 what valid evidence holds; the proof needs only the name of that fact."""
-        formula, fields = self._formula, self._formula.state.fields
+        formula = self._formula
+        fields = self._formula.state.fields
         stored = [(fields["sample"], evidence) for evidence in formula.inputs.evidence]
         for _, proof in formula.executor.singles(fields["proofs"]):
             parts = formula.record(proof).fields
@@ -132,7 +136,8 @@ class Refutation:
 
     def _tried(self, model: Assignment) -> ForbiddenStep:
         """Call the real code with the values of ``model``."""
-        formula, kind = self._formula, self._formula.kind
+        formula = self._formula
+        kind = self._formula.kind
         doubt = problem_in_words(formula.executor.problems, model)
         try:
             config = cast("Config", self._examples.real(formula.config, model))

@@ -46,7 +46,8 @@ def _check(config: Config, agrees: bool, work: int) -> Proved | ForbiddenStep:
     executor = formulas.executor
     inputs = Arbitrary(executor)
     executor.natives[Fraction] = formulas.fraction
-    any_config, given = formulas.any_config(config), inputs.of(StartValues)
+    any_config = formulas.any_config(config)
+    given = inputs.of(StartValues)
     any_rewards = tuple_of(reward(fresh()) for _ in range(config.nodes))
     rewards = merge(fresh(is_bool=True), any_rewards, None)
     signatures = executor.call(Signatures, [any_config, formulas.signed, agrees], {})

@@ -56,7 +56,8 @@ class StepFormula(Formulas):
     def __init__(self, kind: StepKind) -> None:
         super().__init__(kind.config.nodes)
         executor = self.executor
-        self.kind, self.inputs = kind, Arbitrary(executor)
+        self.kind = kind
+        self.inputs = Arbitrary(executor)
         self.config = self.any_config(kind.config)
         if not kind.config.keep_early:
             self.config.fields["keep_early"] = False
@@ -94,7 +95,8 @@ class StepFormula(Formulas):
         return self.run_native(self._retried if self.kind.is_retry else self._direct)
 
     def _direct(self) -> Value:
-        executor, retries = self.executor, None
+        executor = self.executor
+        retries = None
         if self.kind.config.keep_early:
             retries = BeforeRetries(executor, self.config, executor.attribute(STEP_MODULE, RETRY))
         after, outputs = executor.fixed(
@@ -135,7 +137,8 @@ class StepFormula(Formulas):
         return Items([ItemSlot(or_(*(is_chosen for is_chosen, _ in chosen)), first_of(chosen))])
 
     def _is_kept_verified(self, signed: Value, state: Value, kept: Value) -> Bool:
-        buffer, conditions = self.state.fields["early"], []
+        buffer = self.state.fields["early"]
+        conditions = []
         for applies, source in sources_of(kept):
             was_kept = isinstance(buffer, Vector) and self.inputs.is_item_of(source, buffer)
             if was_kept or source is self.event:
@@ -160,7 +163,8 @@ class StepFormula(Formulas):
         self, config: Value, view: Value, rewards: Value, sample: Value, evidence: Value
     ) -> Value:
         """Return some function of the arguments; :mod:`.outcome` is about which one it is."""
-        executor, own = self.executor, self.state.fields["rewards"]
+        executor = self.executor
+        own = self.state.fields["rewards"]
         if not (
             config is self.config
             and isinstance(own, Opaque)
@@ -168,6 +172,7 @@ class StepFormula(Formulas):
             and rewards.name == own.name
         ):
             raise UnsupportedError("calls compute_outcome with another configuration or rewards")
-        view, sample = executor.integer(view), executor.integer(sample)
+        view = executor.integer(view)
+        sample = executor.integer(sample)
         arguments = view, sample, rewards.number, executor.number(evidence)
         return self.inputs.result_of("outcome", arguments, SampleOutcome)

@@ -56,7 +56,8 @@ def _tried(
 
 def in_random_votes(config: Config) -> ForbiddenStep | None:
     """Return an outcome that misses an obligation, if one of a thousand random votes has it."""
-    random, nodes = Random(0), range(config.nodes)
+    random = Random(0)
+    nodes = range(config.nodes)
     for trial in range(_TRIALS):
         check_budget()
         present = sorted(random.sample(nodes, config.nodes - random.randint(0, config.faults)))
@@ -67,9 +68,11 @@ def in_random_votes(config: Config) -> ForbiddenStep | None:
         labels: dict[int, Sequence[int]] = {
             node: random.choices(choices, odds, k=inputs) for node in present
         }
-        most, parts = random.choice((1, 2, 100)), random.choice((1, 1, 4))
+        most = random.choice((1, 2, 100))
+        parts = random.choice((1, 1, 4))
         rewards = tuple(Fraction(random.randint(1, most), parts) for _ in nodes)
-        view, sample = random.randrange(2 * config.nodes), random.randrange(3)
+        view = random.randrange(2 * config.nodes)
+        sample = random.randrange(3)
         if found := _tried(config, view, rewards, sample, labels, digest):
             return found
     return None
@@ -89,7 +92,9 @@ def in_all_votes(config: Config, size: int, batch: int, work: int) -> Proved | F
     any_config = formulas.any_config(config)
     any_config.fields["proofs"] = natural(fresh())  # One outcome serves nodes that keep any number.
     executor.natives[Fraction] = formulas.fraction
-    view, sample, digest = fresh(), fresh(), fresh()
+    view = fresh()
+    sample = fresh()
+    digest = fresh()
     rewards = [reward(fresh()) for _ in range(config.nodes)]
     numerators = [
         executor.integer(executor.attribute(fraction, "numerator")) for fraction in rewards

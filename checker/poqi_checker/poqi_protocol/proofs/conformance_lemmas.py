@@ -27,12 +27,15 @@ class ConformanceLemma:
     def answer(self, seconds: float | None) -> LemmaResult:
         """Run the check of :mod:`..conformance`, which ``poqi check`` also runs."""
         started = time.monotonic()
-        verdict, shown, reason = ProofVerdict.PROVED, None, None
+        verdict = ProofVerdict.PROVED
+        shown = None
+        reason = None
         try:
             with bounded_by(Budget(seconds=seconds)):
                 step = forbidden_step(self.config, cores())
         except ExhaustedError:
-            verdict, reason = ProofVerdict.UNDETERMINED, "the time ran out"
+            verdict = ProofVerdict.UNDETERMINED
+            reason = "the time ran out"
         else:
             if step is None:
                 shown = proved_of_the_code(self.config)

@@ -531,7 +531,8 @@ class _AllQueries:
         started = time.monotonic()
         count = 0
         for query in queries():
-            result, count = query.answer(seconds), count + 1
+            result = query.answer(seconds)
+            count = count + 1
             if result.verdict is not ProofVerdict.PROVED:
                 spent = time.monotonic() - started
                 reason = f"{query.name}: {result.reason}"
