@@ -92,6 +92,7 @@ def _answered(s: State, n: z3.ExprRef, m: z3.ExprRef) -> Pair:
 
 
 def _nothing_has_happened(s: State) -> Clauses:
+    # Each node begins at or before the followed sample, in ballot 0, and has heard from nobody.
     yield each_honest(lambda n: And(s.sample(n) >= 0, s.sample(n) <= SAMPLE, s.ballot(n) == 0))
     yield each_honest(lambda n: s.decided_since(n) == 0)
     yield each_pair(lambda n, m: s.known_ballot(n, m) == NONE)
@@ -99,6 +100,7 @@ def _nothing_has_happened(s: State) -> Clauses:
 
 
 def _always_of_pairs(s: State, n: z3.ExprRef, m: z3.ExprRef) -> Clauses:
+    # Ballots begin at 0 and only rise, so ``NONE`` is below every ballot.
     yield s.ballot(n) >= 0
     # What n holds of an honest m, m has sent.  So it is not ahead of where m is.
     held = s.known_ballot(n, m)
@@ -121,10 +123,13 @@ def _nobody_runs_ahead(s: State) -> Clauses:
     is_ahead = some_honest(lambda n: And(s.sample(n) == SAMPLE, _has_begun(s, n)))
     has_decided = some_honest(lambda n: s.sample(n) > SAMPLE)
     have_entered = some_group(lambda n: And(s.sample(n) == SAMPLE, s.ballot(n) >= BALLOT))
+    # A node begins a ballot on a quorum of changes, of which f+1 are honest.  It leaves only a
+    # ballot that it has begun, or follows an honest node that is ahead already.
     yield Implies(And(BALLOT > 0, is_ahead), Or(has_decided, have_entered))
 
 
 def _always_of_sent(s: State, m: z3.ExprRef, sent: Message) -> Clauses:
+    # Peers have duties only towards valid messages.
     yield sent["is_valid"]
     # No node sends a message about a ballot that it has not reached.
     yield Implies(sent["kind"] != PROOF, _at_most((sent["sample"], sent["ballot"]), _place(s, m)))
@@ -151,6 +156,7 @@ def _of_no_pair(relation: Function) -> z3.BoolRef:
 def _is_time_zero(s: State) -> Clauses:
     """Yield that the network has just become timely.  Messages from before are not followed."""
     yield s.now() == 0
+    # Every timer is an old one, which may expire early, and a step may be under way.
     yield each_honest(lambda n: And(s.started(n) == -1, Not(s.rests(n))))
     for kind in KINDS:
         yield _of_no_pair(s[f"sent_{kind}"])
@@ -201,6 +207,7 @@ _FOLLOWED_BY = 2 * TIMEOUT + DELAY
 
 def _some_are_ahead(s: State) -> Clauses:
     yield from _is_time_zero(s)
+    # By ``always``, there are such f+1 nodes for the ballot below the highest.
     yield some_group(lambda n: s.ballot(n) >= BALLOT)
     yield each_honest(lambda n: _is_ahead(n) == (s.ballot(n) >= BALLOT))
 
@@ -217,6 +224,7 @@ FOLLOW = TimedInvariant(
     start=_some_are_ahead,
     during=_nobody_has_decided,
     of_pairs=_follow_of_pairs,
+    # Those who were ahead remain f+1, which is enough to be followed.
     of_all=lambda s: [some_group(_is_ahead)],
     claim=lambda s, n, m: [Implies(s.now() > _FOLLOWED_BY, s.ballot(n) >= BALLOT)],
     given=[ALWAYS],
@@ -235,6 +243,7 @@ def _all_have_entered(s: State) -> Clauses:
 
 def _advance_of_pairs(s: State, n: z3.ExprRef, m: z3.ExprRef) -> Clauses:
     yield from _changes_arrive(s, n, m)
+    # Earlier ballot changes may be lost, so each node must send its own again.
     yield _announces(s, m, n)
     is_there = s.ballot(n) == BALLOT
     # By 2T + D, n has the ballot change of every honest node.  These are a quorum, so its timer
@@ -261,6 +270,7 @@ ADVANCE = TimedInvariant(
 
 def _nobody_has_entered(s: State) -> Clauses:
     yield from _is_time_zero(s)
+    # The ballot is new, so none of its messages is lost, and none of its timers expires early.
     yield Not(s.opened())
     yield each_honest(lambda n: s.ballot(n) < BALLOT)
 
@@ -290,9 +300,11 @@ def _meet_of_pairs(s: State, n: z3.ExprRef, m: z3.ExprRef) -> Clauses:
     # The quorum that opens the ballot has f+1 honest nodes.  They have announced it, so within D
     # all others follow.
     yield Implies(_after_opening(s, DELAY), s.ballot(n) >= BALLOT)
+    # The opening lies after GST, and those who were there had sent their changes by then.
     yield Implies(s.opened(), And(s.opened_at() >= 0, s.opened_at() <= s.now()))
     has_announced = And(s.ballot(m) >= BALLOT, Or(n == m, s.at_change(m, n) <= s.opened_at()))
     yield Implies(And(s.opened(), s.was_there(m)), has_announced)
+    # Nobody was in the ballot at time 0.  So it is not the first, which needs no quorum to begin.
     yield BALLOT > 0
 
 
@@ -306,6 +318,7 @@ MEET = TimedInvariant(
     start=_nobody_has_entered,
     during=_nobody_has_decided,
     of_pairs=_meet_of_pairs,
+    # The quorum that has opened the ballot has f+1 honest nodes.
     of_all=lambda s: [Implies(s.opened(), some_group(s.was_there))],
     claim=lambda s, n, m: [_stay_together(s, n, m, BALLOT)],
     finds_honest=True,
@@ -346,6 +359,7 @@ def _is_used_or_kept(
 def _decide_of_pairs(s: State, n: z3.ExprRef, m: z3.ExprRef) -> Clauses:
     is_there = s.ballot(n) == BALLOT
     is_proposed = _has_prepared(s, LEADER)
+    # The claim: a node decides before the first timeout, and liars alone cannot pull it ahead.
     yield s.ballot(n) <= BALLOT
     # All nodes learn the same lock of each honest node.
     yield Implies(And(is_there, Not(s.prepared(n))), s.lock(n) == s.report(n))
@@ -367,6 +381,7 @@ def _decide_of_pairs(s: State, n: z3.ExprRef, m: z3.ExprRef) -> Clauses:
         yield Implies(is_sent, And(s.ballot(m) == BALLOT, s[f"at_{kind}"](m, n) <= s.now()))
         yield Implies(s[f"arrived_{kind}"](m, n), And(n != m, is_sent))
         yield arrives_by(s, kind, m, n, s.now())
+        # A step ends only when it has retried its buffer.
         yield Implies(And(s.rests(n), s[f"kept_{kind}"](m, n)), s[f"tried_{kind}"](m, n))
     # A message that has arrived is counted, or is in the buffer only until it can be.
     is_collected = And(is_there, Or(s.prepared(n), s.known_prediction(n, m)))
@@ -439,6 +454,7 @@ def _is_late(s: State) -> Clauses:
 
 def _late_at_the_start(s: State) -> Clauses:
     yield from _is_time_zero(s)
+    # The model then follows each ballot change that the late node can still send.
     yield s.ballot(_LATE) == BALLOT
 
 
@@ -488,6 +504,7 @@ def _turns(dropped: str | None) -> QuantifiedLemma:
     formulas = DutyFormulas(dropped)
     leads = z3.Function("leads", Node, z3.BoolSort())
     turns = {"known": lambda node: {"node": node, "leads": leads(node)}}
+    # More than f nodes lead, and at most f lie.
     duty = formulas.shown(duties.of_turns, turns=turns)
     return QuantifiedLemma("turns", (duty, *formulas.necessary), [some_honest(leads)])
 
@@ -496,6 +513,7 @@ def _thresholds() -> Query:
     """Return the lemma behind what :class:`.DutyFormulas` says of thresholds."""
     nodes, faults, liars = z3.Ints("N f liars")
     quorum = (nodes + faults) / 2 + 1
+    # The honest nodes alone meet each threshold, and a quorum has more than f honest members.
     return Query(
         "thresholds",
         (nodes > 3 * faults, liars >= 0, liars <= faults),

@@ -303,6 +303,7 @@ class AnyMove:
         is_timer = z3.Or(flags["is_time_out"], flags["is_collection"])
         yield z3.Implies(has_message, z3.Not(z3.Or(is_timer, flags["is_input"])))
         yield z3.Implies(has_message, self.sender != node)
+        # For the followed sample, ``has_proof`` and ``age`` are two views of the same proofs.
         yield z3.Implies(
             self.got["sample"] == SAMPLE, flags["has_proof"] == (before.age(node) >= 0)
         )
@@ -381,6 +382,7 @@ def can_pass(state: State, time: z3.ExprRef) -> Iterator[z3.BoolRef]:
     def is_in_time(sender: z3.ExprRef, node: z3.ExprRef) -> z3.BoolRef:
         return z3.And([arrives_by(state, kind, sender, node, time) for kind in KINDS])
 
+    # No followed message is overdue.
     yield each_pair(is_in_time)
 
 
