@@ -150,7 +150,8 @@ class _Reach:
             self._waiting.append(definition)
             return
         self._classes.append(definition)
-        if (module := sys.modules.get(definition.__module__)) is not None:
+        module = sys.modules.get(definition.__module__)
+        if module is not None and "<locals>" not in definition.__qualname__:
             self.follow(definition.__qualname__.partition(".")[0], vars(module))
         for base in (*definition.__bases__, type(definition)):
             self.add(base)
@@ -376,6 +377,7 @@ class _Body(_Code):
         body = definition.body if isinstance(definition.body, list) else [definition.body]
         super().__init__(reach, body, function.__globals__, code.co_filename)
         self._function = function
+        self._defaults = *definition.args.defaults, *definition.args.kw_defaults
         self._self = code.co_varnames[:1] if "." in code.co_qualname else ()
         self._may_change_self = self._is_of_an_instance(definition)
         codes = code, *nested_code(code)
@@ -400,9 +402,8 @@ class _Body(_Code):
     def read(self) -> None:
         function = self._function
         self._reach.add((function.__defaults__, *(function.__kwdefaults__ or {}).values()))
-        # The statement that defines the function has computed its defaults.
-        outermost = function.__code__.co_qualname.partition(".")[0]
-        self._reach.follow(outermost, self._module, self._file)
+        for default in filter(None, self._defaults):
+            _ImportTimeCode(self._reach, default, self._module, self._file).read()
         super().read()
 
     def _read(self, node: ast.stmt | ast.expr) -> None:

@@ -197,6 +197,15 @@ def test_a_constant_is_followed_into_the_module_that_computes_it(use, tmp_path, 
         del sys.modules["salts"]
 
 
+def test_a_function_is_judged_by_its_own_defaults_alone():
+    names = {"__name__": "program"}
+    inner = "    return (lambda x, n=1: n), (\n        lambda x, n=hash('b'): n)\n"
+    run_source(f"def main(seed=hash('a')):\n{inner}", names)
+    plain, salted = names["main"]()
+    assert impurity_of([plain]) is None
+    assert impurity_of([salted]).line == 3
+
+
 def test_the_shipped_functions_are_pure():
     assert impure_function(BALLOTS) is None
 
