@@ -10,6 +10,7 @@ from typing import NamedTuple
 import numpy as np
 import pytest
 from soaking import in_soak
+from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi
 from poqi.evaluating.certification import CertificationRequest, certify_aggregations

@@ -11,6 +11,7 @@ from typing import NamedTuple
 import pytest
 from soaking import scaled
 from tlc import SPEC
+from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits

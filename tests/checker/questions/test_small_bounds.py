@@ -2,6 +2,7 @@
 
 import pytest
 from soaking import in_soak
+from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi
 import poqi_traces

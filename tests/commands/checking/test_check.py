@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TypedDict
 
 import pytest
+from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi.checking import search
 from poqi.main import main
