@@ -121,8 +121,16 @@ def trees(package: str) -> list[tuple[Path, ast.Module]]:
     ]
 
 
+def statements(block: ast.AST) -> Iterator[ast.AST]:
+    """Yield the statements at any depth; ``ast.walk`` would also visit every expression."""
+    for field in ("body", "orelse", "finalbody", "handlers", "cases"):
+        for statement in getattr(block, field, ()):
+            yield statement
+            yield from statements(statement)
+
+
 def imports(path: Path, tree: ast.Module) -> Iterator[Import]:
-    for node in ast.walk(tree):
+    for node in statements(tree):
         if isinstance(node, ast.Import):
             for alias in node.names:
                 yield Import(path, alias.name)
@@ -244,6 +252,14 @@ def test_a_forbidden_import_would_be_noticed() -> None:
     tree = ast.parse("def later() -> None:\n    import random\n    from poqi.main import main\n")
     found = [found.module for found in imports(Path("x.py"), tree)]
     assert found == ["random", "poqi.main", "poqi.main.main"]
+
+
+def test_an_import_is_found_in_every_kind_of_block() -> None:
+    tree = ast.parse(
+        "try: import a\nexcept OSError: import b\nelse: import c\nfinally: import d\n"
+        "match 0:\n case _: import e\n"
+    )
+    assert sorted(found.module for found in imports(Path("x.py"), tree)) == [*"abcde"]
 
 
 @pytest.mark.parametrize("part", ["engine", "actors", "model.py", "system.py", "budget.py"])
