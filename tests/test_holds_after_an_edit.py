@@ -79,9 +79,10 @@ def test_liars_send_the_malformed_evidence_that_edited_rules_accept(tmp_path: Pa
 
 
 def test_liars_speak_for_others_if_edited_rules_let_them(tmp_path: Path) -> None:
+    """Each quorum needs all three nodes, so the honest ones disagree only on forged votes."""
     anybody = "def reason_to_ignore", "author(message) != sender", "False"
     copy_with(tmp_path, "node/message_validity.py", anybody)
-    found = answered(tmp_path, "-n 4 -f 1 --predictions ?AAB --views 1 --property agreement")
+    found = answered(tmp_path, "-n 3 -f 1 --predictions ?AB --views 1 --property agreement")
     assert found["verdict"] == "violated"
     assert "nodes that may not send them" in found["notes"][0]
 

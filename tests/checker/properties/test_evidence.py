@@ -175,10 +175,7 @@ def test_hardened_keeps_every_promise_in_one_ballot_whoever_is_faulty(placement:
     assert found.instances == found.finished == 4**3  # Three labels, or no answer.
 
 
-@pytest.mark.parametrize(
-    ("pattern", "ballots"),
-    [("?AAB", 1), ("A?AB", 2), ("AB?A", 2)],
-)
+@pytest.mark.parametrize(("pattern", "ballots"), [("?AAB", 1), ("A?AB", 2), *in_soak(("AB?A", 2))])
 def test_in_rounds_f_plus_one_ballots_are_enough(pattern: str, ballots: int) -> None:
     """With a faulty leader, one ballot may not be enough to decide a sample, but two are.
 

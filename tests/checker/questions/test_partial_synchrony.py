@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from changed_cores import run_with
 from edited_functions import edit
+from soaking import scaled
 
 import poqi_core
 import poqi_traces
@@ -15,6 +16,9 @@ from poqi_checker.answer import answer
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.adversary import timely
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
+from poqi_checker.poqi_protocol.planner import termination
+from poqi_checker.poqi_protocol.planner.notes import failure_notes
+from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
@@ -227,9 +231,12 @@ def test_an_edit_that_stalls_has_a_loop_with_higher_ballots(tmp_path):
         poqi_traces.replay(poqi_traces.read(Path(file)))
 
 
-def test_an_edit_that_stalls_beyond_all_runs_names_its_duty(tmp_path):
-    new = "    if begun and event.ballot < 1_000_000:\n"
-    core = with_edit(tmp_path, "protocols/hardened.py", "    if begun:\n", new)
-    found = json.loads(run_with(core, "poqi", "check", *ASKED.split(), "--json").out)
-    assert found["verdict"] == "undetermined"
-    assert "misses its duty to leave a ballot on its timeout" in found["notes"][0]
+def test_an_edit_that_stalls_beyond_all_runs_names_its_duty():
+    with pytest.MonkeyPatch.context() as patch:
+        edit(patch, hardened, "on_time_out", "if begun:", "if begun and event.ballot < 1_000_000:")
+        patch.setattr(termination, "runs_for", lambda question: scaled(ci=10, soak=400))
+        found = answer(QUESTION)
+        note = next(failure_notes(QUESTION, found))
+    notice_edits()
+    assert found.verdict is Verdict.UNDETERMINED
+    assert "misses its duty to leave a ballot on its timeout" in note
