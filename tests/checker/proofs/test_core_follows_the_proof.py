@@ -18,7 +18,9 @@ from poqi_checker.poqi_protocol.conformance.start import check_start
 from poqi_checker.poqi_protocol.conformance.votes import in_all_votes
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, unanswered
 from poqi_checker.question import Question, properties_named
+from poqi_checker.verdict import Verdict
 from poqi_core import Config
 from poqi_core.messages import quoted_signatures, valid_evidence
 from poqi_core.messages.events import BallotTimeOut, RoundEnded
@@ -427,11 +429,15 @@ def test_the_line_and_a_remedy_are_told_before_any_random_run(monkeypatch) -> No
 
 
 def test_above_ten_nodes_the_scope_draws_no_conclusion() -> None:
+    """``test_broadcast_in_rounds.py`` has the real answer for seven nodes, and shares its proof."""
+
     def scope(nodes):
         asked = properties_named(["evidence-agreement"])
-        question = Question(nodes, 1, SYNCHRONOUS, "rounds", properties=asked)
-        return " ".join(table_of_scope("synchronous", question, answer(question)).split())
+        question = Question(nodes, 3, SYNCHRONOUS, "rounds", properties=asked)
+        holds = PropertyResult("evidence-agreement", Verdict.HOLDS, method=CheckMethod.PROOF)
+        found = replace(unanswered(question, None), results=(holds,))
+        return " ".join(table_of_scope("synchronous", question, found).split())
 
-    assert "; so it is the broadcast of Dolev and Strong" in scope(5)
+    assert "; so it is the broadcast of Dolev and Strong" in scope(7)
     assert "; so " not in scope(11)
     assert "trusted that the code keeps to the proof at N=11 too" in scope(11)

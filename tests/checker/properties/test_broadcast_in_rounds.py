@@ -13,6 +13,7 @@ from soaking import in_soak, scaled
 from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi_traces
+from poqi.checking.scope import table_of_scope
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.instance import parse_patterns
@@ -75,6 +76,8 @@ def test_a_proof_answers_for_seven_nodes_of_which_three_are_faulty() -> None:
     assert {(result.verdict.value, result.engine) for result in found.results} == {
         ("holds", "proof")
     }
+    scope = " ".join(table_of_scope("synchronous", question, found).split())
+    assert "; so it is the broadcast of Dolev and Strong" in scope
 
 
 @pytest.mark.parametrize("pattern", ["?AB", "A?A", "AB?A"])

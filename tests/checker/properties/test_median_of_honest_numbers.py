@@ -15,6 +15,7 @@ from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
+from poqi_checker.poqi_protocol.evidence import engine as evidence_engine
 from poqi_checker.question import Question
 from poqi_core.properties import property_named
 from poqi_core.protocols.median import middle
@@ -49,7 +50,9 @@ def test_a_decided_number_lies_between_honest_ones_whatever_one_node_says(
     assert verdict(question) == ("holds", None)
 
 
-def test_a_liar_decides_alone_if_one_number_is_enough() -> None:
+def test_a_liar_decides_alone_if_one_number_is_enough(monkeypatch) -> None:
+    # This would take a proof for each set of readings; test_evidence.py has tests with it.
+    monkeypatch.setattr(evidence_engine, "treats_samples_alone", lambda config: True)
     alone = replace(NUMBERS, support=1)
     question = Question(2, 1, alone, predictions=parse_patterns("?B"), properties=(RANGE,))
     assert verdict(question) == ("violated", 4)

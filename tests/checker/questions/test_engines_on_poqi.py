@@ -16,6 +16,7 @@ from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
+from poqi_checker.poqi_protocol.evidence import engine as evidence_engine
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, QuestionResult
 from poqi_checker.question import Question, properties_named
 from poqi_core.properties import PROPERTIES
@@ -69,16 +70,12 @@ def test_every_engine_gives_the_same_verdicts_and_lengths() -> None:
     assert len(violated) > len(PROPERTIES) / 2
 
 
-@pytest.mark.parametrize(
-    "engine",
-    [
-        "auto",
-        "reduced",
-        "full",
-        "fast",
-    ],
-)
-def test_every_engine_says_if_a_run_without_faults_decides_nothing(engine: str) -> None:
+@pytest.mark.parametrize("engine", ["auto", "reduced", "full", "fast"])
+def test_every_engine_says_if_a_run_without_faults_decides_nothing(
+    engine: str, monkeypatch
+) -> None:
+    # This would take a proof for each set of readings; test_evidence.py has tests with it.
+    monkeypatch.setattr(evidence_engine, "treats_samples_alone", lambda config: True)
     # Two nodes never make up a quorum of three.
     readings = replace(PROFILES["hardened"], quorum="2f+1")
     question = Question(2, 1, readings, properties=properties_named(["acceptance"]), engine=engine)

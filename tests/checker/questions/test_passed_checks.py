@@ -17,12 +17,13 @@ from poqi_core.protocols import broadcast, rules
 from poqi_core.readings import SYNCHRONOUS
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture
 def empty_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     notice_edits()
 
 
+@pytest.mark.usefixtures("empty_cache")
 @pytest.mark.parametrize(
     "change",
     [
@@ -62,6 +63,7 @@ note_passes("link")
 """
 
 
+@pytest.mark.usefixtures("empty_cache")
 def test_a_file_that_is_edited_after_its_import_gets_no_pass(tmp_path: Path) -> None:
     """The first process runs the old rules, and the two others the edited ones."""
     program = [sys.executable, "-c", NOTEBOOK.format(core=poqi_core.__path__[0])]
@@ -69,14 +71,18 @@ def test_a_file_that_is_edited_after_its_import_gets_no_pass(tmp_path: Path) -> 
     assert "".join(said).split() == ["False", "False", "True"]
 
 
-def test_a_check_in_the_same_process_sees_a_replaced_rule(monkeypatch) -> None:
+def test_a_check_in_the_same_process_sees_a_replaced_rule() -> None:
     asked = properties_named(["evidence-agreement"])
-    question = Question(5, 1, SYNCHRONOUS, "rounds", properties=asked)
+    question = Question(3, 1, SYNCHRONOUS, "rounds", properties=asked)
     assert answer(question).verdict.value == "holds"
-    edit(monkeypatch, broadcast, "on_message", " | 1 << state.node", "")
-    assert answer(question).forbidden_step is not None
+    with pytest.MonkeyPatch.context() as patch:
+        edit(patch, broadcast, "on_message", " | 1 << state.node", "")
+        found = answer(question)
+    notice_edits()
+    assert found.forbidden_step is not None
 
 
+@pytest.mark.usefixtures("empty_cache")
 def test_runs_are_played_once_for_built_in_properties_only(monkeypatch) -> None:
     played, run_of = [], directed.run_of
     monkeypatch.setattr(directed, "run_of", lambda *given: played.append(1) or run_of(*given))

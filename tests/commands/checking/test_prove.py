@@ -102,6 +102,8 @@ def test_the_page_about_the_proofs_has_every_theorem_and_every_conjunct() -> Non
         assert conjunct.english in page, conjunct.name
 
 
-def test_everything_is_proved(capsys: pytest.CaptureFixture[str]) -> None:
-    document = json.loads(shown(capsys, "--json"))
-    assert {entry["verdict"] for entry in document["theorems"]} == {"proved"}
+def test_the_theorem_about_the_code_is_proved(capsys: pytest.CaptureFixture[str]) -> None:
+    """``tests/checker/proofs`` proves the other theorems, which no cache keeps."""
+    document = json.loads(shown(capsys, "--only", CONFORMANCE_THEOREM.name, "--json"))
+    (theorem,) = document["theorems"]
+    assert [query["verdict"] for query in theorem["queries"]] == ["proved"] * 2
