@@ -4,7 +4,7 @@
 ``python -m pytest --rewrite-slow-cases`` brings the list up to date with the latest of them.
 """
 
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
@@ -90,7 +90,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
         "--list-wrong-marks",
         action="store_true",
-        help="name the tests whose time in this run asks for another mark",
+        help="name the tests whose latest time asks for another mark",
     )
     parser.addoption(
         "--rewrite-slow-cases",
@@ -119,17 +119,20 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     """Note the time of each test that has passed, with that of its fixtures."""
     config = terminalreporter.config
+    if not hasattr(config, "cache") or hasattr(config, "workerinput"):
+        return
     passed = terminalreporter.stats.get("passed", [])
-    seconds = Counter({report.nodeid: report.duration for report in passed})
+    measured = {call.nodeid: call.duration for call in passed if "torch" not in call.keywords}
     for report in terminalreporter.stats.get("", []):  # These are of setups and teardowns.
-        if report.nodeid in seconds:
-            seconds[report.nodeid] += report.duration
-    if seconds and hasattr(config, "cache") and not hasattr(config, "workerinput"):
-        config.cache.set(SECONDS, config.cache.get(SECONDS, {}) | seconds)
+        if report.nodeid in measured:
+            measured[report.nodeid] += report.duration
+    seconds = config.cache.get(SECONDS, {}) | measured
+    if measured:
+        config.cache.set(SECONDS, seconds)
     if config.getoption("list_wrong_marks"):
         listed = parse(LIST.read_text(encoding="utf-8"))
-        for case, time in seconds.most_common():
+        for case in sorted(seconds, key=seconds.get, reverse=True):
             is_slow = is_listed(case, listed)
             if should_be_slow(case, listed, seconds) != is_slow:
                 mark = "slow" if is_slow else "not slow"
-                terminalreporter.write_line(f"{time:6.2f} s, but marked {mark}: {case}")
+                terminalreporter.write_line(f"{seconds[case]:6.2f} s, but marked {mark}: {case}")
