@@ -43,8 +43,9 @@ WORK = 10**9
 
 
 @pytest.fixture(autouse=True)
-def _no_verdict_outlasts_an_edit():
+def _no_verdict_outlasts_an_edit(monkeypatch):
     yield
+    monkeypatch.undo()
     notice_edits()
 
 

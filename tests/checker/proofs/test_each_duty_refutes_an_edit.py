@@ -40,8 +40,9 @@ FOREIGN = Relay | ViewChange
 
 
 @pytest.fixture(autouse=True)
-def _no_verdict_outlasts_an_edit():
+def _no_verdict_outlasts_an_edit(monkeypatch):
     yield
+    monkeypatch.undo()
     notice_edits()
 
 

@@ -30,9 +30,10 @@ OUTDATED = f"the rules have changed; write their digest with: python -m {shipped
 
 
 @pytest.fixture(autouse=True)
-def _no_verdict_outlasts_an_edit():
+def _no_verdict_outlasts_an_edit(monkeypatch):
     notice_edits()
     yield
+    monkeypatch.undo()
     notice_edits()
 
 

@@ -29,8 +29,9 @@ KEEP = early_messages, "keep_message"
 
 
 @pytest.fixture(autouse=True)
-def _no_verdict_outlasts_an_edit():
+def _no_verdict_outlasts_an_edit(monkeypatch):
     yield
+    monkeypatch.undo()
     notice_edits()
 
 
