@@ -1,0 +1,86 @@
+"""One node alone and single views: when they are tried, and when their ``holds`` counts."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+from partial_answers import asked, begun
+
+from poqi_checker.poqi_protocol.planner import all_cases
+from poqi_core.readings import LITERAL, PAPER
+from poqi_core.runs.faults_and_networks import SILENCE
+
+NAMED = replace(PAPER, name_sample="yes")
+
+
+@pytest.mark.parametrize(
+    ("question", "reason"),
+    [
+        (asked(), "views leak"),
+        (asked("total-order", NAMED, samples=2, byzantine=(0,), labels=1), "views leak"),
+        (asked(engine="full"), "names the engine full"),
+        (asked(readings=LITERAL), "needs stop_after_decision=yes"),
+        (asked(network="lossy"), "do not cover the network lossy"),
+        (asked("total-order", samples=2), "only total-order, with name_sample=yes"),
+        (asked("agreement", NAMED, samples=2), "only total-order, with name_sample=yes"),
+        (asked("termination"), "more than decisions"),
+        (asked("view-consistency"), "more than decisions"),
+        (asked(byzantine=(0,), labels=1), "only one case"),
+        (asked("total-order", NAMED, case="?AAB,?AAB"), "only one case"),
+        (asked(nodes=10, labels=20), "more than 100,000 cases"),
+        (asked("blame-soundness"), "signed messages"),
+    ],
+)
+def test_the_edited_rules_are_the_last_obstacle_to_single_views(question, reason, rules) -> None:
+    rules.obstacle = "views leak"
+    assert reason in all_cases.obstacle_to_views(question, question.properties[0])
+    assert all_cases.obstacle_to_one_node(question, all_cases.INTEGRITY) is not None
+
+
+@pytest.fixture
+def arguments(monkeypatch) -> SimpleNamespace:
+    """Let the arguments succeed, note their ``labels``, and let no random run get anywhere."""
+    script = SimpleNamespace(labels=[], random_run=SimpleNamespace(violated=()))
+
+    def of_one_node(bounds):
+        script.labels.append(bounds[0].labels)
+        return True
+
+    monkeypatch.setattr(all_cases, "finishes_samples_once", of_one_node)
+    monkeypatch.setattr(all_cases, "decides_in_order", of_one_node)
+    monkeypatch.setattr(all_cases, "decides_one_label", lambda instance: True)
+    monkeypatch.setattr(all_cases, "holding_in_any_order", lambda cases, properties: properties)
+    monkeypatch.setattr(all_cases, "run_of", lambda *_: script.random_run)
+    return script
+
+
+def settled(question) -> str:
+    answer = begun(question)
+    is_of_one_node = question.properties == (all_cases.INTEGRITY,)
+    (all_cases.by_one_node if is_of_one_node else all_cases.by_single_views)(answer, question)
+    return "holds" if answer.found else "perhaps" if answer.fallbacks else "open"
+
+
+@pytest.mark.parametrize(
+    ("question", "without_a_random_run"),
+    [
+        (asked(views=1, labels=3), "holds"),
+        (asked(fault=SILENCE, byzantine=()), "holds"),
+        (asked(fault=SILENCE), "perhaps"),
+        (asked("total-order", NAMED, samples=2), "holds"),
+        (asked("integrity", samples=2), "holds"),
+        (asked("integrity", samples=2, network="lossy"), "perhaps"),
+        (asked("integrity", case="?AAB,?AAA", adversary_labels=1), "perhaps"),
+    ],
+)
+def test_a_holds_needs_a_run_in_which_it_could_fail(question, without_a_random_run, arguments):
+    assert settled(question) == without_a_random_run
+    arguments.random_run.violated = [question.properties[0].name]
+    assert settled(question) == "holds"
+
+
+def test_total_order_needs_one_label_in_every_case_and_covers_an_extra_one(arguments, monkeypatch):
+    question = asked("total-order", NAMED, samples=2, labels=3)
+    assert (settled(question), arguments.labels) == ("holds", [4])
+    monkeypatch.setattr(all_cases, "decides_one_label", lambda case: 2 not in case.predicted[0])
+    assert settled(question) == "open"

@@ -1,0 +1,110 @@
+"""After the methods, a ``holds`` is tested or withdrawn, and a run gets the asked network."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+from partial_answers import STEP, asked, begun, found, holding, verdicts
+
+from poqi_checker.budget import Resource
+from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
+from poqi_checker.poqi_protocol.planner import conclusion
+from poqi_checker.poqi_protocol.planner.conclusion import conclude
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult
+from poqi_checker.verdict import Verdict
+from poqi_core.history import Record
+from poqi_core.readings import HARDENED
+from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
+
+HOLDS = holding("agreement")
+VIOLATED = PropertyResult("agreement", Verdict.VIOLATED)
+OPEN = PropertyResult("agreement", Verdict.UNDETERMINED)
+
+
+@pytest.mark.parametrize(
+    ("result", "step", "counts"),
+    [
+        (HOLDS, None, (16, None)),
+        (VIOLATED, None, (0, Resource.PROPERTIES)),
+        (OPEN, None, (0, Resource.TURN)),
+        (OPEN, STEP, (0, None)),
+    ],
+)
+def test_without_a_search_only_a_holds_finishes_the_cases(result, step, counts) -> None:
+    answer = begun(asked())
+    answer.found = found(asked(), results=(result,), forbidden_step=step)
+    whole = conclude(answer)
+    assert (whole.finished, whole.exhausted) == counts
+
+
+@pytest.mark.parametrize(("result", "verdict"), [(OPEN, "holds"), (VIOLATED, "violated")])
+def test_a_fallback_counts_only_without_another_verdict(result, verdict) -> None:
+    answer = begun(asked())
+    answer.take([result])
+    answer.fallbacks.append(HOLDS)
+    assert verdicts(conclude(answer)) == verdict
+
+
+@pytest.mark.parametrize(
+    ("engine", "end", "violate", "verdict", "played"),
+    [
+        ("auto", None, {}, "holds", 10),
+        ("auto", None, {"agreement": 10}, "violated", 10),
+        ("auto", Resource.CTRL_C, {}, "undetermined", 0),
+        ("full", None, {"agreement": 1}, "holds", 0),
+    ],
+)
+def test_a_holds_with_reductions_must_survive_runs(engine, end, violate, verdict, played, runs):
+    answer = begun(asked(case="?AAB", engine=engine))
+    answer.found = found(answer.question, end)
+    answer.take_untested([HOLDS])
+    runs.violate = violate
+    assert (verdicts(conclude(answer)), runs.played["agreement"]) == (verdict, played)
+
+
+def test_nothing_holds_if_a_rule_raises_in_the_last_runs(runs) -> None:
+    answer = begun(asked())
+    answer.take_untested([HOLDS])
+    runs.error = RuleRaisesError("a rule raises")
+    with pytest.raises(RuleRaisesError):
+        conclude(answer)
+
+
+@pytest.mark.parametrize(
+    ("record", "reason"),
+    [
+        (Record(), "a run without faults decides nothing"),
+        (Record(history=((0, 1),)), None),
+        (Record(undecided=(0,)), None),
+    ],
+)
+def test_safety_is_vacuous_if_no_node_finishes_without_faults(record, reason, monkeypatch) -> None:
+    execution = SimpleNamespace(records={0: Record(), 1: record})
+    monkeypatch.setattr(conclusion, "run_without_faults", lambda *_: execution)
+    answer = begun(asked("agreement,integrity,termination", HARDENED, network="rounds"))
+    answer.take([HOLDS, holding("integrity", vacuous=True, reason="own"), holding("termination")])
+    said = [(result.vacuous, result.reason) for result in conclude(answer).results]
+    assert said == [(reason is not None, reason), (True, "own"), (False, None)]
+
+
+@pytest.mark.parametrize(
+    ("nodes", "is_edited", "verdict"),
+    [(10, True, "holds"), (11, False, "holds"), (11, True, "undetermined")],
+)
+def test_edited_rules_hold_by_premises_only_up_to_ten_nodes(nodes, is_edited, verdict, monkeypatch):
+    monkeypatch.setattr(conclusion, "is_edited", lambda config: is_edited)
+    answer = begun(asked("agreement,integrity", nodes=nodes))
+    answer.take([replace(HOLDS, method=CheckMethod.COMPOSED)])
+    answer.take([holding("integrity", method=CheckMethod.FULL)])
+    assert verdicts(conclude(answer)) == f"{verdict} holds"
+
+
+def test_a_counterexample_is_shortened_and_gets_the_network_of_the_question(monkeypatch) -> None:
+    question = asked("agreement,integrity", HARDENED, network=PARTIALLY_SYNCHRONOUS)
+    short = next(question.instances()).run("asynchronous", ())
+    long = replace(short, deliveries=(None,))
+    shortened = found(question, results=(replace(VIOLATED, run=short),))
+    monkeypatch.setattr(conclusion, "shortened", lambda *_: shortened)
+    answer = begun(question)
+    answer.take([replace(VIOLATED, run=long)])
+    assert conclude(answer).results[0].run == replace(short, network=PARTIALLY_SYNCHRONOUS)

@@ -1,0 +1,84 @@
+"""The notes say once what kept a property undetermined, and which reductions were off."""
+
+import pytest
+from partial_answers import STEP, asked, found, holding
+
+from poqi_checker.poqi_protocol.evidence.engine import SAMPLES_INTERACT
+from poqi_checker.poqi_protocol.planner import notes
+from poqi_checker.poqi_protocol.planner.notes import failure_notes
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Obstacle, PropertyResult
+from poqi_checker.verdict import Verdict
+from poqi_core.readings import HARDENED, LITERAL
+
+ERRS = "with N=4 and f=1, node 0 errs"
+NO_PROOF = "the proof does not cover these rules, so no property can hold"
+
+
+@pytest.fixture(autouse=True)
+def symmetric_rules(monkeypatch) -> None:
+    for premise in "compares_labels", "ignores_quotes":
+        monkeypatch.setattr(notes, premise, lambda config: True)
+
+
+def undetermined(name: str, **fields) -> PropertyResult:
+    return PropertyResult(name, Verdict.UNDETERMINED, **fields)
+
+
+def test_an_obstacle_is_named_once_unless_a_verdict_makes_it_needless() -> None:
+    obstacles = Obstacle("a proof", "it is large"), Obstacle("a search", "it is large")
+    results = (
+        undetermined("agreement", obstacles=obstacles),
+        undetermined("integrity", obstacles=obstacles),
+        undetermined("unanimity", obstacles=obstacles, reason="it is large; no violation"),
+        holding("total-order", obstacles=obstacles),
+    )
+    assert [*failure_notes(asked(), found(asked(), results=results))] == [
+        "a proof and a search cannot settle agreement and integrity: it is large"
+    ]
+
+
+@pytest.mark.parametrize(
+    ("fields", "expected"),
+    [
+        ({"missed_duty": STEP}, [f"the proof of termination fails: {ERRS}"]),
+        ({"missed_duty": STEP, "forbidden_step": STEP}, [NO_PROOF, ERRS]),
+        (
+            {"forbidden_step": STEP, "results": (undetermined("agreement"), holding("integrity"))},
+            [f"{NO_PROOF} by it", ERRS],
+        ),
+    ],
+)
+def test_a_refuted_step_is_shown_once(fields, expected) -> None:
+    question = asked(readings=HARDENED)
+    assert [*failure_notes(question, found(question, **fields))] == expected
+
+
+@pytest.mark.parametrize(
+    ("reason", "states", "count"), [(SAMPLES_INTERACT, 1, 1), (SAMPLES_INTERACT, 0, 0), ("", 1, 0)]
+)
+def test_samples_that_interact_are_noted_if_a_search_followed(reason, states, count) -> None:
+    result = holding("agreement", obstacles=(Obstacle("the engine evidence", reason),))
+    said = failure_notes(asked(), found(asked(), results=(result,), states=states))
+    assert ["explored together" in note for note in said] == [True] * count
+
+
+@pytest.mark.parametrize(
+    ("question", "method", "is_noted"),
+    [
+        (asked("agreement,blame-soundness"), None, True),
+        (asked("blame-soundness"), None, False),
+        (asked(network="lossy"), None, False),
+        (asked("integrity", network="lossy"), None, False),
+        (asked("integrity", network="lossy", samples=2), None, True),
+        (asked("integrity", LITERAL, samples=2), None, False),
+        (asked(nodes=5), CheckMethod.RANDOM_RUN, True),
+        (asked(nodes=6), CheckMethod.RANDOM_RUN, False),
+        (asked(nodes=6), None, True),
+    ],
+)
+def test_an_edit_is_noted_only_if_it_has_cost_a_search_by_views(question, method, is_noted, rules):
+    answer = found(question, results=(undetermined("agreement", method=method),))
+    assert not [*failure_notes(question, answer)]
+    rules.obstacle = "views leak"
+    said = [note.partition(" (")[0] for note in failure_notes(question, answer)]
+    assert said == ["views leak, so all nodes were explored at once"] * is_noted
