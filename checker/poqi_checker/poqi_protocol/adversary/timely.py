@@ -80,7 +80,8 @@ class Habits(NamedTuple):
     fills_buffers: bool = False
 
 
-def _draw_habits(run: Run, random: Random) -> Habits:
+def draw_habits(run: Run, random: Random) -> Habits:
+    """Draw the habits of the network, and those of the liars if ``run`` has any."""
     habits = _draw_order_and_lies(run, random)
     if run.faulty and run.fault.forges and random.random() < 0.3:
         habits = habits._replace(fills_buffers=True)
@@ -130,13 +131,13 @@ def with_timely_end(run: Run, length: int | None, random: Random, aim: Aim | Non
     if length is None:
         assert aim is not None
         length = _length_near(run, aim, random)
-    habits = _draw_habits(run, random)
-    played = _TimelyRun(run, length, habits).play()
+    habits = draw_habits(run, random)
+    played = TimelyRun(run, length, habits).play()
     if played.execution.run.loop is None:
         return played
     # A shorter beginning often stalls too, and is easier to read.
     for shorter in sorted({0, length // 8, length // 4, length // 2} - {length}):
-        other = _TimelyRun(run, shorter, habits).play()
+        other = TimelyRun(run, shorter, habits).play()
         if other.execution.run.loop is not None:
             played = other
             break
@@ -146,7 +147,9 @@ def with_timely_end(run: Run, length: int | None, random: Random, aim: Aim | Non
     return played
 
 
-class _TimelyRun:
+class TimelyRun:
+    """The first ``length`` steps of a run, and their timely end with given habits."""
+
     def __init__(self, run: Run, length: int, habits: Habits) -> None:
         self._player = Player(replace(run, deliveries=(), ballots=None, views=None), ())
         self._execution = self._player.execution
