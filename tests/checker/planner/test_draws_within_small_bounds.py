@@ -27,8 +27,12 @@ def draws(monkeypatch) -> Fields:
         run = instance.run("asynchronous", (0,) * next(script.lengths))
         return Fields(run=run, violated=script.violate)
 
-    def perform(phase):
-        return Fields(before=Fields(view=phase, ballots=Fields(ballot=phase)))
+    def execution(run):
+        def perform(phase):
+            view, ballot = (0, phase) if run.config.has_ballots else (phase, 0)
+            return Fields(before=Fields(view=view, ballots=Fields(ballot=ballot)))
+
+        return Fields(perform=perform)
 
     def followed(plan, *_):
         return Fields(executed_steps=[Fields(delivery=step) for step in plan.deliveries])
@@ -36,7 +40,7 @@ def draws(monkeypatch) -> Fields:
     stand_ins = {
         "run_of": run_of,
         "followed": followed,
-        "Execution": lambda run: Fields(perform=perform),
+        "Execution": execution,
         "PoqiRun": lambda *_: None,
         "up_to_violation": lambda run, entry: run,
         "needed_events": lambda run, *_: run.executed_steps,

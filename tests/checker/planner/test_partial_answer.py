@@ -5,6 +5,7 @@ from partial_answers import STEP, asked, begun, found, holding, still_open, verd
 
 from poqi_checker.budget import Resource, check_budget
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
+from poqi_checker.poqi_protocol.results.verdicts import Obstacle
 
 QUESTION = asked("agreement,integrity,validity")
 """No search covers validity."""
@@ -66,6 +67,15 @@ def test_the_time_limit_ends_the_block_and_closes_what_needs_a_search() -> None:
     with answer.up_to_a_limit(), answer.working_on("waiting"):
         check_budget()
     assert (answer.found.exhausted, still_open(answer)) == (Resource.SECONDS, "validity")
+
+
+def test_ctrl_c_ends_the_block_and_keeps_the_obstacles() -> None:
+    answer = begun(QUESTION)
+    with answer.up_to_a_limit():
+        answer.note_obstacle(AGREEMENT, Obstacle("a proof", "it is large"))
+        raise KeyboardInterrupt
+    assert (answer.found.exhausted, still_open(answer)) == (Resource.CTRL_C, "")
+    assert [len(result.obstacles) for result in answer.whole().results] == [1, 0, 0]
 
 
 @pytest.mark.parametrize(("limit", "left"), [(None, None), (8, 3), (4, 0)])

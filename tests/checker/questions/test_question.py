@@ -12,6 +12,7 @@ import pytest
 from check_command import refusal
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from partial_answers import asked
 
 from poqi_checker.instance import (
     MOST_LABELS,
@@ -23,8 +24,8 @@ from poqi_checker.instance import (
 )
 from poqi_checker.question import Question
 from poqi_core.config import ConfigError
-from poqi_core.readings import PAPER, PROFILES, with_changes
-from poqi_core.runs.faults_and_networks import NONE
+from poqi_core.readings import HARDENED, PAPER, PROFILES, with_changes
+from poqi_core.runs.faults_and_networks import NONE, PARTIALLY_SYNCHRONOUS, SILENCE
 
 SMALL = st.integers(1, 4)
 
@@ -164,6 +165,11 @@ def test_an_invalid_character_is_reported_with_its_place(text: str, place: int) 
         ("--fault crash", "--fault crash finds the same violations as --fault none"),
         ("--fault none --byzantine 0", "no node is faulty"),
         ("--fault silence --adversary-labels 2", "leave them out with --fault silence"),
+        ("--fault silence --adversary-evidence 2", "leave them out with --fault silence"),
+        ("--fault silence --property blame-soundness", "blame-soundness needs Byzantine nodes"),
+        ("--profile hardened --network partially-synchronous --fault crash", "imitate every crash"),
+        ("--engine composed --fault silence", "the engine composed cannot be used"),
+        ("--engine composed --property blame-soundness", "cannot check blame-soundness"),
     ],
 )
 def test_contradicting_options_are_refused_with_a_remedy(options: str, message: str) -> None:
@@ -190,3 +196,24 @@ def test_a_question_that_spans_too_many_views_is_refused_before_it_fills_the_mem
 
 def test_without_a_fault_no_node_is_faulty() -> None:
     assert Question(4, 1, fault=NONE).placements == ((),)
+
+
+@pytest.mark.parametrize(
+    ("names", "options", "networks", "ballots"),
+    [
+        ("agreement", {"drawn": True}, ["asynchronous"], 6),
+        ("agreement,termination", {}, ["asynchronous", PARTIALLY_SYNCHRONOUS], 2),
+        ("agreement,termination", {"drawn": True}, ["asynchronous"] * 2, 2),
+        ("agreement,termination", {"nodes": 11}, ["asynchronous"] * 2, 2),
+        (
+            "agreement,termination",
+            {"drawn": True, "network": PARTIALLY_SYNCHRONOUS, "fault": SILENCE},
+            ["asynchronous", PARTIALLY_SYNCHRONOUS],
+            6,
+        ),
+    ],
+)
+def test_the_network_and_the_ballots_that_properties_need(names, options, networks, ballots):
+    question = asked(names, HARDENED, **options)
+    assert [question.about([entry]).network for entry in question.properties] == networks
+    assert question.ballots_a_sample == ballots

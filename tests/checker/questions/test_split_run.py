@@ -4,6 +4,7 @@ from dataclasses import replace
 from random import Random
 
 import pytest
+from partial_answers import asked
 from soaking import seed_range
 from timely_lies import mistimed_lies
 
@@ -13,7 +14,9 @@ from poqi_checker.instance import parse_patterns, pattern_text
 from poqi_checker.poqi_protocol.adversary.split_run import SplitRun
 from poqi_checker.poqi_protocol.adversary.splitting import Split, splitting_primaries
 from poqi_checker.poqi_protocol.analyses.attacks import AttackPlan, play
+from poqi_checker.poqi_protocol.planner import timely_liars
 from poqi_checker.poqi_protocol.planner.timely_liars import predictions_that_split
+from poqi_checker.poqi_protocol.results.verdicts import unanswered, violated
 from poqi_checker.question import Question, properties_named
 from poqi_core import Config
 from poqi_core.messages.events import Received
@@ -73,6 +76,22 @@ def test_repeated_outcomes_give_the_decisions_of_the_plain_run(seed: int, split:
     assert min(map(len, plain.decided.values())) > 80, "the run does not get stuck"
 
 
+def test_a_situation_that_comes_again_is_not_played_again() -> None:
+    def samples_played(count: int) -> int:
+        played = set()
+        predicted = parse_patterns(",".join(["AAB?", *["BBB?"] * count]))
+
+        def scores(sample: int, node: int) -> int:
+            played.add(sample)
+            return predicted[sample][node]
+
+        decided = SplitRun(Config(4, 1), predicted, 0, Split.BEHIND, scores).decisions()
+        assert len(decided[2]) == count
+        return len(played)
+
+    assert samples_played(12) == samples_played(40)
+
+
 @under_all_rules
 def test_a_node_that_is_behind_gives_each_sample_the_label_of_the_next(rules) -> None:
     predicted = parse_patterns(",".join(["AAB?", *["BBB?", "CCC?", "AAA?"] * 4]))
@@ -98,7 +117,9 @@ def test_a_node_that_is_ahead_gives_each_sample_the_label_of_the_one_before() ->
         ("AAB?", PAPER, [0], [0, 1]),  # After view 1, the victim would be the primary.
         ("AAAAAA?", PAPER, [], [6]),
         ("AAAAAA?", replace(PAPER, timeout="vote"), [], []),  # Timers end the view of a liar.
+        ("AAAAAB?", PAPER, [], [6]),  # A lying primary leaves no node behind.
         ("AAA?", PAPER, [], []),
+        ("AB?", PAPER, [], []),  # No label has a quorum.
         ("AAB?", replace(PAPER, name_sample="yes"), [], []),
         ("AAB?", replace(PAPER, collect="round"), [], []),
     ],
@@ -125,3 +146,29 @@ def test_the_first_run_of_a_check_has_timely_liars(rules) -> None:
     for result in answer(question, Limits(shortest_work=0)).results:
         assert result.run.deliveries[-1].round > 10
         assert [*mistimed_lies(result.run)] == []
+
+
+@pytest.mark.parametrize(
+    ("options", "is_shortest", "is_shipped", "is_replaced"),
+    [
+        ({}, False, True, True),
+        ({}, True, True, False),
+        ({}, False, False, False),
+        ({"start_view": 1}, False, True, False),
+        ({"network": "asynchronous"}, False, True, False),
+        ({"adversary_labels": 2}, False, True, False),
+    ],
+)
+def test_where_timely_liars_replace_a_run(
+    options, is_shortest, is_shipped, is_replaced, monkeypatch
+) -> None:
+    monkeypatch.setattr(timely_liars, "are_rules_shipped", lambda: is_shipped)
+    question = asked(case="AAB?,BBB?", **{"network": "rounds"} | options)
+    (case,) = question.instances()
+    known = violated(
+        question, "agreement", case, case.run("rounds", ()), None, shortest=is_shortest
+    )
+    found = replace(unanswered(question, None), results=(known,))
+    (result,) = timely_liars.with_timely_liars(question, found).results
+    assert bool(result.steps) == is_replaced
+    assert [*mistimed_lies(result.run)] == []
