@@ -2,9 +2,11 @@
 
 import asyncio
 import time
+from unittest.mock import Mock
 
 import pytest
 from faulty_member import Habit, kind_of
+from node_parts import NodeParts
 from simulated_cluster import run_simulated
 from timed_requests import (
     HONEST,
@@ -20,7 +22,97 @@ from poqi_cluster.history.entry import with_time
 from poqi_cluster.inputs import request_of
 from poqi_cluster.network import wire
 from poqi_cluster.network.wire import packed, unpacked
+from poqi_cluster.node.slow_leaders import LeaderTurns
 from poqi_cluster.server.health import problems_of
+from poqi_core.node.state import Candidate
+
+
+class Observer(NodeParts):
+    """Node 3 alone.  It allows 2 s for the model and 2 s more, so a turn of over 4 s is slow."""
+
+    def __init__(self, monkeypatch):
+        super().__init__(monkeypatch, 3)
+        self.turns = LeaderTurns(self.core, self.requests, self.batch, self.leadership)
+        self.parts = self.ask()
+        self.awaited = [b"a request that does not wait here", self.parts[0].request]
+        self.sees(1, 3)  # A usual turn, with which others are compared.
+
+    def sees(self, leader, seconds, ballot=0):
+        """Wait for a ``leader``, and then for nothing, as a ``ballot`` has decided."""
+        self.state.sample = leader
+        self.turns.note_progress(self.awaited)
+        self.now += seconds
+        self.turns.note_decision(Mock(sample=leader, proof=Mock(ballot=ballot)), timeout=4.0)
+
+    def names_after(self, *turns):
+        for turn in turns:
+            self.sees(*turn)
+        return self.turns.slow()
+
+
+@pytest.mark.parametrize(
+    ("turns", "expected"),
+    [
+        ([(0, 5), (0, 7)], {0: 3}),
+        ([(0, 5)], {}),
+        ([(0, 5), (0, 5), (0, 1)], {}),
+        ([(0, 5), (0, 1, 1), (0, 5, 1)], {0: 3}),  # A failed turn counts only if it is slow.
+        ([(1, 2), (1, 2), (0, 4), (0, 4)], {}),
+        ([(1, 3.5), (0, 5), (0, 5)], {}),  # That is twice the longer turn of node 1, and no more.
+    ],
+)
+def test_the_rule_names_a_member_with_the_lesser_of_two_long_delays(monkeypatch, turns, expected):
+    assert Observer(monkeypatch).names_after(*turns) == expected
+
+
+@pytest.mark.parametrize(
+    ("ballots", "is_named"),
+    [
+        ({"peers": {0: 1}}, True),
+        ({"peers": {2: 1}}, False),
+        ({"ballot": 1}, False),
+        ({"candidate": Candidate(())}, False),
+    ],
+)
+def test_a_turn_ends_with_its_proposal_or_when_another_node_leaves(monkeypatch, ballots, is_named):
+    node = Observer(monkeypatch)
+    node.enter(**ballots)
+    assert bool(node.names_after((0, 5), (0, 5))) == is_named
+
+
+def test_a_leader_must_know_the_requests_that_it_has_announced_while_they_wait(monkeypatch):
+    node = Observer(monkeypatch)
+    node.awaited = []
+    assert node.names_after((0, 5), (0, 5)) == {}
+    node.batch.note_announcement(0, wire.BatchFrame(0, node.parts), is_on_time=True)
+    node.leadership.choose_batch()
+    assert node.names_after((0, 5), (0, 5)) == {0: 3}
+    node.requests.decide(node.parts[0].request, 1)
+    assert node.names_after((0, 9), (0, 9)) == {0: 3}
+
+
+@pytest.mark.parametrize(
+    ("excuses", "delay"), [([[2]], 3), ([[0, 3, 9]], 7), ([[2], []], 7), ([], 7)]
+)
+def test_an_excuse_names_a_third_node_and_lasts_for_one_turn(monkeypatch, excuses, delay):
+    node = Observer(monkeypatch)
+    node.sees(0, 5)
+    for excuse in excuses:
+        node.turns.note_excuse(0, excuse)
+    node.sees(0, 9)
+    assert node.names_after((0, 10)) == {0: delay}
+    node.turns.forget(0)
+    assert node.turns.slow() == {}
+
+
+def test_requests_wait_from_the_first_of_them_to_the_decision(monkeypatch):
+    node = Observer(monkeypatch)
+    for _ in range(2):
+        node.turns.note_progress(())
+        node.now += 1
+    assert node.turns.waited == 2
+    node.sees(0, 1)
+    assert node.turns.waited == 0
 
 
 def named(lab, nodes=HONEST):
