@@ -10,7 +10,10 @@ from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi
 from poqi.commands import certify
+from poqi.evaluating.certificates import figures_of
+from poqi.evaluating.whole_run import WholeRun
 from poqi.main import main
+from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.analyses.worst_case import RepairedProtocol
 
 SAMPLES = 12
@@ -194,3 +197,61 @@ def test_a_sample_that_a_lie_leaves_undecided_is_not_certified() -> None:
 def test_a_certificate_for_fewer_faults_than_the_default_says_so() -> None:
     seven = poqi.certify([["dog", "cat"]] * 7, ["dog", "cat"])
     assert repr(seven).endswith("That is in a vote with faults=1; by default, f is 2.")
+
+
+@pytest.fixture
+def estimates(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Give ``paper`` the figures of a majority as estimates, and the other profiles none."""
+
+    def of_profile(request, profile: str):
+        if profile != "paper":
+            raise QuestionError("it is too large")
+        figures = figures_of(request, request.margins.harm_of_majority)
+        harm = figures.harm._replace(blocked=figures.harm.differ)
+        figures = figures._replace(harm=harm)
+        run = WholeRun((0,), {1: np.arange(SAMPLES) < 5}, 1)
+        return figures._replace(
+            undetermined="it is edited", if_named=figures, known_to_break=run.broken, run=run
+        )
+
+    monkeypatch.setattr(certify, "of_profile", of_profile)
+    monkeypatch.setattr(certify.Witnesses, "shows", lambda *_: False)
+
+
+def test_estimates_are_marked_and_undetermined_in_each_output(data, estimates, capsys) -> None:
+    asked = command(data, "-f", "1", "--profile", "paper")
+    assert main(asked) == 3
+    text = capsys.readouterr().out
+    assert "\n  undetermined: these are estimates, and no bounds\n  if samples are named " in text
+    assert "  network     messages in any order, also in lock-step rounds\n" in text
+    assert main([*asked, "--json"]) == 3
+    paper = json.loads(capsys.readouterr().out)["methods"][0]
+    assert paper["run"] == {"faulty": [0], "victim": 1, "wrong_labels": 5}
+    assert main(command(data, "-f", "1", "--html", str(data / "page.html"))) == 3
+    page = (data / "page.html").read_text("utf-8")
+    for words in "paper (estimates)", "if samples are named", "synchronous is undetermined: it is":
+        assert words in page
+
+
+@pytest.mark.parametrize(
+    ("options", "error"),
+    [
+        ("-f 4", "-f must be from 0 to 3, not 4"),
+        ("-f -1", "-f must be from 0 to 3, not -1"),
+        ("-f 1 --faulty-nodes 0,1,2,3", "every node is faulty"),
+        ("-f 1 --profile experiments", "the profile experiments has no certificates"),
+    ],
+)
+def test_a_question_without_a_certificate_is_refused(options, error, data, capsys) -> None:
+    assert main(command(data, *options.split())) == 2
+    assert error in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("most", "has_witness"), [(4, True), (3, False)])
+def test_a_witness_is_offered_for_as_many_models_as_it_takes(
+    most, has_witness, data, estimates, monkeypatch, capsys
+) -> None:
+    monkeypatch.setattr(certify, "MOST_SEARCHED_NODES", most)
+    monkeypatch.setattr(certify.Witnesses, "shows", lambda *_: True)
+    main(command(data, "-f", "1", "--json"))
+    assert bool(json.loads(capsys.readouterr().out)["witness"]) == has_witness

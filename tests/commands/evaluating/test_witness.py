@@ -14,8 +14,9 @@ from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi
 import poqi_traces
-from poqi.evaluating import searched_attacks
+from poqi.evaluating import searched_attacks, witness
 from poqi.main import main
+from poqi_checker.instance import QuestionError
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_types import Prepare
 from poqi_core.node.step_outputs import Send
@@ -304,3 +305,94 @@ def test_a_search_finds_the_witness_that_no_plan_has(monkeypatch) -> None:
     assert {max(event.prediction.vector) for event in events if isinstance(event, Sample)} == {0.9}
     monkeypatch.setattr(searched_attacks, "MOST_NODES", 3)
     assert poqi.witness(scores, [1, 1, 0], **asked).verdict == "undetermined"
+
+
+def attacked(rows: str, sample: int = 0, **options) -> poqi.SampleWitness:
+    """Attack ``paper``; a row has a letter for each vote, or ``-`` for none, and the true label."""
+    *votes, truth = zip(*rows.split(), strict=True)
+    answers = {
+        f"m{node}": [None if vote == "-" else vote for vote in own]
+        for node, own in enumerate(votes)
+    }
+    options = {"profile": "paper", "workers": 1, "faulty_nodes": [0], **options}
+    return poqi.witness(answers, [*truth], sample=sample, **options)
+
+
+@pytest.mark.parametrize(
+    ("rows", "options", "begin"),
+    [
+        (
+            "aaaab bbbbb",
+            {"damage": "blocked"},
+            "m0 lies. The honest models answer a (3), and they wait",
+        ),
+        ("-aaab bbbbb", {}, "m0 lies. "),
+        ("baaaaaab", {"faults": 2, "faulty_nodes": [0, 1]}, "m0 and m1 lie. "),
+    ],
+)
+def test_the_sentence_says_who_lies_and_how_the_run_ends(rows, options, begin) -> None:
+    assert attacked(rows, **options).sentence.startswith(begin)
+
+
+def test_a_sample_is_blocked_even_if_some_nodes_decide_it(monkeypatch) -> None:
+    record = poqi_traces.record
+
+    def with_a_decision(*arguments, **named):
+        trace = record(*arguments, **named)
+        records = trace.snapshots[-1].records
+        for node in deciders:
+            records[node] = records[node]._replace(history=((0, 0),))
+        return trace
+
+    monkeypatch.setattr(poqi_traces, "record", with_a_decision)
+    monkeypatch.setattr(witness, "certify_protocol", too_large)
+    for deciders, verdict in ([1], "violated"), ([1, 2, 3], "undetermined"):  # noqa: B007
+        assert attacked("aaaab bbbbb", damage="blocked").verdict == verdict
+
+
+def too_large(*_) -> None:
+    raise QuestionError("that is too large")
+
+
+@pytest.mark.parametrize(
+    ("rows", "sample", "options", "window"),
+    [
+        ("aaaaa bbbbb " * 3, 0, {}, (4, 0, False)),
+        ("aaaaa bbbbb " * 3, 3, {}, (4, 2, False)),
+        ("aaaaa bbbbb " * 3, 5, {}, (4, 3, False)),
+        ("aaaaa bbbbb", 1, {}, (2, 1, True)),
+        ("aaaaaa bbbbbb", 1, {}, (2, 1, True)),
+        ("aaaaaaa bbbbbbb", 0, {}, None),
+        ("aaaaa bbbbb", 1, {"profile": "hardened"}, None),
+    ],
+)
+def test_the_last_resort_searches_four_samples_of_up_to_five_models(
+    rows, sample, options, window, monkeypatch
+) -> None:
+    searches = []
+
+    def search(config, plan, damage, classes, is_thorough) -> None:
+        searches.append((len(plan.predicted), plan.target, is_thorough))
+
+    monkeypatch.setattr(witness, "certify_protocol", too_large)
+    monkeypatch.setattr(searched_attacks, "searched_attack", search)
+    found = attacked(rows, sample, damage="differ", **options)
+    assert (found.verdict, found.trace) == ("undetermined", None)
+    assert searches == ([window] if window else [])
+
+
+@pytest.mark.parametrize(("gap", "verdict"), [(None, "holds"), ("it is edited", "undetermined")])
+def test_only_a_certificate_says_that_no_lies_can_harm(gap, verdict, monkeypatch) -> None:
+    monkeypatch.setattr(witness, "why_estimated", lambda *_: gap)
+    found = attacked("aaaaa bbbbb", profile="hardened")
+    assert (found.verdict, "No lies can" in found.sentence) == (verdict, gap is None)
+
+
+def test_a_long_run_without_an_excerpt_is_told_without_a_trace(monkeypatch) -> None:
+    monkeypatch.setattr(witness.AttackedSequence, "abridged", lambda *_: ())
+    found = attacked("abaaa " + "bbbbb ccccc " * 8, 15)
+    assert (found.verdict, found.trace) == ("violated", None)
+    assert found.sentence == (
+        "In a run from sample 0, m0 can give sample 15 a wrong label. "
+        "That run is too long for a trace."
+    )
