@@ -67,3 +67,28 @@ def test_few_models_are_no_reason_for_a_warning():
     assert poqi.robustness(VOTES, TRUTH).faults == 1
     chosen = ["ann", "bob", "joe"]
     assert poqi.robustness(pd.DataFrame(VOTES), TRUTH, usecols=chosen).names == (*chosen,)
+
+
+@pytest.mark.parametrize(
+    ("message", "rewritten"),
+    [
+        ("add --max-seconds 5, not --ray", "add max_seconds=5, not --ray"),
+        ("take --engine fast, or leave out --engine", "take engine='fast', or leave out engine"),
+        ("-f is wrong with --reading lock=none", "faults is wrong with readings='lock=none'"),
+    ],
+)
+def test_a_warning_names_arguments_and_the_line_of_the_call(message, rewritten):
+    call = CommandCall("check", add_search_options)
+    call.parse({"faults": 1, "max_seconds": None, "engine": "auto", "readings": ()})
+    assert call.command == "poqi check --faulty=1"
+    with pytest.warns(UserWarning, match=f"^{rewritten}$") as caught:
+        call.warn(message)
+    assert caught[0].filename == __file__
+
+
+def test_an_empty_list_is_none_only_for_nodes_and_a_large_number_keeps_its_digits():
+    found = parsed(faulty_nodes=[], predictions=[], max_states=2**53 + 1, first=True)
+    assert (found.byzantine, found.predictions) == ("none", "")
+    assert (found.max_states, found.first) == (2**53 + 1, True)
+    with pytest.raises(ValueError, match="hardend"):
+        parsed(profile="hardend")

@@ -13,6 +13,7 @@ from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi.checking import search
 from poqi.main import main
+from poqi_checker.instance import QuestionError
 from poqi_checker.progress import Progress
 
 Capture = pytest.CaptureFixture[str]
@@ -182,3 +183,32 @@ def test_the_scope_says_which_labels_the_adversary_has(capsys: Capture) -> None:
     question = "-n 3 -f 1 --views 1 --property integrity --predictions"
     assert "one label more than honest nodes use" in ask(capsys, f"{question} ?AB", 0)["scope"]
     assert "the 4 lowest labels" in ask(capsys, f"{question} ?AC", 0)["scope"]
+
+
+@pytest.mark.parametrize(
+    ("options", "error"),
+    [
+        ("-f 1", "--nodes"),
+        ("-n 4 -f 1 --save folder", "--save applies only to a custom protocol"),
+        ("-n 4 -f 1 --stolen 0", "--stolen applies only to a membership change"),
+        ("-n 4 -f 1 --ray --engine full", "--ray needs the engine fast, not full"),
+        ("-n 4 -f 1 --trace nowhere/run.json", "there is no folder nowhere"),
+        ("protocol.py --profile hardened", "--profile"),
+    ],
+)
+def test_misuse_is_told_before_any_search(options, error, capsys, monkeypatch) -> None:
+    monkeypatch.delattr(search, "answer")
+    assert main(["check", *options.split()]) == 2
+    assert error in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("names", "shows_runs"), [("agreement", True), ("agreement,integrity", False)]
+)
+def test_a_run_is_made_ready_to_show_for_a_single_property(names, shows_runs, monkeypatch) -> None:
+    def answer(question, limits, report):
+        assert limits.shows_runs == shows_runs
+        raise QuestionError("that will do")
+
+    monkeypatch.setattr(search, "answer", answer)
+    assert main(["check", "-n", "4", "-f", "1", "--property", names]) == 2

@@ -4,6 +4,7 @@ import json
 import shlex
 import subprocess
 import sys
+from dataclasses import replace
 
 import pytest
 from soaking import in_soak
@@ -12,7 +13,8 @@ from unedited_core import one_digest_of_the_core  # noqa: F401
 from poqi.checking import four_properties
 from poqi.main import main
 from poqi_checker.budget import Resource
-from poqi_checker.poqi_protocol.results.verdicts import unanswered
+from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, unanswered
+from poqi_checker.verdict import Verdict
 from poqi_core.properties import OF_THE_PAPER
 
 
@@ -165,3 +167,60 @@ def test_the_first_run_is_kept_on_request(capsys) -> None:
     options = "-n 5 -f 1 --predictions ?AABB --views 1 --property total-order"
     result = result_of("total-order", checked(f"{options} --first", capsys))
     assert (result["verdict"], result["shortest"]) == ("violated", False)
+
+
+@pytest.fixture
+def side_by_side(capsys, monkeypatch):
+    """Return a function from violations of ``paper`` and options to the lines below the table."""
+    monkeypatch.setenv("COLUMNS", "1000")
+    monkeypatch.setattr(four_properties, "failure_notes", lambda *_: ())  # They test the rules.
+
+    def lines(violated: str, options: str = "") -> list[str]:
+        def answer(question, *_):
+            results = [PropertyResult(entry.name, Verdict.HOLDS) for entry in question.properties]
+            for place, result in enumerate(results):
+                if result.name in violated and not question.config.uses_evidence:
+                    results[place] = replace(
+                        result, verdict=Verdict.VIOLATED, predictions=("?AAB",)
+                    )
+            return replace(unanswered(question, None), results=tuple(results))
+
+        monkeypatch.setattr(four_properties, "answer", answer)
+        monkeypatch.setattr(four_properties, "parse_patterns", lambda text: None)
+        assert main(["compare", "--paper", "--workers", "1", *options.split()]) == 0
+        return capsys.readouterr().out.partition("not in the paper:\n")[2].splitlines()[2:]
+
+    return lines
+
+
+def test_side_by_side_a_violation_has_its_sentence_and_its_command(side_by_side) -> None:
+    assert side_by_side("agreement")[:4] == [
+        "agreement: a run violates it.",
+        "  poqi check -n 4 -f 1 --network rounds --predictions '?AAB' --property agreement --first",
+        "",
+        "Scope",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("violated", "options", "end"),
+    [
+        ("agreement", "-n 7", "name_sample=yes):\n  poqi compare --paper -n 7 -f 1 --verbose"),
+        ("agreement", "-n 8", "\n--verbose adds how each verdict was reached."),
+        ("participation", "", "\n--verbose adds how each verdict was reached."),
+        ("agreement", "--verbose", "tested on random events and 0 random runs"),
+        ("participation", "--verbose", "tested on random events and 0 random runs"),
+    ],
+)
+def test_side_by_side_named_samples_are_offered_for_the_papers_violations_among_few_nodes(
+    violated, options, end, side_by_side
+) -> None:
+    text = "\n".join(side_by_side(violated, options))
+    assert text.endswith(end)
+    is_named = (violated, options) == ("agreement", "--verbose")
+    assert ("stays violated. With 5 nodes, agreement stays violated." in text) == is_named
+
+
+def test_side_by_side_an_impossible_protocol_is_not_called_too_large(capsys) -> None:
+    assert main(["compare", "--paper", "-n", "0"]) == 2
+    assert "combinations" not in capsys.readouterr().err

@@ -216,3 +216,19 @@ def test_hardened_has_four_verdicts_after_a_third_of_the_random_runs(monkeypatch
     assert lines[0][1].startswith("vacuous: no node broadcasts")
     assert lines[1:4] == [(name, "holds") for name in OF_THE_PAPER[1:]]
     assert re.findall(r"(\d+) random runs", text) == ["4", "9"]
+
+
+@pytest.mark.parametrize(("profile", "parts"), [("paper", 2), ("hardened", 1)])
+def test_ctrl_c_in_one_part_of_the_four_outranks_a_limit_in_another(profile, parts, monkeypatch):
+    asked = []
+
+    def stopped(question, *_):
+        asked.append(names := [entry.name for entry in question.properties])
+        return unanswered(question, Resource.CTRL_C if "agreement" in names else Resource.SECONDS)
+
+    monkeypatch.setattr(plain_check, "answer", stopped)
+    monkeypatch.setattr(search, "answer", lambda question, *_: unanswered(question, None))
+    monkeypatch.setattr("poqi.checking.report.failure_notes", lambda *_: ())
+    with pytest.raises(KeyboardInterrupt):
+        poqi.check(4, 1, profile=profile)
+    assert len(asked) == parts

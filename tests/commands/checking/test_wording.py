@@ -162,3 +162,23 @@ def test_the_unchanged_rules_can_be_those_of_an_earlier_release() -> None:
     lines = [line.split("  ") for line in comparison.as_text(is_verbose=False).splitlines()]
     assert (lines[2][1], lines[5][1]) == ("not asked", "violated in 9 steps")
     assert comparison.as_json()["four_properties"]["changed"] == []
+
+
+def test_a_single_question_has_its_changes_caveats_and_notes() -> None:
+    violated = row("violated") | {"description": "violated, with predictions ?AAB"}
+    before = {"results": [row("holds"), row("holds", "integrity")], "scope": ""}
+    after = {"results": [violated, row("holds", "integrity")], "scope": "", "notes": ["edited"]}
+    assert Comparison(before, after).as_text(is_verbose=False).splitlines() == [
+        "property   unchanged  yours",
+        "agreement  holds      violated",
+        "integrity  holds      holds",
+        "",
+        "1 verdict changed",
+        "note: edited",
+    ]
+    assert len(Comparison(plain("holds", "holds"), after).changes) == 2
+
+
+def test_a_violation_on_both_sides_keeps_its_row_for_one_sample() -> None:
+    same = Comparison(plain("violated", "holds"), plain("violated", "holds"))
+    assert "\nOne:\nagreement  violated" in same.as_text(is_verbose=False)

@@ -1,0 +1,71 @@
+"""What :func:`poqi.check` makes of its arguments, and how its result is shown."""
+
+import pickle
+import warnings
+from dataclasses import replace
+
+import pytest
+
+import poqi
+from poqi.checking import api
+from poqi.checking.printing import CheckReport
+from poqi_checker.budget import Resource
+from poqi_checker.verdict import Verdict
+from poqi_core.properties import property_named
+
+RESULT = poqi.CheckResult({"termination": "holds", "order": "holds"}, {}, ("order",), "Scope: all.")
+
+
+@pytest.mark.parametrize(
+    ("named", "options", "warning"),
+    [
+        ({"views": 1}, {"views": 1}, ""),
+        ({"views": 1, "profile": "hardened"}, {"views": None}, "views applies only"),
+        ({"network": "lossy"}, {"network": "rounds"}, "without losses"),
+        ({"network": "lossy", "partition": "0/1@rounds=1-2"}, {"network": "lossy"}, ""),
+        ({"max_seconds": 0}, {"max_seconds": 0}, ""),
+        ({"max_seconds": 0.5}, {"max_seconds": 0.5}, ""),
+        (
+            {"properties": property_named("agreement")},
+            {"property": [property_named("agreement")]},
+            "",
+        ),
+    ],
+)
+def test_only_an_argument_without_effect_is_changed(named, options, warning, monkeypatch) -> None:
+    def search(arguments, *_, **__):
+        assert {name: getattr(arguments, name) for name in options} == options
+        return CheckReport(Verdict.HOLDS, "", fields={"results": []})
+
+    monkeypatch.setattr(api, "search", search)
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        poqi.check(4, 1, **named)
+    assert [warning in str(said.message) for said in caught] == [True] * bool(warning)
+
+
+def test_ctrl_c_in_either_question_interrupts_and_a_wrong_property_is_refused(monkeypatch) -> None:
+    lead = CheckReport(
+        Verdict.UNDETERMINED, "", fields={"results": [], "exhausted": Resource.CTRL_C.value}
+    )
+    monkeypatch.setattr(api, "search", lambda *_, **__: replace(lead, fields={}, lead=lead))
+    with pytest.raises(KeyboardInterrupt):
+        poqi.check(4, 1)
+    with pytest.raises(ValueError, match=r"properties must be names or objects .* not 7"):
+        poqi.check(4, 1, ["agreement", 7])
+
+
+def test_a_result_without_descriptions_shows_its_verdicts() -> None:
+    result = pickle.loads(pickle.dumps(RESULT))
+    assert repr(result) == "<CheckResult holds: termination; vacuous: order>"
+    assert str(result).splitlines() == [
+        "property     verdict",
+        "termination  holds",
+        "order        holds (vacuously)",
+        "Scope: all.",
+    ]
+
+
+@pytest.mark.parametrize("verdict", ["holds", "undetermined", "violated"])
+def test_only_a_violation_of_the_four_properties_makes_a_result_false(verdict: str) -> None:
+    four = replace(RESULT, verdicts={"agreement": verdict})
+    assert replace(RESULT, four_properties=four).holds == (verdict != "violated")
