@@ -69,3 +69,18 @@ def test_what_a_node_was_sending_when_it_crashed_can_reach_some() -> None:
     made.advance_to(2)
     assert [made.states[node].log.heard for node in (1, 2, 3)] == [True, False, False]
     assert made.states[1].rewards == (ONE,) * 4
+
+
+@pytest.mark.parametrize(
+    ("lost", "receivers"),
+    [
+        ({"losses": 2}, [1, 2]),
+        ({"losses": 1}, []),
+        ({"partition": parse_partition("0/1,2,3@rounds=1")}, [1, 2]),
+        ({"partition": parse_partition("0/1,2,3@rounds=2")}, []),
+    ],
+)
+def test_the_lost_messages_are_those_that_no_honest_node_must_get(lost, receivers) -> None:
+    made = lossy(execution("AAA?", collect="4"), **lost)
+    classify(made)
+    assert sorted(made.rounds.lost_messages()) == [(node, HEARD.message) for node in receivers]
