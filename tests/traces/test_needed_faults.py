@@ -7,7 +7,10 @@ from fractions import Fraction
 from functools import cache
 
 import pytest
+from core_runs import execution, lossy
+from goal_runs import played, reaching
 from soaking import scaled
+from timely_runs import timely_run
 from trace_runs import by_name, two_words
 
 import poqi_traces
@@ -18,7 +21,7 @@ from poqi_checker.poqi_protocol.adversary.player import up_to_violation
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_checker.question import Question, properties_named
 from poqi_core.config import Config
-from poqi_core.messages.events import Crash, Received, Sample
+from poqi_core.messages.events import Crash, Received, Sample, TimeOut
 from poqi_core.messages.message_types import (
     Commit,
     Decision,
@@ -30,7 +33,7 @@ from poqi_core.readings import LITERAL, PROFILES, with_changes
 from poqi_core.runs.faults_and_networks import CRASH, SILENCE, parse_partition
 from poqi_core.runs.run import Delivery, Names, Run
 from poqi_traces.counterfactuals.missing_messages import Absence
-from poqi_traces.counterfactuals.needed_faults import cause_of
+from poqi_traces.counterfactuals.needed_faults import Cause, cause_of
 from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.poqi_run import PoqiRun
 
@@ -323,3 +326,55 @@ def test_the_own_label_in_a_commit_changes_nothing_and_is_not_named(own_label: i
     run = replace(forged.run, deliveries=tuple(map(changed, forged.run.deliveries)))
     said = opening(poqi_traces.record(run, "decided-validity"))
     assert "a final decision that is not its label (prepare A, final C), so" in said
+
+
+def test_a_second_faulty_node_that_can_be_honest_is_no_cause() -> None:
+    needless = Delivery(1, Received(3, ViewChange(3, 1, True, NOTHING)))
+    run = in_view_0(needless, *two_words().deliveries, labels=(0, 0))
+    cause = cause_of(recorded_steps(poqi_traces.record(replace(run, honest=(1, 2)), "agreement")))
+    assert (cause.faulty, cause.liars, cause.lying_steps) == ([0], [0], {1, 2})
+    assert (cause.is_complete, cause.losses, cause.missing) == (True, False, [])
+
+
+@pytest.mark.parametrize(("labels", "is_needed"), [("AABA", True), ("AABB", False)])
+def test_an_early_timer_is_a_cause_only_if_the_run_needs_it(labels: str, is_needed: bool) -> None:
+    # Node 2 rejects the primary on its own vote and a second one.
+    made = lossy(execution(labels, timeout="vote", collect="quorum"), losses=1)
+    inputs = [Delivery(node, Sample(0, label)) for node, label in made.run.predicted[0].items()]
+    penalises = reaching(2, lambda record: record.rewards and record.rewards[0].rewards[0] < 1)
+    trace = played(made, penalises, *inputs, Delivery(1, TimeOut(0)))
+    cause = cause_of(recorded_steps(trace))
+    assert (cause.losses, cause.early_timers) == (is_needed, [4] * is_needed)
+
+
+@pytest.mark.parametrize("network", ["asynchronous", "rounds"])
+def test_two_liars_whose_messages_are_both_needed_are_both_named(network: str) -> None:
+    run = execution("??AA", "??AA", network=network, profile=LITERAL, stop_after_decision="yes").run
+    inputs = [Delivery(node, Sample(0, 0)) for node in (2, 3)]
+    lies = [Delivery(2, Received(view, Decision(view, 1, view))) for view in (0, 1)]
+    twice = reaching(2, lambda record: len(record.history) == 2)
+    trace = poqi_traces.record(replace(run, deliveries=(*inputs, *lies)), twice)
+    cause = cause_of(recorded_steps(trace))
+    assert (cause.liars, [lie.steps for lie in cause.lies]) == ([0, 1], [{2}, {3}])
+    assert cause.missing == []
+
+
+def test_a_faulty_node_that_only_has_to_stay_silent_is_no_liar() -> None:
+    needless = Delivery(1, Received(0, ViewChange(0, 5, True, NOTHING)))
+    inputs = (Delivery(node, Sample(0, 0)) for node in (1, 2, 3))
+    run = replace(execution("?AAA").run, deliveries=(needless, *inputs))
+    cause = cause_of(recorded_steps(poqi_traces.record(run, "termination")))
+    assert (cause.faulty, cause.liars) == ((0,), [])
+
+
+def test_the_faults_of_a_timely_run_are_not_tested() -> None:
+    trace = poqi_traces.record(timely_run("AA??", 15, 24), "termination")
+    assert cause_of(recorded_steps(trace)) == Cause()
+
+
+def test_a_violation_that_is_a_loss_has_that_as_its_cause() -> None:
+    run = lossy(execution("AA??", collect="quorum"), losses=1).run
+    inputs = tuple(Delivery(node, Sample(0, 0)) for node in run.honest)
+    run = replace(run, deliveries=inputs)
+    cause = cause_of(recorded_steps(poqi_traces.record(run, "validity")))
+    assert cause == Cause(is_tested=True, is_complete=True, losses=True)
