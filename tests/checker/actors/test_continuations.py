@@ -1,5 +1,6 @@
 """``assert_fixed`` plays a stored deadlock or loop on, and passes only if that ends well."""
 
+from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
 
@@ -10,6 +11,7 @@ from soaking import seed_range
 from poqi import Process, Protocol, timer
 from poqi_checker.actors import protocol as protocol_module
 from poqi_checker.actors import regression
+from poqi_checker.actors.regression import Fate, require_fixed
 from poqi_checker.shares import Shares
 from poqi_traces import OwnTrace, write_own
 
@@ -104,6 +106,52 @@ def test_a_loss_that_the_longer_run_has_skipped_can_still_happen(trace: Path) ->
     with pytest.raises(AssertionError, match="still violates"):
         lossy(waits=2).assert_fixed(trace)
     lossy(waits=2, repeats=True).assert_fixed(trace)
+
+
+def test_a_loss_that_has_happened_does_not_happen_again(trace: Path) -> None:
+    class Client(Process):
+        def start(self):
+            self.is_done = False
+
+        def receive(self, server, attempt):
+            self.is_done = True
+
+    def sending(attempts: int) -> Protocol:
+        class Server(Process):
+            def start(self):
+                self.attempt = 0
+
+            @timer
+            def answers(self):
+                if self.attempt < attempts:
+                    self.attempt += 1
+                    self.send(0, self.attempt)
+
+        return Protocol([Client, Server], in_the_end=DONE, loses=True)
+
+    store(sending(1), trace)
+    assert sending(2).check("full").verdict.value == "violated"  # But that takes two losses.
+    sending(2).assert_fixed(trace)
+
+
+DOUBT, OPEN_END = Fate(doubt="a lie is unknown"), Fate(open_end="it goes on")
+
+
+@pytest.mark.parametrize(
+    ("fates", "holds", "error", "words"),
+    [
+        ([Fate("no error"), Fate("done")], True, AssertionError, "violates 'done'\nstored"),
+        ([Fate("done", longer_run="longer")], True, AssertionError, "violates 'done'\nlonger"),
+        ([Fate(), Fate("no error")], True, AssertionError, "error of a method\nstored"),
+        ([DOUBT, OPEN_END], False, ValueError, "does not fit the protocol: a lie is unknown"),
+        ([OPEN_END, DOUBT], False, AssertionError, "cannot tell .* it goes on"),
+        ([DOUBT, OPEN_END], True, None, ""),
+        ([DOUBT, Fate()], False, None, ""),
+    ],
+)
+def test_a_fix_needs_no_violation_and_one_certain_fate_or_a_verdict(fates, holds, error, words):
+    with pytest.raises(error, match=words) if error else nullcontext():
+        require_fixed("run.itf.json", "stored", "done", fates, lambda: holds)
 
 
 def retrying(most: float, *, finishes: bool = False, **settings: object) -> Protocol:
