@@ -217,3 +217,20 @@ def test_the_network_and_the_ballots_that_properties_need(names, options, networ
     question = asked(names, HARDENED, **options)
     assert [question.about([entry]).network for entry in question.properties] == networks
     assert question.ballots_a_sample == ballots
+
+
+@pytest.mark.parametrize(
+    ("options", "has_termination"),
+    [
+        ({}, True),
+        ({"nodes": 11}, False),
+        ({"network": "rounds"}, False),
+        ({"network": "rounds", "adversary_evidence": 1}, True),
+        ({"network": PARTIALLY_SYNCHRONOUS}, True),
+        ({"readings": PAPER, "engine": "composed"}, True),
+        ({"readings": PAPER, "engine": "composed", "views": 1}, False),
+    ],
+)
+def test_termination_is_a_default_where_it_can_be_settled(options, has_termination) -> None:
+    question = Question(**{"nodes": 4, "faults": 1, "readings": HARDENED} | options)
+    assert ("termination" in [entry.name for entry in question.properties]) == has_termination

@@ -15,8 +15,9 @@ from poqi_core.messages.events import BallotTimeOut, Received, Sample
 from poqi_core.messages.message_types import EVIDENCE_MESSAGES, BallotChange, EvidenceCommit
 from poqi_core.readings import HARDENED
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS, SILENCE
+from poqi_core.runs.partial_synchrony import TIMEOUT
 from poqi_core.runs.possible_events import Execution
-from poqi_core.runs.run import Delivery
+from poqi_core.runs.run import Delivery, Loop
 
 (CASE,) = asked(readings=HARDENED, case="?AAA", network=PARTIALLY_SYNCHRONOUS).instances()
 RUN = CASE.run(PARTIALLY_SYNCHRONOUS, tuple(Delivery(node, Sample(0, 0)) for node in (1, 2, 3)))
@@ -97,3 +98,13 @@ def test_a_steered_run_becomes_timely_soon_after_the_ballot_before_its_aim(monke
     aim = SimpleNamespace(ballots={2, 5})
     timely.with_timely_end(replace(RUN, deliveries=steps), None, Random(0), aim)
     assert [length // 100 for length in lengths] == [4]
+
+
+@pytest.mark.parametrize("is_confirmed", [True, False])
+def test_a_deadlock_is_a_loop_of_one_timeout_unless_it_is_refuted_twice(is_confirmed, monkeypatch):
+    monkeypatch.setattr(timely, "confirmed_shift", lambda *_: is_confirmed)
+    config = replace(RUN.config, readings=replace(HARDENED, timeout="none"))
+    player = TimelyRun(replace(RUN, config=config), 3, HABITS).play()
+    first, second, third = (1 + number * TIMEOUT for number in (1, 2, 3))
+    expected = (Loop(first, second), second) if is_confirmed else (None, third)
+    assert (player.execution.run.loop, player.round) == expected
