@@ -1,6 +1,6 @@
 """An arbitrary value is any value of its declared type, and an example has that type."""
 
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 import pytest
 
@@ -8,8 +8,8 @@ from poqi_checker.poqi_protocol.conformance.arbitrary import Arbitrary
 from poqi_checker.poqi_protocol.conformance.examples import Examples, NoExampleError
 from poqi_checker.poqi_protocol.conformance.formulas import Formulas
 from poqi_checker.symbolic.solver import Solver
-from poqi_checker.symbolic.terms import and_, eq
-from poqi_core.messages.message_types import BallotChange, DecisionProof
+from poqi_checker.symbolic.terms import add, and_, eq, le
+from poqi_core.messages.message_types import BallotChange, DecisionProof, SignedPrediction
 
 
 @pytest.mark.parametrize("name", ["proofs", "changes", "collected", "answered", "early", "other"])
@@ -33,6 +33,8 @@ def example_of(hint):
     [
         (frozenset[int], frozenset()),
         (str, ""),
+        (Literal["yes", "no"], "yes"),
+        (bool, False),
         (tuple[str, ...], ("", "")),
         (tuple[int, float], (0, 1.0)),
     ],
@@ -44,3 +46,38 @@ def test_an_example_has_its_declared_type(hint, value) -> None:
 def test_there_is_no_example_of_an_unknown_type() -> None:
     with pytest.raises(NoExampleError):
         example_of(complex)
+
+
+def test_an_example_is_as_small_as_its_goal_allows() -> None:
+    executor = Formulas(2).executor
+    inputs = Arbitrary(executor)
+    proof = inputs.of(DecisionProof)
+    fields = proof.fields
+    # The sample should rather be 0 than the ballot.  Evidence has one item too many at most.
+    goal = and_(le(2, add(fields["sample"], fields["ballot"])), le(5, fields["node"]))
+    goal = and_(goal, le(3, executor.length(fields["evidence"])))
+    examples = Examples(executor, inputs)
+    model = examples.small_model(Solver(True, 10**8), goal, [], lambda model: True)
+    found = examples.real(proof, model)
+    assert (found.sample, found.ballot, found.evidence) == (0, 2, (SignedPrediction(0, 0, 0),) * 3)
+    assert found.node in (5, 6)
+    assert found.signers in range(4)
+
+
+@pytest.mark.parametrize(
+    ("hint", "fitting", "other"),
+    [
+        (int, 1, True),
+        (int | None, None, "1"),
+        (tuple[int, ...], (1, 2), (1, None)),
+        (tuple[int, ...], (), frozenset({1})),
+        (tuple[BallotChange, ...], (BallotChange(0, 0, 1, None),), (BallotChange(0, 0, 1, 0),)),
+        (str, "text", ["mutable"]),
+    ],
+)
+def test_only_a_value_of_the_declared_type_fits(hint, fitting, other) -> None:
+    executor = Formulas(2).executor
+    inputs = Arbitrary(executor)
+    assert inputs.fits(executor.lift(fitting), hint) is True
+    assert inputs.fits(executor.lift(other), hint) is False
+    assert inputs.fits(inputs.of(tuple[DecisionProof, ...]), tuple[int, ...]) is False
