@@ -9,89 +9,15 @@ from collections import Counter
 from random import Random
 
 import pytest
-from edited_functions import run_source
 from soaking import seed_range
+from symbolic_programs import INPUTS, WIDTH, compare, program
 
 from poqi_checker.budget import ExhaustedError
 from poqi_checker.symbolic import terms
 from poqi_checker.symbolic.executor import Executor
 from poqi_checker.symbolic.solver import Solver
-from poqi_checker.symbolic.terms import and_, eq, forget_terms, fresh, not_, or_, term
+from poqi_checker.symbolic.terms import and_, eq, forget_terms, fresh, or_, term
 from poqi_checker.symbolic.values import Shape, Vector
-
-WIDTH = 4
-PRELUDE = """
-import logging
-from collections import Counter
-from dataclasses import dataclass, replace
-from enum import Enum, IntEnum
-from functools import cache, cached_property, wraps
-from itertools import chain, pairwise
-from typing import NamedTuple
-
-class Pair(NamedTuple):
-    key: int
-    value: int = 7
-    @property
-    def total(self): return self.key + self.value
-
-@dataclass(frozen=True)
-class Point:
-    x: int
-    y: int
-
-class Box:
-    __slots__ = ("held",)
-    def __init__(self, held): self.held = held
-
-class Colour(Enum):
-    RED = 1
-    BLUE = 2
-
-def upto(limit, items):
-    for item in items:
-        if item > limit: return
-        yield item
-
-def bump(box, by):
-    box.held += by
-    return box.held
-
-def spread(first, *rest): return first + len(rest)
-GLOBAL = [1, 2]
-"""
-
-
-def program(body: str, before: str = ""):
-    names = {"__name__": "program"}
-    inner = textwrap.indent(textwrap.dedent(body).strip(), "    ")
-    run_source(f"{PRELUDE}\n{textwrap.dedent(before)}\ndef f(a, b, c):\n{inner}\n", names)
-    return names["f"]
-
-
-def compare(function, inputs) -> Counter:
-    """Check that the formula allows what CPython does; count how much more it allows."""
-    forget_terms()
-    executor, unknowns, seen = Executor(WIDTH), [fresh(), fresh(), fresh()], Counter()
-    found = executor.under(True, lambda: executor.call(function, unknowns, {}))
-    stuck = or_(*(problem.condition for problem in executor.problems))
-    solver = Solver(True, 10**8)
-    for values in inputs:
-        given = and_(*map(eq, unknowns, values))
-        try:
-            real = function(*values)
-        except Exception:
-            assert solver.model(and_(given, stuck)), f"no problem is seen for {values}"
-            seen["raises"] += 1
-            continue
-        if solver.model(and_(given, stuck)):
-            seen["refused"] += 1
-            continue
-        is_real = executor.equal(found[0][1], executor.lift(real))
-        assert solver.model(and_(given, is_real)), f"{real} is not allowed for {values}"
-        seen["loose" if solver.model(and_(given, not_(is_real))) else "exact"] += 1
-    return seen
-
 
 STOP_GROWING = "if len(items) > 20 or len(alias) > 20: break"
 """Line that ends a loop that would append to its own list forever."""
@@ -229,7 +155,6 @@ def test_random_sorts_chains_and_inversions_do_what_they_do_in_cpython() -> None
     assert compare(program(source), inputs) == {"exact": len(inputs)}
 
 
-INPUTS = [(0, 1, 2), (3, 0, -1), (2, 2, 1)]
 EXACT = {
     "a variable is bound late in a lambda": "x = a\ng = lambda: x\nx = b\nreturn g()",
     "a generator reads a variable late": "x = a\ng = (x for _ in 'ab')\nx = b\nreturn list(g)",
