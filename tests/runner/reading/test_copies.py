@@ -234,3 +234,66 @@ def test_numbers_that_a_schema_calls_answers_are_refused_before_they_are_compare
     table = pd.DataFrame({"ann": [1.5, 2.5], "bob": [1.5, 3.5]})
     with pytest.raises(ValueError, match="name the fields with number= in place of answer="):
         poqi.agree(table, kind="numbers", answer=["ann", "bob"])
+
+
+def copies_in(answers: object, **arguments: object) -> list[str]:
+    said = vote_and_warnings(answers, **arguments)[1]
+    return [warning.partition(":")[0] for warning in said if "the same outputs" in warning]
+
+
+@pytest.mark.parametrize(("voters", "copies"), [(1, 0), (100, 1), (101, 0)])
+def test_up_to_a_hundred_voters_are_compared(voters, copies):
+    votes = (np.arange(voters)[:, None] >> np.arange(7)) % 2
+    named = {"copy": votes[0]} | {f"m{number}": votes[number] for number in range(voters - 1)}
+    assert len(copies_in(named)) == copies
+
+
+def test_masks_are_not_compared():
+    assert copies_in(dict.fromkeys(["a", "a copy"], np.eye(3, dtype=int)[None]), kind="masks") == []
+
+
+@pytest.mark.parametrize(("errors", "copies"), [(0, ["a copy"]), (1, [])])
+def test_one_other_vote_among_many_shows_a_model_of_its_own(errors, copies):
+    truth = np.arange(200) % 3
+    assert copies_in({"a": truth, "a copy": with_errors(truth, 199, errors)}) == copies
+
+
+def test_voters_that_are_all_right_on_an_easy_task_are_no_copies():
+    truth = np.arange(100) % 3
+    table = pd.DataFrame(dict.fromkeys(["ann", "bob", "wanted"], truth))
+    assert copies_in(table, truth="wanted") == []
+    assert copies_in([truth, truth]) == ["node 1"]
+    assert copies_in([truth[:99], truth[:99]]) == []
+
+
+def test_the_labels_of_a_model_are_a_copy_of_its_scores():
+    scores = softmax_outputs(1)
+    assert copies_in({"a": scores, "a copy": np.eye(3)[scores.argmax(axis=1)]}) == ["a copy"]
+
+
+@pytest.mark.parametrize(
+    ("rows", "name", "change", "is_named"),
+    [
+        (4, "b", 0, True),
+        (3, "b", 0, False),
+        (3, "a copy", 0, True),
+        (3, "a copy", 0.0005, False),
+        (100, "b", 0.0009, True),
+        (100, "b", 0.0011, False),
+        (101, "b", 0.1, True),
+    ],
+)
+def test_the_first_hundred_scores_show_a_copy_by_twelve_decimals(rows, name, change, is_named):
+    scores = np.resize([[0.123, 0.877], [0.654, 0.346]], (rows, 2))
+    other = scores.copy()
+    other[-1] += change, -change
+    assert copies_in({"a": scores, name: other}) == [name] * is_named
+
+
+def test_scores_of_one_percent_count_as_sure():
+    scores = np.resize([[0.01, 0.99], [0.99, 0.01]], (20, 2))
+    assert copies_in([scores, scores]) == []
+
+
+def test_numbers_may_always_differ():
+    assert vote_and_warnings([[0.5, 1.5] * 10, [1.5, 0.5] * 10], kind="numbers")[1] == []
