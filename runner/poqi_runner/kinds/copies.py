@@ -139,7 +139,8 @@ class _Votes:
             self._scores = answers.scores(slice(max(1, min(rows, _MANY_SAMPLES))))
         # Different models can all answer 0.00 and 1.00, so only other scores tell them apart.
         is_unsure = ((self._scores > 0.01) & (self._scores < 0.99)).any(axis=2)
-        self._unsure_rows = (is_unsure & self._given[:, : is_unsure.shape[1]]).sum(axis=1).tolist()
+        self._is_unsure = is_unsure & self._given[:, : is_unsure.shape[1]]
+        self._unsure_rows = self._is_unsure.sum(axis=1).tolist()
 
     def fullest_first(self) -> list[int]:
         """Return the voters in their order, but those with more gaps later, as likelier copies."""
@@ -153,11 +154,11 @@ class _Votes:
         # Fast path: nearly all pairs differ within a few samples.
         if self._differing(one, other, self._some).any() or self._differing(one, other).any():
             return False
-        both = self._given[one] & self._given[other]
-        if 2 * both.sum() <= (self._given[one] | self._given[other]).sum():
+        if not _share_most(self._given[one], self._given[other]):
             return False
         if is_called_a_copy:
             return True
+        both = self._given[one] & self._given[other]
         shared = self._votes[one][both]
         return bool((shared != shared[0]).any()) and self._is_hard_task(one, both)
 
@@ -214,14 +215,26 @@ class _Votes:
                     break
 
     def _have_same_scores(self, one: int, other: int, *, is_called_a_copy: bool) -> bool:
-        ours, theirs = self._scores[one], self._scores[other]
-        # Fast path: most models already differ in the first row.
-        if abs(ours[0] - theirs[0]).max() > _LARGEST_DIFFERENCE:
+        """Compare the rows in which both voters answer, since a gap is no difference."""
+        given = self._given[[one, other], : self._scores.shape[1]]
+        if not _share_most(given[0], given[1]):
             return False
+        rows = np.flatnonzero(given.all(axis=0))
+        # Fast path: most models already differ in the first row.
+        first = self._scores[:, rows[0]]
+        if abs(first[one] - first[other]).max() > _LARGEST_DIFFERENCE:
+            return False
+        ours, theirs = self._scores[one, rows], self._scores[other, rows]
         if abs(ours - theirs).max() > _LARGEST_DIFFERENCE:
             return False
-        is_sure = self._unsure_rows[one] * decimals(ours) >= _LEAST_EQUAL_DECIMALS
+        unsure_rows = int(self._is_unsure[one, rows].sum())
+        is_sure = unsure_rows * decimals(ours) >= _LEAST_EQUAL_DECIMALS
         return is_sure or (is_called_a_copy and np.array_equal(ours, theirs))
+
+
+def _share_most(ours: NDArray[np.bool_], theirs: NDArray[np.bool_]) -> bool:
+    """Return whether two voters both answer most of the samples that either answers."""
+    return bool(2 * (ours & theirs).sum() > (ours | theirs).sum())
 
 
 def _chance_to_differ(ours: AnyArray, theirs: AnyArray) -> float:

@@ -290,6 +290,16 @@ def test_the_first_hundred_scores_show_a_copy_by_twelve_decimals(rows, name, cha
     assert copies_in({"a": scores, name: other}) == [name] * is_named
 
 
+@pytest.mark.parametrize(("gaps", "is_named"), [(1, True), (29, True), (30, False)])
+@pytest.mark.parametrize("seed", seed_range(ci=2, soak=50))
+def test_a_gap_in_copied_scores_is_no_difference(gaps, is_named, seed):
+    rows = np.random.default_rng(seed).permutation(60)[:gaps] if seed else range(gaps)
+    again = softmax_outputs(1)
+    again[rows] = np.nan
+    scores = {"again": again, "a": softmax_outputs(1), "b": softmax_outputs(2)}
+    assert copies_in(scores) == ["again"] * is_named
+
+
 def test_scores_of_one_percent_count_as_sure():
     scores = np.resize([[0.01, 0.99], [0.99, 0.01]], (20, 2))
     assert copies_in([scores, scores]) == []
