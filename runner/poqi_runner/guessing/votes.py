@@ -203,7 +203,8 @@ def layouts_of_labels(
         yield _with_rows_of_models(table, samples, shared)
         return
     if options.usecols:
-        yield _in_columns(table, [name for name in table.scalars if name in options.usecols])
+        if chosen := [name for name in table.scalars if name in options.usecols]:
+            yield _in_columns(table, chosen)
         return
     compared = {name: _compared_columns(name, shared) for name in names}
     candidates = _candidates(table, compared, shared)

@@ -6,7 +6,7 @@ from random import Random
 
 import pandas as pd
 import pytest
-from read_files import vote_and_warnings, vote_on
+from read_files import report_on, vote_and_warnings, vote_on
 
 RISKS = ["low", "medium", "high"]
 LEVELS = [Random(row).random() for row in range(100)]
@@ -89,3 +89,18 @@ def test_three_liars_with_words_of_their_own_do_not_push_out_seven(
     pd.DataFrame(columns).to_csv(tmp_path / "all.csv", index=False)
     with suppress(ValueError):
         assert len(vote_on(tmp_path / "all.csv").nodes) >= 7
+
+
+@pytest.mark.parametrize("models", [2, 3])
+def test_tables_with_two_voters_of_their_own_names_get_a_question(models: int) -> None:
+    names = ["ann", "bob", "eve"][:models]
+    tables = {name: pd.DataFrame(votes_of(f"{name}_small", f"{name}_large")) for name in names}
+    with pytest.raises(ValueError, match="ann has several answers for each sample"):
+        vote_on(tables)
+
+
+def test_a_file_without_the_chosen_column_has_no_vote(tmp_path: Path) -> None:
+    for name, column in {"ann": "said", "bob": "said", "eve": "other"}.items():
+        pd.DataFrame(votes_of(column, "pred")).to_csv(tmp_path / f"{name}.csv", index=False)
+    warnings = report_on(tmp_path, "--usecols", "said")["warnings"]
+    assert any(warning.startswith("eve has no vote") for warning in warnings)
