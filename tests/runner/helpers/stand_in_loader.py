@@ -7,6 +7,39 @@ compares its batches with those of the real one.
 import numpy as np
 
 
+class Tensor:
+    """What PoQI uses of a ``torch.Tensor``."""
+
+    def __init__(self, values):
+        self.values = np.array(values)
+        self.shape, self.ndim = self.values.shape, self.values.ndim
+        self.dtype = f"torch.{self.values.dtype}"
+
+    def __array__(self, dtype=None, copy=None):
+        return self.values
+
+    def __iter__(self):
+        return map(Tensor, self.values)
+
+    def detach(self):
+        return self
+
+    def cpu(self):
+        return self
+
+    def clone(self):
+        return Tensor(self.values)
+
+    def double(self):
+        return Tensor(self.values.astype(np.float64))
+
+    def is_floating_point(self):
+        return self.values.dtype.kind == "f"
+
+    def numpy(self):
+        return self.values
+
+
 class Dataset:
     pass
 

@@ -4,14 +4,20 @@ These tests cover ``data_sets``, ``items`` and ``true_labels``.
 """
 
 import random
+import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
+import stand_in_loader
 from PIL import Image
 from soaking import seed_range
+from stand_in_loader import Tensor
 
 import poqi
+from poqi_runner.models import data_sets
+from poqi_runner.models.own_batches import DictKeys
 
 
 class Items:
@@ -177,6 +183,12 @@ def test_subfolders_come_back_in_the_terms_of_the_answers(answer, tmp_path):
     assert asked.truth == poqi.agree(asked).answers.tolist()
 
 
+class Huge(Items):
+    def __getitem__(self, index):
+        assert index == 0, "the first item shows that the others cannot fit"
+        return self.items[0]
+
+
 @pytest.mark.parametrize(
     ("items", "message"),
     [
@@ -185,13 +197,100 @@ def test_subfolders_come_back_in_the_terms_of_the_answers(answer, tmp_path):
         (Items([[[1, 2], [3, 4], [5, 6]]]), "has 3 parts, and it is unclear"),
         (Items([()]), "has 0 parts"),
         ([(Image.new("L", (2, 2)), [0, 1])], "the list has not one label for each input"),
-        (Items([(np.zeros(1000), 0)], 10**12), "too much for the free memory; give a part"),
+        (Huge([(np.zeros(1000), 0)], 10**12), "too much for the free memory; give a part"),
         (Items([]), "there are no inputs"),
     ],
 )
 def test_other_data_sets_are_refused_at_once(items, message, tmp_path):
     with pytest.raises(ValueError, match=message):
         poqi.ask([lengths], items, cache=tmp_path)
+
+
+@pytest.fixture
+def torch_data(monkeypatch):
+    monkeypatch.setitem(sys.modules, "torch.utils.data", stand_in_loader)
+    return stand_in_loader
+
+
+def with_attributes(given, **attributes):
+    vars(given).update(attributes)
+    return given
+
+
+def content_of(given):
+    return data_sets.read_data_set(given, DictKeys((), lambda keys: None))
+
+
+def test_a_data_set_is_of_torch_or_has_nothing_but_a_length_and_items(torch_data):
+    for given in torch_data.IterableDataset(), torch_data.DataLoader([1]), Items([1]):
+        assert data_sets.is_data_set(given)
+    tables = [with_attributes(Items([1]), **{name: None}) for name in ("columns", "tocsr")]
+    for given in [1], type("Sized", (), {"__len__": lambda self: 1})(), *tables:
+        assert not data_sets.is_data_set(given)
+
+
+@pytest.mark.parametrize(
+    ("entry", "is_item"),
+    [
+        ((Tensor([1, 2]), 0), True),
+        ((Tensor([1, 2]), Tensor(0)), True),
+        ((Tensor([1, 2]), np.ones(2)), True),
+        ((Tensor([1, 2]),), True),
+        (({"x": Tensor([1, 2]), "name": "a"}, 0), True),
+        ({"x": Tensor([1, 2]), "label": 0}, True),
+        ([Tensor([1, 2]), Tensor([3, 4])], False),
+        ((Tensor(1), 0), False),
+        ((b"P1 1 1 0", 0), False),
+        ({"x": [1, 2], "label": 0}, False),
+    ],
+)
+def test_an_entry_of_a_list_is_an_item_if_its_input_has_a_tensor(entry, is_item):
+    assert data_sets.is_item(entry) == is_item
+
+
+def test_classes_are_named_by_the_innermost_data_set_or_its_one_feature_of_labels(torch_data):
+    subset = with_attributes(torch_data.Subset(), dataset=Named([0], ["cat", "dog"]))
+    assert data_sets.class_names_of(torch_data.DataLoader(subset, sampler=[0])) == ("cat", "dog")
+    label = SimpleNamespace(names=["no", "yes"], int2str=None)
+    for attributes, names in [
+        ({"features": {"text": None, "label": label}}, ("no", "yes")),
+        ({"features": {"topic": label, "label": label}}, ()),
+        ({"classes": ["cat", 1]}, ()),
+    ]:
+        assert data_sets.class_names_of(SimpleNamespace(**attributes)) == names
+
+
+@pytest.mark.parametrize("container", [Items, iter])
+def test_the_inputs_may_take_half_of_the_free_memory(container, monkeypatch):
+    monkeypatch.setattr(data_sets, "affordable_mebibytes", lambda: 2)
+    half = np.zeros(1 << 19, np.uint8)
+    assert content_of(container([half, half])).inputs.shape == (2, 1 << 19)
+    with pytest.raises(ValueError, match="need more than 1 MiB"):
+        content_of(container([half, half, half[:1]]))
+
+
+@pytest.mark.parametrize("second", [np.ones(3), np.ones(2, int), "text"])
+def test_inputs_that_are_not_all_alike_stay_a_list(second):
+    assert repr(content_of(Items([np.ones(2), second])).inputs) == repr([np.ones(2), second])
+
+
+def test_whole_batches_need_no_labels_but_the_same_number_of_arguments(torch_data):
+    def collate(items):
+        rows, labels = torch_data.default_collate(items)
+        return (-rows, labels) if labels[0] else (-rows, np.array([3, 3]), labels)
+
+    loader = torch_data.DataLoader([*ROWS], 3, collate_fn=np.negative)
+    content = content_of(loader)
+    places = [(batch.start, row) for batch, row in content.inputs]
+    assert (places, content.labels) == ([(0, 0), (0, 1), (0, 2), (3, 0)], [])
+    pairs = [*zip(ROWS, range(4), strict=True)]
+    with pytest.raises(ValueError, match="differ in their form"):
+        content_of(torch_data.DataLoader(pairs, 2, collate_fn=collate))
+
+
+def test_empty_batches_are_passed_over(torch_data):
+    loader = torch_data.DataLoader([None, "a"], collate_fn=lambda items: [*filter(None, items)])
+    assert content_of(loader).inputs == ["a"]
 
 
 @pytest.mark.torch

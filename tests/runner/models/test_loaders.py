@@ -6,6 +6,7 @@ on the real one.  They cover ``loaders``, ``own_batches``, ``collation``, ``form
 
 import pickle
 import random
+import re
 import sys
 import warnings
 from typing import NamedTuple
@@ -17,6 +18,7 @@ from PIL import Image
 from soaking import seed_range
 
 import poqi
+from poqi_runner.models.loaders import LoaderPass, OwnBatch
 
 CLASSES = 3
 ITEMS = {
@@ -324,6 +326,72 @@ def test_other_batches_are_refused_before_a_model_runs(
     loader = stand_in.data.DataLoader(ROWS, 2, collate_fn=collate)
     with pytest.raises(ValueError, match=message):
         poqi.ask([lambda rows: pytest.fail("it has run")], loader, cache=tmp_path, **options)
+
+
+class Unbatched(stand_in_loader.DataLoader):
+    """A loader with ``batch_size=None`` and an iteration of its own."""
+
+    def __iter__(self):
+        return (self.dataset[index] for index in self.sampler)
+
+
+class Stream(list, stand_in_loader.IterableDataset):
+    """A stream whose length may be an estimate."""
+
+
+class Drawn(list, stand_in_loader.RandomSampler):
+    """A shuffle that has drawn these indices."""
+
+
+@pytest.mark.parametrize("has_own_iteration", [True, False])
+@pytest.mark.parametrize(
+    ("item", "is_batch"),
+    [
+        ((np.ones((2, 3)), np.array([0, 1])), True),
+        ((np.ones((2, 3)), np.array([0.5, 1])), False),
+        ((np.ones((3, 3)), np.array([0, 1])), False),
+        ((np.ones(2), np.array([0, 1])), False),
+        ((np.ones((2, 3)), np.array([0, 1]), "a.png"), False),
+    ],
+)
+def test_an_item_with_a_class_for_each_row_is_a_batch(
+    item, is_batch, has_own_iteration, stand_in, monkeypatch
+):
+    if not has_own_iteration:
+        monkeypatch.setattr(stand_in.data.DataLoader, "__iter__", Unbatched.__iter__)
+    loader = Unbatched([item])
+    loader.batch_sampler = None
+    assert [isinstance(step, OwnBatch) for step in LoaderPass(loader)] == [is_batch]
+
+
+@pytest.mark.parametrize(
+    ("items", "options", "said"),
+    [
+        (["a"], {"sampler": Drawn([0])}, []),
+        ([*"ab"], {"sampler": Drawn([0, 1])}, ["shuffles"]),
+        ([*"abc"], {"sampler": [0, 2, 1]}, ["shuffles"]),
+        ([*"abc"], {"sampler": [0, 1, 1]}, ["shuffles", "gives only 2 of 3"]),
+        ([*"abc"], {"batch_sampler": [(1, 0), (2,)]}, ["shuffles"]),
+        ({"x": "a", "y": "b"}, {"sampler": "yx"}, []),
+        (Stream("abc"), {"sampler": [0, 1]}, []),
+        (Stream("abc"), {"batch_size": 2, "drop_last": True}, ["gives only 2 of 3"]),
+    ],
+)
+def test_a_pass_says_how_it_differs_from_its_data_set(items, options, said, stand_in):
+    one_pass = LoaderPass(stand_in.data.DataLoader(items, **options))
+    count = sum(map(len, one_pass))
+    warned = " ".join(one_pass.warnings(count, is_sorted=False))
+    assert re.findall(r"shuffles|gives only \d of \d", warned) == said
+
+
+def test_a_pass_starts_its_own_workers_and_leaves_the_loader_as_it_is(stand_in, monkeypatch):
+    def settings(loader):
+        return iter([(loader.persistent_workers, loader.in_order, loader.pin_memory)])
+
+    monkeypatch.setattr(stand_in.data.DataLoader, "__iter__", settings)
+    loader = stand_in.data.DataLoader(["a"])
+    vars(loader).update(persistent_workers=True, in_order=False, pin_memory=True)
+    assert ([*LoaderPass(loader)], [*loader]) == ([(False, True, False)], [(True, False, True)])
 
 
 @pytest.mark.torch
