@@ -1,0 +1,85 @@
+"""What the last of four models sends to baselines and to a protocol, in each form of an attack."""
+
+import numpy as np
+import pytest
+from numpy.testing import assert_equal
+
+from poqi_runner.experiments.lying import Attacker, Conspiracy, RunSetting
+from poqi_runner.experiments.methods import BaselineMethod, Ensemble, FunctionMethod
+from poqi_runner.kinds.outputs import LabelledScores
+from poqi_runner.simulation.attacks import Attack, AttackView, Colluding, RandomOutputs
+
+CERTAIN = np.eye(3)
+VOTES = np.array([[1, 0], [1, 0], [2, 1], [0, 1]])
+TRUTH = np.array([1, 2])
+MAJORITY = BaselineMethod("majority", "majority")
+
+
+class ByReceiver(Attack):
+    def show(self, view):
+        return CERTAIN[np.newaxis, [0, 1, 2, 0]]
+
+
+class AfterRewards(Attack):
+    depends_on_rewards = True
+
+    def show(self, view):
+        return CERTAIN[np.full((1, 4), 2 if len(view.rewards) == 4 else 0)]
+
+
+def always_one(scores, liars):
+    return CERTAIN[np.ones((1, 2), int)]
+
+
+def conspiracy(**attack):
+    ensemble = Ensemble(LabelledScores((*"abcd",), CERTAIN[VOTES], TRUTH, VOTES), faults=1)
+    return Conspiracy(ensemble, RunSetting(Attacker("mine", **attack), liars=(3,), seed=5))
+
+
+@pytest.mark.parametrize(
+    ("attack", "is_users", "has_seeds"),
+    [
+        ({}, False, False),
+        ({"kind": Colluding}, False, False),
+        ({"kind": RandomOutputs}, False, True),
+        ({"kind": ByReceiver}, True, True),
+        ({"function": always_one}, True, False),
+    ],
+)
+def test_seeds_are_for_random_attacks_and_for_the_users_classes(attack, is_users, has_seeds):
+    attacker = Attacker("mine", **attack)
+    assert (attacker.is_users, attacker.has_seeds) == (is_users, has_seeds)
+
+
+@pytest.mark.parametrize(
+    ("attack", "labels"),
+    [
+        ({"kind": ByReceiver}, [[0, 0], [1, 1], [2, 2], [0, 0]]),
+        ({"kind": AfterRewards}, [[2, 2]] * 4),
+        ({"function": always_one}, [[1, 1]] * 4),
+    ],
+)
+def test_each_receiver_gets_the_same_lies_from_a_baseline_and_a_protocol(attack, labels):
+    liars = conspiracy(**attack)
+    for receiver in range(4):
+        scores = liars.received(liars.against(MAJORITY), receiver)
+        assert_equal(scores, CERTAIN[[*VOTES[:3], labels[receiver]]])
+    view = AttackView(1, CERTAIN[VOTES[:, 1]], VOTES[:, 1], (0,) * 4)
+    assert_equal(liars.against_protocol().show(view)[0], CERTAIN[labels][:, 1])
+
+
+def test_only_a_users_class_is_checked_in_a_protocol():
+    class Flat(Attack):
+        def show(self, view):
+            return view.vectors
+
+    assert conspiracy(kind=Colluding).against_protocol() == Colluding((3,), 5)
+    with pytest.raises(ValueError, match="the attack mine returns the shape"):
+        conspiracy(kind=Flat).against_protocol().show(AttackView(0, np.ones((4, 3)), [], ()))
+
+
+def test_adaptive_liars_send_a_label_that_misleads_or_else_the_strongest_rival():
+    steadfast = FunctionMethod("steadfast", lambda scores: TRUTH)
+    gullible = FunctionMethod("gullible", lambda scores: TRUTH - (scores[3, :, 1] == 1))
+    assert_equal(conspiracy().against(steadfast)[0, 0], CERTAIN[[2, 0]])
+    assert_equal(conspiracy().against(gullible)[0, 0], CERTAIN[[1, 1]])
