@@ -8,7 +8,7 @@ from poqi_checker.poqi_protocol.conformance.arbitrary import Arbitrary
 from poqi_checker.poqi_protocol.conformance.examples import Examples, NoExampleError
 from poqi_checker.poqi_protocol.conformance.formulas import Formulas
 from poqi_checker.symbolic.solver import Solver
-from poqi_checker.symbolic.terms import add, and_, eq, le
+from poqi_checker.symbolic.terms import and_, eq, or_
 from poqi_core.messages.message_types import BallotChange, DecisionProof, SignedPrediction
 
 
@@ -53,15 +53,13 @@ def test_an_example_is_as_small_as_its_goal_allows() -> None:
     inputs = Arbitrary(executor)
     proof = inputs.of(DecisionProof)
     fields = proof.fields
-    # The sample should rather be 0 than the ballot.  Evidence has one item too many at most.
-    goal = and_(le(2, add(fields["sample"], fields["ballot"])), le(5, fields["node"]))
-    goal = and_(goal, le(3, executor.length(fields["evidence"])))
+    one_of = {"node": (-5, 500, 50), "ballot": (6, 3, 9), "sample": (2, 1, 3)}
+    goal = and_(*(or_(*(eq(fields[name], n) for n in one_of[name])) for name in one_of))
+    goal = and_(goal, or_(*(eq(executor.length(fields["evidence"]), n) for n in (9, 2, 7))))
     examples = Examples(executor, inputs)
     model = examples.small_model(Solver(True, 10**8), goal, [], lambda model: True)
     found = examples.real(proof, model)
-    assert (found.sample, found.ballot, found.evidence) == (0, 2, (SignedPrediction(0, 0, 0),) * 3)
-    assert found.node in (5, 6)
-    assert found.signers in range(4)
+    assert found == DecisionProof(50, 1, 3, (SignedPrediction(0, 0, 0),) * 2, found.signers & 0b11)
 
 
 @pytest.mark.parametrize(

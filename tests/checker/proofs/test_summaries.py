@@ -113,16 +113,16 @@ ASSUMED = {
         proofs=Flip((proof_of(3), proof_of(4)), (proof_of(3), proof_of(5)))
     ),
     "keep only valid proofs": case(proofs=Flip((proof_of(4),), (proof_of(4, 0b11),))),
+    "keep the invariant of the proof of agreement": case(decided=Flip(False, True)),
     "count its own ballot change": Flip(holding(0), holding(1)),
 }
 
 
 @pytest.mark.parametrize("duty", ASSUMED)
-def test_what_is_assumed_of_a_state_is_shown_of_the_first_and_after_a_move(duty):
+def test_a_duty_of_a_state_is_due_at_the_start_and_after_a_move(duty):
     start = initial(CONFIG, 0, sample=5)
     stays, _ = summaries.handled(CONFIG, start, BallotTimeOut(0, 0))
     for due in (
-        lambda state: summaries.assumed_of(CONFIG, state),
         lambda state: summaries.of_first_state(CONFIG, state),
         lambda state: summaries.duties_of(CONFIG, stays._replace(after=state), None),
     ):
@@ -130,6 +130,11 @@ def test_what_is_assumed_of_a_state_is_shown_of_the_first_and_after_a_move(duty)
             lambda fields, due=due: duty not in missed(due(start._replace(**fields))),
             [ASSUMED[duty]],
         )
+
+
+def test_a_move_is_proved_only_from_a_state_that_does_its_duties():
+    due = summaries.assumed_of(CONFIG, initial(CONFIG, 0)._replace(decided=True, **holding(1)))
+    assert {"ask for its input", "count its own ballot change"} < missed(due)
 
 
 @pytest.mark.parametrize(
@@ -161,7 +166,8 @@ def real_moves():
     """Return the moves in which nodes 1 to 3 decide two samples; node 0 only asks, too late."""
     states = {node: initial(CONFIG, node) for node in (1, 2, 3)}
     moves = []
-    events = Sample(0, 1), BallotTimeOut(0, 0), BallotCollectionClosed(0, 1), Sample(1, 1)
+    events = Sample(0, 1), BallotTimeOut(0, 0), FOREIGN, Received(0, proof_of(6))
+    events += BallotCollectionClosed(0, 1), Sample(1, 1)
     for first in (*events, BallotCollectionClosed(1, 0), Received(0, BallotChange(0, 0, 1, None))):
         waiting = deque((node, first) for node in states)
         while waiting:
@@ -212,7 +218,6 @@ OTHER_INPUTS = Send((0,), SignedPrediction(1, 0, FITS))
 CHANGES = {
     "keep the proof of its decision": (after_with(proofs=()), None),
     "take its input and keep it": (after_with(prediction=None), None),
-    "keep the invariant of the proof of agreement": (after_with(decided=True), None),
     "leave the buffer to step until it decides": (after_with(early=(FOREIGN,)), None),
     "send only valid messages": (with_fields(outputs=[OTHER_INPUTS]), None),
     "change its state only with an output": (with_fields(outputs=[]), None),
