@@ -173,13 +173,19 @@ class _Reach:
     def _add_members(self, cls: type) -> None:
         for name, member in vars(cls).items():
             if is_reserved(name):  # Python calls a special method without naming it.
-                is_used = isinstance(member, FunctionType) and name not in _NOT_CALLED
+                is_used = _is_code(member) and name not in _NOT_CALLED
                 # A record's check of its fields runs only where the class is called.
                 is_used &= name != "__post_init__" or cls.__name__ in self.attributes
             else:
                 is_used = name in self.attributes
             if is_used and not (is_of_python(member) or _is_field(member)):
                 self.add(function_in(member))
+
+
+def _is_code(member: object) -> bool:
+    """Return whether a member of a class runs if it is used; a class only names a type."""
+    is_wrapped = function_in(member) is not member
+    return is_wrapped or (callable(member) and not isinstance(member, type))
 
 
 def _is_field(member: object) -> bool:
