@@ -118,6 +118,8 @@ def test_the_command_has_the_rows_of_the_function(asked: list[str], capsys) -> N
         store="other",
         workers=1,
     )
+    assert any("2 of 4 models are faulty" in said for said in json.loads(printed.out)["warnings"])
+    assert "2 of 4 models are faulty" in printed.err
     assert json.loads(printed.out)["rows"] == [row._asdict() for row in found.rows]
     assert found.rows[3].method == "surest"
 
@@ -145,6 +147,8 @@ def test_the_command_writes_each_format_and_replaces_only_its_own(asked, capsys)
         ("--methods my,rules.py:none", "my,rules.py has no function or class none"),
         ("--methods my,rules.py:broken", "the method broken raised AttributeError"),
         ("--liars 7", "from 0 to 6, not 7"),
+        ("-f 7", "-f must be from 0 to 6, not 7"),
+        ("--attacks random,adaptiv", "there is no attack 'adaptiv'"),
     ],
 )
 def test_misuse_is_told_before_any_run(options: str, expected: str, asked, capsys) -> None:

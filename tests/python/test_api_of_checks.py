@@ -3,6 +3,7 @@
 import pickle
 import warnings
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -12,6 +13,8 @@ from poqi.checking.printing import CheckReport
 from poqi_checker.budget import Resource
 from poqi_checker.verdict import Verdict
 from poqi_core.properties import property_named
+from poqi_traces import own_html, own_svg, write_own
+from poqi_traces.custom.trace import own_from_text
 
 RESULT = poqi.CheckResult({"termination": "holds", "order": "holds"}, {}, ("order",), "Scope: all.")
 
@@ -69,3 +72,15 @@ def test_a_result_without_descriptions_shows_its_verdicts() -> None:
 def test_only_a_violation_of_the_four_properties_makes_a_result_false(verdict: str) -> None:
     four = replace(RESULT, verdicts={"agreement": verdict})
     assert replace(RESULT, four_properties=four).holds == (verdict != "violated")
+
+
+def test_a_run_of_another_protocol_is_shown_and_saved_as_one(tmp_path: Path, capsys) -> None:
+    stored = Path(__file__).parents[1] / "released/0c69ca82/echo.itf.json"
+    trace = own_from_text(stored.read_text("utf-8"))
+    found = poqi.Counterexample(trace)
+    found.show()
+    assert capsys.readouterr().out == f"{trace}\n"
+    assert trace.headline in repr(found)
+    for name, writer in ("run.json", write_own), ("run.svg", own_svg), ("run.html", own_html):
+        found.save(tmp_path / name)
+        assert (tmp_path / name).read_text("utf-8") == writer(trace)

@@ -83,3 +83,17 @@ def test_the_answer_as_json(tmp_path: Path, capsys) -> None:
     assert (ended["departure"]["step"], ended["violated_after"]) == (5, None)
     kept = json.loads(replayed(trace, "--reading name_sample=yes --json", tmp_path, capsys)[1])
     assert (kept["departure"], kept["violated_after"], kept["readings"]) == (None, 11, NAMED)
+
+
+@pytest.mark.parametrize(
+    ("reading", "words"),
+    [
+        ("name_sample=yes", "decide the same in all 11 steps"),
+        ("check_final=yes", "the run differs"),
+    ],
+)
+def test_a_run_without_a_property_is_only_compared(reading, words, tmp_path: Path, capsys) -> None:
+    trace = poqi_traces.record(by_name()["forged final"].trace().run, None)
+    assert words in replayed(trace, f"--reading {reading}", tmp_path, capsys)[1]
+    _, said = replayed(trace, f"--reading {reading} --json", tmp_path, capsys)
+    assert json.loads(said)["violated_after"] is None

@@ -48,7 +48,9 @@ def test_the_plain_command(data: Path, capsys: pytest.CaptureFixture[str]) -> No
     assert "every honest node" in shown.out
     assert "decided by every honest node: consensus 40, experts 0" in shown.out
     own, methods = (part.splitlines() for part in shown.out.split("\n\n")[1:3])
+    assert own[0] == "accuracy in % of each model"
     assert own[3].split() == ["2", "net2", "75.00"]
+    assert len(methods[0]) == len(methods[1]), "the columns are aligned"
     assert methods[0].endswith("  PoQI, paper")
     assert methods[1].split() == ["every", "honest", "node", *["100.00"] * 6]
     assert methods[2:] == ["Undecided samples count as wrong."]
@@ -61,6 +63,8 @@ def test_verbose_adds_the_lesser_tables(profile: str, data: Path, capsys) -> Non
     main(_command(data, "--profile", profile, "--verbose"))
     verbose = capsys.readouterr().out
     assert f"PoQI, {profile}" in first
+    assert "\nUndecided samples count as wrong." in first
+    assert "\n--verbose adds notes on the baselines" in first
     assert verbose.startswith(first.partition("--verbose adds")[0])
     audit = ["Weights of the", "time: ", "net2   25.0 %"]
     audit += ["Median and", "rewards: ", "messages: "] if profile == "paper" else []

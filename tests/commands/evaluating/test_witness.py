@@ -334,7 +334,8 @@ def test_the_sentence_says_who_lies_and_how_the_run_ends(rows, options, begin) -
     assert attacked(rows, **options).sentence.startswith(begin)
 
 
-def test_a_sample_is_blocked_even_if_some_nodes_decide_it(monkeypatch) -> None:
+@pytest.mark.parametrize(("deciders", "verdict"), [([1], "violated"), ([1, 2, 3], "undetermined")])
+def test_a_sample_is_blocked_unless_all_nodes_decide_it(deciders, verdict, monkeypatch) -> None:
     record = poqi_traces.record
 
     def with_a_decision(*arguments, **named):
@@ -346,8 +347,7 @@ def test_a_sample_is_blocked_even_if_some_nodes_decide_it(monkeypatch) -> None:
 
     monkeypatch.setattr(poqi_traces, "record", with_a_decision)
     monkeypatch.setattr(witness, "certify_protocol", too_large)
-    for deciders, verdict in ([1], "violated"), ([1, 2, 3], "undetermined"):  # noqa: B007
-        assert attacked("aaaab bbbbb", damage="blocked").verdict == verdict
+    assert attacked("aaaab bbbbb", damage="blocked").verdict == verdict
 
 
 def too_large(*_) -> None:
@@ -396,3 +396,9 @@ def test_a_long_run_without_an_excerpt_is_told_without_a_trace(monkeypatch) -> N
         "In a run from sample 0, m0 can give sample 15 a wrong label. "
         "That run is too long for a trace."
     )
+
+
+@pytest.mark.parametrize(("sample", "traced"), [(1, 3), (14, 15)])
+def test_a_trace_has_only_the_samples_that_it_needs_and_up_to_fifteen(sample, traced) -> None:
+    found = attacked("abaaa " + "bbbbb ccccc " * 8, sample)
+    assert (len(found.trace.run.names.samples), "too long" in found.sentence) == (traced, False)
