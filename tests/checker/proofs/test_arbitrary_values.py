@@ -8,7 +8,8 @@ from poqi_checker.poqi_protocol.conformance.arbitrary import Arbitrary
 from poqi_checker.poqi_protocol.conformance.examples import Examples, NoExampleError
 from poqi_checker.poqi_protocol.conformance.formulas import Formulas
 from poqi_checker.symbolic.solver import Solver
-from poqi_checker.symbolic.terms import and_, eq, or_
+from poqi_checker.symbolic.terms import and_, eq, not_, or_
+from poqi_core.messages.message_limits import MOST_INPUTS
 from poqi_core.messages.message_types import BallotChange, DecisionProof, SignedPrediction
 
 
@@ -79,3 +80,25 @@ def test_only_a_value_of_the_declared_type_fits(hint, fitting, other) -> None:
     assert inputs.fits(executor.lift(fitting), hint) is True
     assert inputs.fits(executor.lift(other), hint) is False
     assert inputs.fits(inputs.of(tuple[DecisionProof, ...]), tuple[int, ...]) is False
+
+
+@pytest.mark.parametrize(("length", "shown"), [(2, 2), (MOST_INPUTS + 9, MOST_INPUTS + 1)])
+def test_an_example_of_a_batch_has_at_most_one_label_too_many(length, shown) -> None:
+    executor = Formulas(2).executor
+    inputs = Arbitrary(executor)
+    labels = inputs.of(tuple[int, ...])
+    model = Solver(True, 10**8).model(eq(executor.length(labels), length))
+    assert len(Examples(executor, inputs).real(labels, model)) == shown
+
+
+def test_evidence_that_must_differ_has_different_items_in_its_example() -> None:
+    executor = Formulas(2).executor
+    inputs = Arbitrary(executor)
+    built = (SignedPrediction(0, 0, 0),)
+    given = inputs.of(tuple[SignedPrediction, ...])
+    differs = not_(eq(given.number, executor.number(executor.lift(built))))
+    goal = and_(differs, eq(executor.length(given), 1))
+    examples = Examples(executor, inputs)
+    model = examples.small_model(Solver(True, 10**8), goal, [], lambda model: False)
+    assert examples.real(given, model) != built
+    assert examples.real(executor.lift(built), model) == built
