@@ -4,6 +4,7 @@ from dataclasses import replace
 from random import Random
 
 import pytest
+from core_runs import execute
 from partial_answers import asked
 from soaking import seed_range
 from timely_lies import mistimed_lies
@@ -19,9 +20,9 @@ from poqi_checker.poqi_protocol.planner.timely_liars import predictions_that_spl
 from poqi_checker.poqi_protocol.results.verdicts import unanswered, violated
 from poqi_checker.question import Question, properties_named
 from poqi_core import Config
-from poqi_core.messages.events import Received
+from poqi_core.messages.events import Received, TimeOut
 from poqi_core.messages.message_types import Prepare
-from poqi_core.node.step_outputs import Send
+from poqi_core.node.step_outputs import IgnoredEvent, Send
 from poqi_core.readings import EXPERIMENTS, PAPER
 from poqi_core.runs.possible_events import Execution
 
@@ -74,6 +75,16 @@ def test_repeated_outcomes_give_the_decisions_of_the_plain_run(seed: int, split:
     assert sum(1 for _ in plain.steps())
     assert SplitRun(config, predicted, view, split).decisions() == plain.decided
     assert min(map(len, plain.decided.values())) > 80, "the run does not get stuck"
+
+
+@pytest.mark.parametrize(("patterns", "expires"), [("AAA?", False), ("?AAA", True)])
+def test_timers_expire_only_when_no_honest_message_has_an_effect(patterns, expires) -> None:
+    config = Config(4, 1, replace(PAPER, timeout="vote"))
+    run = play(config, AttackPlan(parse_patterns(patterns), 0, 0, split=Split.BEHIND)).run
+    steps = list(execute(run))
+    assert any(isinstance(step.delivery.event, TimeOut) for step in steps) == expires
+    assert not any(isinstance(step.outputs[0], IgnoredEvent) for step in steps)
+    assert dict(steps[-1].record.history) == {0: 0}
 
 
 def test_a_situation_that_comes_again_is_not_played_again() -> None:
