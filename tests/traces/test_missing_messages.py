@@ -104,3 +104,30 @@ def test_a_timely_network_has_lost_only_messages_of_time_0_that_never_arrived() 
     (awaited,) = awaited_messages(run, list(execute(run)))
     assert listed(awaited) == [(2, 0, SignedPrediction, Absence.LOST)]
     assert awaited_messages(replace(run, loop=None), list(execute(run))) == []
+
+
+@pytest.mark.parametrize("is_stuck", [False, True])
+def test_what_the_last_step_sends_is_missing_only_in_a_deadlock(is_stuck: bool) -> None:
+    trace = by_name()["forged final"].trace()
+    steps = poqi_traces.replay(trace)[:7]  # Node 2 commits in step 7.
+    tests = MissingMessageTests(
+        Trials(trace.run, trace.violated_property), steps, is_stuck=is_stuck
+    )
+    commits = [it for it in tests.of_honest_nodes() if isinstance(it.message, Commit)]
+    assert listed(commits) == [(2, node, Commit, Absence.LATE) for node in (1, 3) if is_stuck]
+
+
+def test_a_deadlock_has_lost_what_was_due_after_its_last_round() -> None:
+    run = lossy(execution("AAAA", collect="quorum"), losses=3).run
+    inputs = tuple(Delivery(node, Sample(0, 0)) for node in range(4))
+    tests = missing_in(poqi_traces.record(replace(run, deliveries=inputs), "termination"))
+    lost = [(0, node, PrePrepare, Absence.LOST) for node in (1, 2, 3)]
+    assert listed(tests.of_honest_nodes()) == lost
+
+
+def test_a_proposal_is_tried_right_after_the_input_of_its_receiver() -> None:
+    inputs = (Delivery(node, Sample(0, 0)) for node in range(4))
+    trace = played(execution("AAAA", collect="quorum"), reaching(0), *inputs)
+    trials = Trials(trace.run, trace.violated_property)
+    tests = MissingMessageTests(trials, poqi_traces.replay(trace)[:4], is_stuck=True)
+    assert {it.receiver: it.places[0] for it in tests.of_honest_nodes()} == {1: 2, 2: 3, 3: 4}

@@ -11,6 +11,7 @@ from poqi_core.messages.events import BallotTimeOut, Received, Sample
 from poqi_core.messages.message_types import Decision, NodePrediction, Proposal, ViewChange
 from poqi_core.messages.prediction import Softmax
 from poqi_core.readings import HARDENED
+from poqi_core.runs.faults_and_networks import CRASH
 from poqi_core.runs.run import Delivery
 from poqi_traces.counterfactuals.stand_ins import claimed_answers
 from poqi_traces.counterfactuals.trials import Trials
@@ -74,3 +75,19 @@ def test_stand_ins_repeat_what_honest_nodes_have_sent(trace_of, faulty) -> None:
     assert decided.history == recorded.history
     # A second stand-in may hand in its prediction too late for the same evidence.
     assert decided.evidence == recorded.evidence or len(faulty) > 1
+
+
+def test_a_vote_counts_for_the_sample_of_its_receiver() -> None:
+    vote = Delivery(2, Received(3, against(1)))
+    run = replace(execution("ABB?", "BAA?").run, deliveries=(vote,))
+    choices = claimed_answers(run, list(execute(run)), [3])
+    assert list(choices) == [{3: [Sample(0, A), Sample(1, A)]}]
+
+
+def test_a_stand_in_keeps_the_answer_of_a_node_that_crashes() -> None:
+    run = replace(
+        execution("?AAA", network="rounds").run,
+        fault=CRASH,
+        deliveries=(Delivery(0, Sample(0, C)),),
+    )
+    assert list(claimed_answers(run, list(execute(run)), [0])) == [{0: [Sample(0, C)]}]
