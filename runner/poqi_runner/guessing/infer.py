@@ -117,7 +117,8 @@ def _columns_or_question(layouts: list[TableLayout], shared: SharedColumns) -> T
     if not table.is_file and not any(0 < len(best.voters) <= len(one.voters) for one in others):
         is_likeliest = True
     if is_likeliest and best.models_in == "columns" and shared.tables == 1:
-        also = " or ".join(one.caption for one in others[:3])
+        captions = [*dict.fromkeys(layout.caption for layout in others)]
+        also = " or ".join(captions[:3])
         return best._replace(
             warning=f"each column is a model, but the table could also have {also}; if so, give a "
             "schema"
