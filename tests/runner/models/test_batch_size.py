@@ -5,6 +5,7 @@ import pytest
 
 import poqi
 from poqi_runner.models import batches
+from poqi_runner.models.batch_size import BatchSize
 
 
 def sizes_with(seconds_of, monkeypatch, tmp_path, inputs=400, setup=0.0, **options):
@@ -71,3 +72,34 @@ def test_a_batch_that_its_bytes_have_cut_short_is_timed_too(monkeypatch, tmp_pat
     monkeypatch.setattr(batches, "_BATCH_BYTES", 11 * 8)
     sizes = sizes_with(lambda size: size**2, monkeypatch, tmp_path, inputs=100)
     assert (sizes[:3], {*sizes[3:]}) == ([8, 8, 12], {8})
+
+
+def test_quick_batches_grow_without_a_gain_only_up_to_4096():
+    size, sizes = BatchSize(None, step=8), []
+    for _ in range(5):
+        sizes.append(size.next)
+        size.note(size.next, size.next / (1 << 20))
+    assert sizes == [8, 64, 512, 4096, 4096]
+
+
+def test_the_best_time_of_a_size_still_counts_after_memory_has_run_out():
+    size = BatchSize(None, step=2)
+    for seconds in (8, 8, 8):
+        size.note(size.next, seconds)
+    assert size.next == 32
+    size.halve()
+    size.note(16, 32)
+    assert size.next == 16
+
+
+@pytest.mark.filterwarnings("ignore")
+def test_a_batch_with_a_failing_input_is_not_timed(monkeypatch, tmp_path):
+    sizes = []
+
+    def model(rows):
+        sizes.append(len(rows))
+        return [0 // int(row[0]) for row in rows]
+
+    monkeypatch.setattr(batches, "perf_counter", float)
+    asked = poqi.ask([model], np.arange(32)[:, None], cache=tmp_path)
+    assert (asked.unanswered, sizes[-2:]) == ({"model": 1}, [8, 16])

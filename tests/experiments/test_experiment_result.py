@@ -1,0 +1,57 @@
+"""The notes of an experiment's result, and the formats in which it is saved."""
+
+from pathlib import Path
+
+import pytest
+
+from poqi_runner.experiments import result
+from poqi_runner.experiments.result import Experiment, ending_of
+from poqi_runner.experiments.rows import ExperimentRow
+
+HONEST = ExperimentRow("mean", "flip", 0, 0.75, 0.5, 1.0, "samples", 0.0, None, None, None, 1, "")
+LYING = HONEST._replace(
+    method="own", liars=1, varies="seeds", difference=0.0, p_value=1.0, seeds=5, faulty_nodes="d"
+)
+
+
+def result_with(*rows):
+    return Experiment(rows, (*"abcd",), samples=8, faults=1, runs={})
+
+
+def test_the_notes_name_liars_seeds_and_a_test_only_if_a_row_has_them():
+    plain, full = result_with(HONEST).notes, result_with(HONEST, LYING).notes
+    assert plain[0] == "In % of 8 samples; 4 models, with quorums for f=1. Liars: none."
+    assert plain[1].endswith("is over the samples (Wilson).")
+    assert full[0].endswith("Liars: d.")
+    assert full[1].endswith("the samples (Wilson), or 5 seeds (Student).")
+    assert full[-1].startswith("p: exact paired test against mean,")
+    assert plain[2:] == full[2:-1]
+
+
+@pytest.mark.parametrize(
+    ("name", "part"), [("t.CSV", "mean,flip,0,0.75,"), ("t.md", "75.00 |"), ("t.tex", "75.00 &")]
+)
+def test_the_ending_selects_the_format(name, part, tmp_path):
+    result_with(HONEST).save(tmp_path / name)
+    assert part in (tmp_path / name).read_text()
+
+
+def test_a_figure_is_drawn_for_the_ending_of_a_picture(tmp_path, monkeypatch):
+    monkeypatch.setattr(result, "rendered", lambda rows, ending: ending.encode())
+    result_with(HONEST).save(tmp_path / "figure.SVG")
+    assert (tmp_path / "figure.SVG").read_text() == ".svg"
+
+
+def test_an_unknown_format_or_package_is_refused():
+    with pytest.raises(ValueError, match=r"\.tex"):
+        ending_of(Path("table.docx"))
+    with pytest.raises(ValueError, match="'arrow' is not supported"):
+        result_with(HONEST).to_frame("arrow")
+
+
+def test_without_matplotlib_only_the_figure_is_missing(monkeypatch):
+    monkeypatch.setattr(result, "find_spec", lambda name: None)
+    assert "<svg" not in result_with(HONEST)._repr_html_()
+    assert ending_of(Path("table.md")) == ".md"
+    with pytest.raises(ValueError, match=r"cannot write figure\.pdf.*matplotlib"):
+        ending_of(Path("figure.pdf"))

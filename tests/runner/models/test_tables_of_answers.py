@@ -1,0 +1,70 @@
+"""How the files of asked models are read: as classes or as numbers, and with which labels."""
+
+import numpy as np
+import pytest
+from read_files import vote_on
+
+import poqi
+from poqi_runner.load import read
+from poqi_runner.reading.request import ReadRequest
+
+pytestmark = pytest.mark.filterwarnings("ignore")
+
+
+class Booster:
+    """An estimator without ``classes_``, which predicts its input."""
+
+    def predict(self, rows):
+        return np.asarray(rows, float)[:, 0]
+
+
+class Classifier:
+    classes_ = np.array([0, 1])
+
+    def predict(self, rows):
+        return (np.asarray(rows, float)[:, 0] > 0.5).astype(int)
+
+
+def ask(folder, truth=None, scale=1, models=None, **options):
+    rows = [{"x": scale * x} for x in (0.25, 0.75, 0.125)]
+    if truth:
+        rows = [row | {"label": label} for row, label in zip(rows, truth, strict=True)]
+    return poqi.ask(models or [Booster()], rows, cache=folder, **options)
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        ({}, [0.25, 0.75, 0.125]),
+        ({"truth": [0, 1, 0]}, [0, 1, 0]),
+        ({"truth": [-1, 1, -1]}, [-1, 1, -1]),
+        ({"truth": [-1, 1, -1], "scale": 2}, [0.5, 1.5, 0.25]),
+        ({"truth": [0, 1, 2]}, [0.25, 0.75, 0.125]),
+        ({"classes": ["ham", "spam"]}, ["ham", "spam", "ham"]),
+        ({"models": [Booster(), Classifier()]}, [0, 1, 0]),
+    ],
+)
+def test_fractions_are_scores_only_if_the_task_has_two_classes(options, expected, tmp_path):
+    assert vote_on(ask(tmp_path, **options)).answers.tolist() == expected
+    assert vote_on(tmp_path).answers.tolist() == expected
+
+
+@pytest.mark.parametrize("truth", [[0, 1, 0], [-1, 1, -1]])
+@pytest.mark.parametrize("is_file", [False, True])
+def test_true_labels_that_are_given_later_show_two_classes(truth, is_file, tmp_path):
+    file = tmp_path / "truth.csv"
+    file.write_text("label\n" + "".join(f"{label}\n" for label in truth))
+    reading = read(ask(tmp_path / "cache"), ReadRequest(truth=file if is_file else truth))
+    assert (reading.kind, reading.truth.values.tolist()) == ("classes", [0, 1, 0])
+
+
+@pytest.mark.parametrize("classes", [["0", "1"], ["0", "2"], [1, 2], [False, True]])
+def test_the_vote_has_the_values_of_an_estimators_classes(classes, tmp_path):
+    class Fitted(Classifier):
+        classes_ = np.array(classes)
+
+        def predict(self, rows):
+            return self.classes_[super().predict(rows)]
+
+    answers = vote_on(ask(tmp_path, models=[Fitted()])).answers.tolist()
+    assert repr(answers) == repr([classes[0], classes[1], classes[0]])
