@@ -27,6 +27,6 @@ IMPATIENT = replace(PATIENT, search_patience=0)
 def test_it_answers_only_in_place_of_a_long_search(shares, engine, has_helped) -> None:
     protocol = machine(LONG_RUN, in_the_end=None, never={"lost": lambda all: all[0].at == "y"})
     found = protocol.check(engine, Budget(seconds=30, shares=shares))
-    assert found.verdict is Verdict.HOLDS
+    assert [result.verdict for result in found.results] == [Verdict.HOLDS]
     assert any("no timer waits" in note for note in found.notes) == has_helped
     assert any("waited until no message" in note for note in found.notes) != has_helped
