@@ -45,7 +45,8 @@ def ask(folder, truth=None, scale=1, models=None, **options):
     ],
 )
 def test_fractions_are_scores_only_if_the_task_has_two_classes(options, expected, tmp_path):
-    assert vote_on(ask(tmp_path, **options)).answers.tolist() == expected
+    vote = vote_on(ask(tmp_path, **options))
+    assert (vote.answers.tolist(), len(vote.nodes)) == (expected, 1 + ("models" in options))
     assert vote_on(tmp_path).answers.tolist() == expected
 
 
