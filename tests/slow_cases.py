@@ -25,10 +25,18 @@ GUARANTEES = {
     "tests/checker/proofs/test_core_follows_the_proof.py"
     "::test_the_shipped_rules_keep_to_their_proof[broadcast-3-0]",
     "tests/checker/proofs/test_theorems.py::test_a_theorem_is_proved[inductive-invariant]",
+    "tests/checker/reductions/test_composed_engine_against_full_search.py"
+    "::test_composed_views_show_what_the_unreduced_engine_sees",
     "tests/checker/reductions/test_node_alone.py::test_the_plain_search_agrees[question0]",
     "tests/checker/symbolic/test_against_cpython.py"
     "::test_random_programs_do_what_they_do_in_cpython",
+    "tests/refuters/test_audit.py::test_an_audit_never_passes_a_history_that_was_changed",
+    "tests/refuters/test_certified_samples.py"
+    "::test_no_run_of_hardened_refutes_certify_robustness_or_liars_withstood[4-1]",
     "tests/spec/test_state_graphs.py::test_both_have_the_same_state_graph[P31]",
+    "tests/test_holds_after_an_edit.py::test_random_runs_refute_a_holds_that_a_shortcut_got_wrong",
+    "tests/test_mutants.py"
+    "::test_a_mistake_in_the_core_is_noticed[a node decides with one commit fewer than a quorum]",
     "tests/test_pages.py::test_the_readme_shows_a_counterexample",
 }
 """The cheapest tests of the guarantees in CONTRIBUTING.md.  They are never marked slow."""
