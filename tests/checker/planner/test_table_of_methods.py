@@ -92,6 +92,13 @@ def test_too_many_cases_are_refused_only_if_no_property_has_a_verdict(passes) ->
     assert (answer.found.exhausted, still_open(answer), passes) == (Resource.CASES, "", [])
 
 
+@pytest.mark.parametrize(("spare", "is_refused"), [(0, False), (-1, True)])
+def test_the_last_number_of_cases_that_is_searched(spare, is_refused, monkeypatch) -> None:
+    question = asked("agreement", HARDENED)
+    monkeypatch.setattr(searches, "MOST_INSTANCES", question.instances_count + spare)
+    assert bool(searches.obstacle_to_evidence(question, question.properties[0])) == is_refused
+
+
 def test_an_edit_that_rules_out_the_named_engine_is_refused(rules, passes) -> None:
     rules.obstacle = "views leak"
     question = asked(engine="composed")

@@ -152,3 +152,11 @@ def test_a_step_without_its_function_for_retries_cannot_be_followed(entry, prove
     found = entry(of_size(4))
     assert found.reason.endswith("has no _retry_kept; keep that name")
     assert not found.is_confirmed
+
+
+@pytest.mark.parametrize("count", [1, 2])
+def test_rules_that_never_take_an_action_are_told_the_first(count, prover, monkeypatch):
+    config = of_size(4, VOTE)
+    actions = sorted(actions_of(config))
+    monkeypatch.setattr(check, "_prove", lambda kind: Proved(None, frozenset(actions[count:])))
+    assert check.forbidden_step(config).reason.startswith(f"never takes the action {actions[0]},")

@@ -219,6 +219,7 @@ def test_side_by_side_named_samples_are_offered_for_the_papers_violations_among_
     assert text.endswith(end)
     is_named = (violated, options) == ("agreement", "--verbose")
     assert ("stays violated. With 5 nodes, agreement stays violated." in text) == is_named
+    assert ("If messages name their sample" in text) == is_named
 
 
 def test_side_by_side_an_impossible_protocol_is_not_called_too_large(capsys) -> None:
