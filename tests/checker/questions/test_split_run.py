@@ -74,7 +74,9 @@ def test_repeated_outcomes_give_the_decisions_of_the_plain_run(seed: int, split:
     plain = SplitRun(config, predicted, view, split)
     assert sum(1 for _ in plain.steps())
     assert SplitRun(config, predicted, view, split).decisions() == plain.decided
-    assert min(map(len, plain.decided.values())) > 80, "the run does not get stuck"
+    # If a quorum is all nodes and no timer runs, an attempt to leave one behind can stop them all.
+    can_stop = split is Split.BEHIND and config.quorum == config.nodes and not config.has_timers
+    assert can_stop or min(map(len, plain.decided.values())) > 80, "the run does not get stuck"
 
 
 @pytest.mark.parametrize(("patterns", "expires"), [("AAA?", False), ("?AAA", True)])
