@@ -187,11 +187,11 @@ def certify_protocol(
 def why_estimated(request: CertificationRequest, readings: Readings) -> str | None:
     """Say why the result of :func:`certify_protocol` is an estimate; None if it is a certificate.
 
-    Edited rules may have to be proved to decide, which takes a while.
+    Only edited rules get estimates.  They may have to be proved to decide, which takes a while.
     """
     config = Config(request.outputs.nodes, request.faults, readings)
     if not is_edited(config):
-        return gap_in_certificate(config)
+        return None
     with TaskProgress("proving the edited rules"):
         gap = gap_in_certificate(config, request.workers)
     if gap is None and not RepairedProtocol(config.nodes, config.faults, readings).takes_most_votes:

@@ -73,8 +73,8 @@ class Robustness:
         rows: one row without liars, one for each model as the only liar, and one for the worst
             pair.
         vote: the vote without liars, for the report; None in results of earlier releases.
-        undetermined: why ``guaranteed`` is only an estimate, as with edited rules or with
-            ``timeout=none``; None if it is certified.
+        undetermined: why ``guaranteed`` is only an estimate, which happens only with edited rules;
+            None if it is certified.
     """
 
     names: tuple[str, ...]

@@ -128,12 +128,11 @@ def table(tmp_path):
     return ["--outputs", str(file)]
 
 
-def test_shipped_rules_without_timeouts_guarantee_nothing(table, monkeypatch, capsys):
-    monkeypatch.setattr(check, "forbidden_step", lambda *_, **__: None)
-    assert main(["robustness", *table, "--reading", "timeout=none", "--json"]) == 3
-    assert "silent leader" in json.loads(capsys.readouterr().out)["undetermined"]
-    # Without a liar no leader is silent.
-    assert check.gap_in_certificate(Config(3, 0, replace(HARDENED, timeout="none"))) is None
+def test_shipped_rules_without_timeouts_get_no_guarantee(table, capsys):
+    assert main(["robustness", *table, "--reading", "timeout=none"]) == 2
+    said = capsys.readouterr()
+    assert "never takes the action change-free" in said.err
+    assert "guaranteed" not in said.out
 
 
 def always_node_0(config, sample, ballot):

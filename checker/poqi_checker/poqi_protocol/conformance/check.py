@@ -175,16 +175,13 @@ def forbidden_step_if_edited(config: Config, workers: int = 1) -> ForbiddenStep 
 
 
 def gap_in_certificate(config: Config, workers: int = 1) -> str | None:
-    """Say why the worst cases of these rules are only estimates; None if they are certified.
+    """Say why worst cases of edited rules are only estimates; None if they are certified.
 
     The rules must have passed :func:`forbidden_step_if_edited`, if they agree on evidence.
 
     Raises:
         ExhaustedError: the budget of the running search is used up.
     """
-    # Of all readings with which nodes agree on evidence, only this one can block them.
-    if config.has_ballots and config.faults and config.readings.timeout == "none":
-        return "one silent leader blocks all nodes with timeout=none"
     if not is_edited(config):
         return None
     if not config.uses_evidence:
