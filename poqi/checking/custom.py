@@ -18,7 +18,7 @@ from poqi.checking.members import changes_of, protocol_name
 from poqi.checking.options import other_options
 from poqi.checking.printing import CheckReport, report_of_search
 from poqi.checking.scope_table import scope_table
-from poqi.options.common import readings_of
+from poqi.options.readings import select_readings
 from poqi_checker.actors.saving.user_files import noting_files
 from poqi_checker.actors.search.engines import advice_on_speed
 from poqi_checker.budget import STOP_REASONS, Budget
@@ -343,7 +343,7 @@ def check_members(
     """
     for option in other_options(arguments, configure, _KNOWN):
         raise CommandError(f"{option} cannot be used together with --members")
-    if readings_of(arguments) != HARDENED:
+    if select_readings(arguments.profile, arguments.reading) != HARDENED:
         raise CommandError("--members needs --profile hardened; add it")
     check = partial(check_changes, changes_of(arguments), _names(arguments, ()))
     return _search(check, protocol_name(arguments), arguments)

@@ -3,7 +3,8 @@
 import argparse
 from collections.abc import Callable, Collection, Iterable, Iterator
 
-from poqi.options.common import add_readings_options, readings_of
+from poqi.options.common import add_readings_options
+from poqi.options.readings import select_readings
 from poqi_checker.instance import QuestionError, parse_patterns
 from poqi_checker.question import Question, properties_named
 from poqi_common.errors import CommandError
@@ -123,7 +124,7 @@ def question_of(arguments: argparse.Namespace) -> Question:
     """
     predictions: str | None = arguments.predictions
     samples: int | None = arguments.samples
-    readings = readings_of(arguments)
+    readings = select_readings(arguments.profile, arguments.reading)
     if arguments.ballots is not None and readings.agree_on != "evidence":
         advice = (
             "for this protocol, use --views" if readings.agree_on == "label" else "leave it out"

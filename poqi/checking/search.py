@@ -12,7 +12,8 @@ from poqi.checking.options import add_question_options, question_of, require_nod
 from poqi.checking.plain_check import is_plain, with_four_properties
 from poqi.checking.printing import CheckReport, add_output_options
 from poqi.checking.report import report_of_answer
-from poqi.options.common import readings_of, seconds, whole_number_from
+from poqi.options.common import seconds, whole_number_from
+from poqi.options.readings import select_readings
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError
@@ -113,7 +114,10 @@ def search(
         arguments.engine = "fast"
     started = time.monotonic()
     leads_with_four = is_plain(arguments, add_search_options)
-    if not arguments.names_network and readings_of(arguments).agree_on == "broadcast":
+    if (
+        not arguments.names_network
+        and select_readings(arguments.profile, arguments.reading).agree_on == "broadcast"
+    ):
         arguments.network = "rounds"  # The protocol runs in no other network without losses.
     question = question_of(arguments)
     if arguments.ray is not None and question.engine != "fast":

@@ -17,7 +17,8 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from poqi.experimenting.running import run_experiment
-from poqi.options.common import add_readings_options, readings_for_classes, whole_number_from
+from poqi.options.common import add_readings_options, whole_number_from
+from poqi.options.readings import select_readings_for_classes
 from poqi_common.errors import CommandError, Exit
 from poqi_common.resources import cores
 from poqi_common.terminal import print_warnings
@@ -126,7 +127,7 @@ def _variants(arguments: argparse.Namespace) -> Mapping[str, Readings]:
     variants = dict([*known.items()][: None if arguments.all else 1])
     if arguments.profile is not None or arguments.reading:
         arguments.profile = arguments.profile or "paper"
-        readings = readings_for_classes(arguments)
+        readings = select_readings_for_classes(arguments.profile, arguments.reading)
         new = ", ".join(["PoQI", arguments.profile, *sorted(arguments.reading)])
         variants[next((name for name in known if known[name] == readings), new)] = readings
     return variants

@@ -34,7 +34,7 @@ from poqi.evaluating.report import (
     write_html,
 )
 from poqi.evaluating.robustness import as_text
-from poqi.options.common import readings_for_classes
+from poqi.options.readings import select_readings_for_classes
 from poqi_checker.instance import QuestionError
 from poqi_common.errors import CommandError, Exit
 from poqi_common.terminal import print_warnings
@@ -55,7 +55,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Compute the accuracy with up to two liars, and print the table."""
     check_html(arguments.html)
-    readings = readings_for_classes(arguments)
+    readings = select_readings_for_classes(arguments.profile, arguments.reading)
     ask_models(arguments, "robustness", needs_truth=True)
     try:
         reading, answer, warnings = measured_robustness(arguments, readings)

@@ -27,7 +27,8 @@ from poqi.checking.recorded import (
     add_protocol_file_option,
     recorded_run,
 )
-from poqi.options.common import add_readings_options, changed_readings
+from poqi.options.common import add_readings_options
+from poqi.options.readings import parse_changes
 from poqi_common.errors import CommandError, Exit
 from poqi_common.terminal import fitted
 from poqi_common.words import counted, joined
@@ -85,7 +86,9 @@ def _ask_again(recorded: RecordedRun, arguments: argparse.Namespace) -> int:
             "--reading, --profile and --property apply only to a trace of PoQI; to try other rules "
             "of a custom protocol, name their file with --protocol FILE.py"
         )
-    trace, profile, readings = recorded.trace, arguments.profile, changed_readings(arguments)
+    trace = recorded.trace
+    profile = arguments.profile
+    readings = parse_changes(profile or "paper", arguments.reading)
     name = recorded.violated if arguments.property is None else arguments.property
     violating, departure = None, None
     try:

@@ -26,8 +26,9 @@ from poqi.evaluating.report import class_names as bundled_classes
 from poqi.evaluating.report import honest_vote, with_class_names
 from poqi.evaluating.robustness import Robustness
 from poqi.evaluating.witness import SampleWitness, Witnesses
-from poqi.options.calls import CommandCall, GivenReadings, plain_value
-from poqi.options.common import readings_for_classes
+from poqi.options.calls import CommandCall
+from poqi.options.readings import GivenReadings, select_readings_for_classes
+from poqi.options.values import plain_value
 from poqi_checker.poqi_protocol.analyses.attacks import DAMAGES
 from poqi_common.words import joined, percent
 from poqi_runner.agreement.export import Results, save
@@ -310,7 +311,8 @@ def robustness(
     with call.in_python():
         given = {"readings": readings, "kind": kind}
         arguments = call_arguments(call, given, options, answers, truth, classes, schema)
-        reading, result, warnings = measured_robustness(arguments, readings_for_classes(arguments))
+        selected = select_readings_for_classes(arguments.profile, arguments.reading)
+        reading, result, warnings = measured_robustness(arguments, selected)
     for warning in warnings:
         call.warn(warning)
     return replace(result, vote=with_class_names(honest_vote(reading, result.faults), arguments))

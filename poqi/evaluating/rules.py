@@ -4,7 +4,7 @@ import argparse
 from dataclasses import replace
 from pathlib import Path
 
-from poqi.options.common import readings_for_classes
+from poqi.options.readings import select_readings_for_classes
 from poqi_common.errors import CommandError
 from poqi_runner.errors import DataError
 from poqi_runner.kinds.classes.evaluation import needs_no_messages
@@ -49,7 +49,7 @@ def _for_classes(rules: Rules, arguments: argparse.Namespace, reading: LoadedAns
         needs_count = (arguments.weights, arguments.html, arguments.known) != (None, None, None)
         counts_votes = needs_count or (are_votes and not arguments.reading)
         profile = "hardened" if counts_votes else "paper"
-    readings = readings_for_classes(argparse.Namespace(profile=profile, reading=arguments.reading))
+    readings = select_readings_for_classes(profile, arguments.reading)
     faults = rules.faults
     if faults is not None and not 0 <= faults < nodes:
         raise CommandError(f"-f {faults}: f must be from 0 to {nodes - 1}")

@@ -12,20 +12,13 @@ import sys
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from decimal import Decimal
-from numbers import Integral, Real
-from typing import NoReturn, TypeAlias
+from typing import NoReturn
 
+from poqi.options.values import plain_value, unwrap_scalar
+from poqi_common.arguments import spell_flag
 from poqi_common.errors import CommandError
 from poqi_common.progress import progress_times
 from poqi_core.readings import profile_named
-
-GivenReadings: TypeAlias = Mapping[str, str | int | bool] | str | Iterable[str]
-"""Changes to the protocol's rules: name -> value, or texts of the form ``NAME=VALUE``."""
-
-_OPTIONS = {"faults": "--faulty", "properties": "--property", "readings": "--reading"}
-"""Argument -> its option, where that is spelled differently."""
-
 
 _NODES = ("byzantine", "stolen")
 """Destinations of the options that spell an empty list of nodes as ``none``."""
@@ -37,22 +30,31 @@ _OPTION_AND_WORD = re.compile(r"(?P<option>--[a-z][a-z-]*|(?<!\S)-f\b)(?: (?P<wo
 
 def option_of(argument: str) -> str:
     """Return the option of a command that stands for an argument of its function."""
-    return _OPTIONS.get(argument, f"--{argument.replace('_', '-')}")
+    return "--faulty" if argument == "faults" else spell_flag(argument)
 
 
-def _item_of(value: object) -> object:
-    """Return the one value in an array or a tensor without axes; anything else as it is."""
-    return value.item() if hasattr(value, "item") and getattr(value, "ndim", 1) == 0 else value
+def warn_at_call(warning: str) -> None:
+    """Issue a warning of a command as one of Python, at the line of the user's call."""
+    frame = sys._getframe()
+    level = 1
+    while frame.f_back is not None and frame.f_globals.get("__name__", "").startswith("poqi."):
+        frame = frame.f_back
+        level += 1
+    warnings.warn(warning, stacklevel=level)
 
 
-def plain_value(value: object) -> object:
-    """Return a number of any library as one of Python, and as an ``int`` if it is whole."""
-    value = _item_of(value)
-    if isinstance(value, Integral):
-        return int(value)
-    if isinstance(value, Real | Decimal):
-        return int(float(value)) if float(value).is_integer() else float(value)
-    return value
+@contextmanager
+def call_from_python() -> Iterator[None]:
+    """Enclose the work of a command, and turn its errors into those of a function.
+
+    Raises:
+        ValueError: the arguments are invalid or contradict each other.
+    """
+    progress_times.begin()
+    try:
+        yield
+    except CommandError as error:
+        raise ValueError(str(error)) from None
 
 
 class _Parser(argparse.ArgumentParser):
@@ -106,7 +108,7 @@ class CommandCall:
             return [option] if value else []
         if value is None:
             return []
-        value = _item_of(value) if action.type is None else plain_value(value)
+        value = unwrap_scalar(value) if action.type is None else plain_value(value)
         if isinstance(value, Mapping):
             items = [f"{key}={_spelled(one)}" for key, one in value.items()]
         elif isinstance(value, Iterable) and not isinstance(value, str):
@@ -123,10 +125,7 @@ class CommandCall:
 
     def warn(self, warning: str) -> None:
         """Issue a warning of the command as one of Python, at the line of the user's call."""
-        frame, level = sys._getframe(), 1
-        while frame.f_back is not None and frame.f_globals.get("__name__", "").startswith("poqi."):
-            frame, level = frame.f_back, level + 1
-        warnings.warn(self.with_arguments(warning), stacklevel=level)
+        warn_at_call(self.with_arguments(warning))
 
     @contextmanager
     def in_python(self) -> Iterator[None]:
@@ -162,7 +161,7 @@ class CommandCall:
 
 def _spelled(value: object) -> str:
     """Return the value of a reading as the command takes it."""
-    value = _item_of(value)
+    value = unwrap_scalar(value)
     if isinstance(value, bool):
         return "yes" if value else "no"
     return str(value)

@@ -5,12 +5,11 @@ import pickle
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from shlex import quote
 
+from poqi_common.arguments import spell_argument
 from poqi_common.errors import IN_COMMAND
 
 _OPTIONS = {
-    "faults": "-f",
     "options": "--classes",
     "samples": "--sample-names",
     "sample": "--index-col",
@@ -38,14 +37,12 @@ def setting(name: str, value: str | int | Sequence[object] | None = None) -> str
         >>> setting("kind", "texts")
         "kind='texts'"
     """
-    if not IN_COMMAND.get():
-        return f"{name}={'' if value is None else repr(value)}"
-    text = str(value) if isinstance(value, str | int | None) else ",".join(map(str, value))
-    if name in _WITHOUT_OPTION:
-        text = "..." if value is None else text
-        return f"--schema {quote(f'{name}={text}')}"
-    option = _OPTIONS.get(name, f"--{name.replace('_', '-')}")
-    return option if value is None else f"{option} {quote(text)}"
+    if not IN_COMMAND.get() and value is None:
+        return f"{name}="
+    if IN_COMMAND.get() and name in _WITHOUT_OPTION:
+        text = str(value) if isinstance(value, str | int | None) else ",".join(map(str, value))
+        return spell_argument("schema", f"{name}={'...' if value is None else text}")
+    return spell_argument(name, value, flag=_OPTIONS.get(name))
 
 
 class DataError(ValueError):
