@@ -59,8 +59,8 @@ ORDER = {
     "poqi_runner": "errors arrays provenance formats reading votes simulation voting report "
     "agreement kinds guessing models load agree experiments paper",
     "poqi_cluster": "monitoring network storage membership models client history node server admin",
-    "poqi": "options command_line checking evaluating experimenting explorer commands completion "
-    "help main",
+    "poqi": "arguments options command_line checking evaluating experimenting explorer commands "
+    "completion help main",
 }
 """The folders of each package, and some modules beside them.  Each imports only earlier ones."""
 

@@ -10,13 +10,13 @@ from pathlib import Path
 from typing import TypeAlias, cast
 
 import poqi_traces
+from poqi.arguments.calls import CommandCall
+from poqi.arguments.readings import GivenReadings
+from poqi.arguments.values import plain_value
 from poqi.checking.paper_question import SAMPLES
 from poqi.checking.printing import CheckReport
 from poqi.checking.search import add_search_options, search
 from poqi.checking.simulation import add_simulation_options, try_random_runs
-from poqi.options.calls import CommandCall
-from poqi.options.readings import GivenReadings
-from poqi.options.values import plain_value
 from poqi_checker.budget import Resource
 from poqi_checker.verdict import Verdict, in_one_line
 from poqi_common.fileio import write_file

@@ -13,12 +13,12 @@ from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
 
+from poqi.arguments.readings import select_readings
 from poqi.checking.loading import load_protocol, run_as_json, this_command
 from poqi.checking.members import changes_of, protocol_name
 from poqi.checking.options import other_options
 from poqi.checking.printing import CheckReport, report_of_search
 from poqi.checking.scope_table import scope_table
-from poqi.options.readings import select_readings
 from poqi_checker.actors.saving.user_files import noting_files
 from poqi_checker.actors.search.engines import advice_on_speed
 from poqi_checker.budget import STOP_REASONS, Budget

@@ -3,8 +3,8 @@
 import argparse
 from collections.abc import Callable, Collection, Iterable, Iterator
 
+from poqi.arguments.readings import select_readings
 from poqi.options.common import add_readings_options
-from poqi.options.readings import select_readings
 from poqi_checker.instance import QuestionError, parse_patterns
 from poqi_checker.question import Question, properties_named
 from poqi_common.errors import CommandError

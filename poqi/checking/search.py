@@ -7,13 +7,13 @@ from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
 
+from poqi.arguments.readings import select_readings
 from poqi.checking.gaps import unchecked
 from poqi.checking.options import add_question_options, question_of, require_nodes, warnings_about
 from poqi.checking.plain_check import is_plain, with_four_properties
 from poqi.checking.printing import CheckReport, add_output_options
 from poqi.checking.report import report_of_answer
 from poqi.options.common import seconds, whole_number_from
-from poqi.options.readings import select_readings
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError

@@ -16,9 +16,9 @@ import argparse
 from collections.abc import Mapping
 from pathlib import Path
 
+from poqi.arguments.readings import select_readings_for_classes
 from poqi.experimenting.running import run_experiment
 from poqi.options.common import add_readings_options, whole_number_from
-from poqi.options.readings import select_readings_for_classes
 from poqi_common.errors import CommandError, Exit
 from poqi_common.resources import cores
 from poqi_common.terminal import print_warnings

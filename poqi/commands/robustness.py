@@ -19,6 +19,7 @@ import argparse
 import json
 from dataclasses import replace
 
+from poqi.arguments.readings import select_readings_for_classes
 from poqi.evaluating.asking import ask_models
 from poqi.evaluating.inputs import how_it_was_read
 from poqi.evaluating.measurement import (
@@ -34,7 +35,6 @@ from poqi.evaluating.report import (
     write_html,
 )
 from poqi.evaluating.robustness import as_text
-from poqi.options.readings import select_readings_for_classes
 from poqi_checker.instance import QuestionError
 from poqi_common.errors import CommandError, Exit
 from poqi_common.terminal import print_warnings

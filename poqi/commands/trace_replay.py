@@ -21,6 +21,7 @@ import argparse
 import json
 from dataclasses import replace
 
+from poqi.arguments.readings import parse_changes
 from poqi.checking.recorded import (
     RecordedPoqiRun,
     RecordedRun,
@@ -28,7 +29,6 @@ from poqi.checking.recorded import (
     recorded_run,
 )
 from poqi.options.common import add_readings_options
-from poqi.options.readings import parse_changes
 from poqi_common.errors import CommandError, Exit
 from poqi_common.terminal import fitted
 from poqi_common.words import counted, joined

@@ -9,6 +9,9 @@ from typing import TypeAlias, TypedDict, Unpack
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi.arguments.calls import CommandCall
+from poqi.arguments.readings import GivenReadings, select_readings_for_classes
+from poqi.arguments.values import plain_value
 from poqi.evaluating.certificates import (
     add_certification_options,
     certification_request,
@@ -26,9 +29,6 @@ from poqi.evaluating.report import class_names as bundled_classes
 from poqi.evaluating.report import honest_vote, with_class_names
 from poqi.evaluating.robustness import Robustness
 from poqi.evaluating.witness import SampleWitness, Witnesses
-from poqi.options.calls import CommandCall
-from poqi.options.readings import GivenReadings, select_readings_for_classes
-from poqi.options.values import plain_value
 from poqi_checker.poqi_protocol.analyses.attacks import DAMAGES
 from poqi_common.words import joined, percent
 from poqi_runner.agreement.export import Results, save

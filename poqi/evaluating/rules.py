@@ -4,7 +4,7 @@ import argparse
 from dataclasses import replace
 from pathlib import Path
 
-from poqi.options.readings import select_readings_for_classes
+from poqi.arguments.readings import select_readings_for_classes
 from poqi_common.errors import CommandError
 from poqi_runner.errors import DataError
 from poqi_runner.kinds.classes.evaluation import needs_no_messages

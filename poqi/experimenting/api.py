@@ -6,6 +6,7 @@ from typing import TypeAlias, Unpack
 
 from numpy.typing import ArrayLike
 
+from poqi.arguments.calls import CommandCall
 from poqi.evaluating.api import AnswerOptions, Truth, call_arguments
 from poqi.experimenting.options import (
     DEFAULT_ATTACKS,
@@ -14,7 +15,6 @@ from poqi.experimenting.options import (
     design_without_liars,
     experiment_of,
 )
-from poqi.options.calls import CommandCall
 from poqi_runner.experiments.result import Experiment
 from poqi_runner.kinds.classes.numbering import GivenClasses
 from poqi_runner.load import Networks

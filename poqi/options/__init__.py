@@ -1,1 +1,1 @@
-"""Options that commands share with each other, and with their functions in Python."""
+"""Options that several commands share: how they are declared, and read into a request."""

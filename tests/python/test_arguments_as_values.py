@@ -8,9 +8,9 @@ import pandas as pd
 import pytest
 
 import poqi
+from poqi.arguments.calls import CommandCall
 from poqi.checking.search import add_search_options
 from poqi.evaluating.certificates import add_certification_options
-from poqi.options.calls import CommandCall
 
 TRUTH = ["dog", "cat", "fox", "dog"]
 VOTES = {"ann": TRUTH, "bob": TRUTH, "eve": TRUTH, "joe": ["dog", "fox", "cat", "dog"]}

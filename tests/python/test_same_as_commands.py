@@ -14,10 +14,10 @@ from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi
 import poqi_traces
+from poqi.arguments.calls import option_of
 from poqi.commands import module_of
 from poqi.evaluating.api import AnswerOptions
 from poqi.main import main
-from poqi.options.calls import option_of
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget
 from poqi_checker.instance import parse_patterns

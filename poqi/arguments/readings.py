@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 from typing import TypeAlias
 
-from poqi.options.values import plain_value, unwrap_scalar
+from poqi.arguments.values import plain_value, unwrap_scalar
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_core.readings import PROFILES, ReadingError, Readings, with_changes

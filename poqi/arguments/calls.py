@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import NoReturn
 
-from poqi.options.values import plain_value, unwrap_scalar
+from poqi.arguments.values import plain_value, unwrap_scalar
 from poqi_common.arguments import spell_flag
 from poqi_common.errors import CommandError
 from poqi_common.progress import progress_times

@@ -1,0 +1,1 @@
+"""The values in a request, whether a command or a function in Python has been given them."""
