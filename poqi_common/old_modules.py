@@ -48,6 +48,20 @@ _POQI_PROTOCOL = {
 }
 """Former module of ``poqi_checker.poqi_protocol`` -> its name today."""
 
+_MODELS = {
+    "answers": "folders labels tables true_labels",
+    "asking": "answering batch_size batches calling chatting checks forms outages pending",
+    "cache": "authors reads replies weights",
+    "data_sets": "collation items loaders own_batches",
+    "estimators": "categories estimator features",
+    "images": "pictures preparation published",
+    "inputs": "files frame_files leaks needs prompts tensors written",
+    "networks": "checkpoints forward hub onnx torch",
+    "servers": "chat http pacing remote",
+    "tabular": "columns frames rows",
+}
+"""Folder of ``poqi_runner.models`` -> the modules that moved into it."""
+
 MOVED_MODULES: Mapping[str, tuple[str, ...]] = {
     "checker.ever_shown": ("poqi_checker.system",),
     "checker.model": ("poqi_checker.model",),
@@ -94,6 +108,14 @@ MOVED_MODULES: Mapping[str, tuple[str, ...]] = {
     "poqi_runner.layouts.layout": ("poqi_runner.guessing.layout",),
     "poqi_runner.loading.bundled": ("poqi_runner.reading.bundled",),
     "poqi_runner.loading.outputs": ("poqi_runner.kinds.outputs",),
+    **{
+        f"poqi_runner.models.{name}": (f"poqi_runner.models.{folder}.{name}",)
+        for folder, modules in _MODELS.items()
+        for name in modules.split()
+    },
+    "poqi_runner.models.cache": ("poqi_runner.models.cache.outputs",),
+    "poqi_runner.models.data_sets": ("poqi_runner.models.data_sets.content",),
+    "poqi_runner.models.inputs": ("poqi_runner.models.inputs.input_set",),
     "poqi_runner.run_over_data_set": ("poqi_runner.simulation.run",),
     **{f"poqi_runner.voting.{name}": ("poqi",) for name in (*_PUBLIC, "result")},
     "poqi_runner.voting.vote": ("poqi_runner.agreement.vote",),
@@ -140,7 +162,12 @@ class _OldModules(Loader):
     def exec_module(self, module: ModuleType) -> None:
         """Make an old module forward attribute lookups to their current locations."""
         for old in (module, *map(import_module, _STILL_THERE)):
-            vars(old)["__getattr__"] = partial(_attribute, old.__name__)
+            forward_old_names(old.__name__)
+
+
+def forward_old_names(module: str) -> None:
+    """Let an imported module find the names that it once had, such as one that is now a package."""
+    vars(sys.modules[module])["__getattr__"] = partial(_attribute, module)
 
 
 def find_old_modules() -> None:

@@ -58,6 +58,8 @@ ORDER = {
     "saving regression protocol",
     "poqi_runner": "errors arrays provenance formats reading votes simulation voting report "
     "agreement kinds guessing models load agree experiments paper",
+    "poqi_runner.models": "tabular names model estimators images data_sets inputs options cache "
+    "servers networks functions load answers asking result trial ask",
     "poqi_cluster": "monitoring network storage membership models client history node server admin",
     "poqi": "arguments options command_line checking evaluating experimenting explorer commands "
     "completion help main",

@@ -19,10 +19,10 @@ from poqi_runner.models.names import CACHE
 from poqi_runner.reading.request import ReadRequest
 
 if TYPE_CHECKING:
-    from poqi_runner.models.answering import Job, ModelProgress
     from poqi_runner.models.ask import Announcement
-    from poqi_runner.models.inputs import InputSet
-    from poqi_runner.models.needs import ColumnNeeds
+    from poqi_runner.models.asking.answering import Job, ModelProgress
+    from poqi_runner.models.inputs.input_set import InputSet
+    from poqi_runner.models.inputs.needs import ColumnNeeds
     from poqi_runner.models.result import AskedModels
 
 _ABOUT_THE_TABLE = ("index_col", "label_col", "usecols", "header", "sep", "decimal", "encoding")
@@ -106,7 +106,7 @@ def ask_models(arguments: argparse.Namespace, command: str, *, needs_truth: bool
         return
     # Lazy imports, so that commands without models start faster.
     from poqi_runner.models.ask import ask_in_turn
-    from poqi_runner.models.inputs import InputColumns, read_input_set
+    from poqi_runner.models.inputs.input_set import InputColumns, read_input_set
 
     request = request_of(arguments)
     if not arguments.model:
@@ -171,8 +171,8 @@ def _job_of(arguments: argparse.Namespace, request: ReadRequest) -> "Job":
     Raises:
         CommandError, DataError: the file of ``--labels`` is missing, or cannot be read.
     """
-    from poqi_runner.models.answering import Job
-    from poqi_runner.models.inputs import labels_in
+    from poqi_runner.models.asking.answering import Job
+    from poqi_runner.models.inputs.input_set import labels_in
     from poqi_runner.models.model import RunOptions
 
     if arguments.labels is not None and not arguments.labels.exists():
@@ -205,7 +205,7 @@ def _inputs_of(
     Raises:
         CommandError, DataError: they cannot be read.
     """
-    from poqi_runner.models.inputs import InputColumns, read_input_set
+    from poqi_runner.models.inputs.input_set import InputColumns, read_input_set
 
     if arguments.samples is not None and arguments.samples < 1:
         raise CommandError(f"--samples must be at least 1, not {arguments.samples}")
@@ -290,8 +290,8 @@ def _sum_up(asked: "AskedModels", cache: Path) -> None:
 
 def _say_folders(asked: "AskedModels") -> None:
     """Say which subfolder each class number means, if the models have only numbers."""
-    from poqi_runner.models.cache import note_in
-    from poqi_runner.models.folders import classes_of_folders
+    from poqi_runner.models.answers.folders import classes_of_folders
+    from poqi_runner.models.cache.outputs import note_in
 
     files = asked.arrays.values()
     if classes := classes_of_folders(files, map(note_in, files), asked.inputs.later):

@@ -27,8 +27,8 @@ from poqi_runner.kinds.classes.numbering import GivenClasses, class_names
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.pictures import GivenPictures
 from poqi_runner.kinds.registry import ANSWER_KINDS
+from poqi_runner.models.answers.tables import described, files_of, with_own_labels
 from poqi_runner.models.result import AskedModels
-from poqi_runner.models.tables import described, files_of, with_own_labels
 from poqi_runner.reading.containers import ALL_MODELS, by_model, table_of_all, tables_of_models
 from poqi_runner.reading.file_names import files_named, warnings_about_names
 from poqi_runner.reading.files import GivenFiles, files_in, options_for, root_of

@@ -14,6 +14,7 @@ import poqi_traces
 from poqi.main import main
 from poqi_checker.answer import answer
 from poqi_core.runs.possible_events import DepartureError
+from poqi_runner.models.cache.reads import Dependencies
 
 HERE = Path(__file__).parent
 RELEASE_0_9, RELEASE_0_10 = "0c69ca82", "838adc8a"
@@ -41,6 +42,22 @@ def test_cached_and_pickled_answers_are_reused(release, tmp_path, monkeypatch):
             asked = poqi.ask({"model": model}, inputs, cache=cache)
             assert (asked.cached, asked.truth) == ({"model": 4}, stored.truth), cache
             assert poqi.agree(asked).answers.tolist() == stored.truth
+
+
+@pytest.mark.parametrize(
+    ("file", "counts"),
+    [
+        ("runner/poqi_runner/models/features.py", False),
+        ("cluster/poqi_cluster/language_model.py", False),
+        ("runner/poqi_runner/paper/networks.py", True),
+        ("my_poqi_runner/models/features.py", True),
+    ],
+)
+def test_answers_outlast_a_change_of_the_code_that_calls_models(file, counts, tmp_path):
+    """In an editable installation, the note of 0.11.0 names modules that have moved since."""
+    gone = str(tmp_path / file)
+    change = Dependencies({}).change_since({"files": {gone: [1, 2, 3]}})
+    assert change == (gone if counts else "")
 
 
 def test_a_pickled_violation_of_validity_is_one_of_participation(tmp_path):

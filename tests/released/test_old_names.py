@@ -1,5 +1,6 @@
 """Commands, options and imports of the first release work, or an error says what to do instead."""
 
+import pickle
 import subprocess
 import sys
 from importlib import import_module
@@ -61,6 +62,23 @@ def test_every_new_name_exists_and_no_old_one_hides_one_of_today() -> None:
     for old in RENAMED:
         module, _, name = old.rpartition(".")
         assert hasattr(import_module(module), name), old
+
+
+@pytest.mark.parametrize(
+    ("module", "name"),
+    [
+        ("cache", "CachedAnswers"),
+        ("chat", "LanguageModelError"),
+        ("data_sets", "DataSetContent"),
+        ("inputs", "InputSet"),
+        ("prompts", "WrittenValue"),
+        ("rows", "TableRows"),
+    ],
+)
+def test_a_pickle_finds_the_classes_that_moved_into_folders(module: str, name: str) -> None:
+    moved = pickle.loads(f"cpoqi_runner.models.{module}\n{name}\n.".encode())
+    assert moved is getattr(import_module(moved.__module__), name)
+    assert moved.__module__ != f"poqi_runner.models.{module}"
 
 
 def test_a_program_of_the_first_release_finds_its_modules(tmp_path: Path) -> None:

@@ -19,12 +19,19 @@ from poqi_common.words import listed, without_passwords
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import text_of
 from poqi_runner.kinds.classes.numbering import GivenClasses, class_names
-from poqi_runner.models.answering import AnsweringModel, Job, ModelProgress
-from poqi_runner.models.calling import CalledModel
-from poqi_runner.models.chatting import ChatModel
-from poqi_runner.models.checks import check_classes, module_of
+from poqi_runner.models.answers.true_labels import labels_of_data_set, with_truth
+from poqi_runner.models.asking.answering import AnsweringModel, Job, ModelProgress
+from poqi_runner.models.asking.calling import CalledModel
+from poqi_runner.models.asking.chatting import ChatModel
+from poqi_runner.models.asking.checks import check_classes, module_of
+from poqi_runner.models.cache.reads import Dependencies
+from poqi_runner.models.cache.replies import keep_replies
+from poqi_runner.models.cache.weights import WeightFiles, folder_of
 from poqi_runner.models.functions import FreshImport, file_of
-from poqi_runner.models.inputs import GivenInputs, InputColumns, InputSet, read_input_set
+from poqi_runner.models.images.preparation import Preparation
+from poqi_runner.models.inputs.input_set import GivenInputs, InputColumns, InputSet, read_input_set
+from poqi_runner.models.inputs.needs import ColumnNeeds
+from poqi_runner.models.inputs.prompts import filled, has_whole_input, prompt_of, system_prompt_of
 from poqi_runner.models.model import (
     Features,
     GivenPreparation,
@@ -33,15 +40,8 @@ from poqi_runner.models.model import (
     are_unnamed,
 )
 from poqi_runner.models.names import CACHE, address_of, form_of, short_name
-from poqi_runner.models.needs import ColumnNeeds
 from poqi_runner.models.options import unused_prompts
-from poqi_runner.models.preparation import Preparation
-from poqi_runner.models.prompts import filled, has_whole_input, prompt_of, system_prompt_of
-from poqi_runner.models.reads import Dependencies
-from poqi_runner.models.replies import keep_replies
 from poqi_runner.models.result import AskedModels
-from poqi_runner.models.true_labels import labels_of_data_set, with_truth
-from poqi_runner.models.weights import WeightFiles, folder_of
 
 GivenModels: TypeAlias = Iterable[object] | Mapping[str, object]
 """Models in a list, or in a dict by name: each a name, a function, a network or an estimator."""

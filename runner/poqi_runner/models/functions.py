@@ -12,14 +12,19 @@ from importlib.machinery import PathFinder
 from pathlib import Path
 from warnings import catch_warnings
 
-from poqi_runner.models.collation import only_input
-from poqi_runner.models.estimator import model_of_estimator
+from poqi_runner.models.cache.reads import Reads, is_installed, is_users
+from poqi_runner.models.data_sets.collation import only_input
+from poqi_runner.models.estimators.estimator import model_of_estimator
 from poqi_runner.models.model import LoadedModel, ModelLoadError, RunOptions
 from poqi_runner.models.names import ModelAddress, weights_of
-from poqi_runner.models.onnx import companions_of
+from poqi_runner.models.networks.onnx import companions_of
+from poqi_runner.models.networks.torch import (
+    is_network,
+    model_of_network,
+    network_with,
+    torch_device,
+)
 from poqi_runner.models.options import check_taken
-from poqi_runner.models.reads import Reads, is_installed, is_users
-from poqi_runner.models.torch import is_network, model_of_network, network_with, torch_device
 
 _LONGEST_PATH = 4096
 

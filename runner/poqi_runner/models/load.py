@@ -13,15 +13,15 @@ from pathlib import Path
 
 from poqi_common.errors import install_hint
 from poqi_common.words import without_passwords
-from poqi_runner.models.estimator import model_of_estimator
+from poqi_runner.models.estimators.estimator import model_of_estimator
 from poqi_runner.models.functions import file_of, load_function
-from poqi_runner.models.hub import HubModel
+from poqi_runner.models.inputs.prompts import prompt_of, system_prompt_of
 from poqi_runner.models.model import LoadedModel, ModelLoadError, RunOptions, reason_of
 from poqi_runner.models.names import ModelAddress, form_of, weights_of, why_not_a_model
-from poqi_runner.models.onnx import load_onnx
+from poqi_runner.models.networks.hub import HubModel
+from poqi_runner.models.networks.onnx import load_onnx
+from poqi_runner.models.networks.torch import load_torchvision
 from poqi_runner.models.options import check_options
-from poqi_runner.models.prompts import prompt_of, system_prompt_of
-from poqi_runner.models.torch import load_torchvision
 from poqi_runner.provenance import digest
 
 _COMMIT = 40
@@ -58,7 +58,7 @@ def load_model(
 
             return model_of_estimator(joblib.load(address.place), address)
         if form == "chat":
-            from poqi_runner.models.chat import load_chat  # Only servers need msgspec.
+            from poqi_runner.models.servers.chat import load_chat  # Only servers need msgspec.
 
             return load_chat(model, options)
         if form == "server":
@@ -131,7 +131,7 @@ def naming_model(model: str) -> Iterator[None]:
 
 
 def _load_served(model: str, *, waits: bool) -> LoadedModel:
-    from poqi_runner.models.remote import ServedModel
+    from poqi_runner.models.servers.remote import ServedModel
 
     served = ServedModel(model)
     try:

@@ -16,11 +16,11 @@ from numpy.typing import NDArray
 
 from poqi_runner.errors import DataError
 from poqi_runner.kinds.texts.options import match_option
-from poqi_runner.models.rows import TableRow as TableRow  # Stored results look for it here.
+from poqi_runner.models.tabular.rows import TableRow as TableRow  # Stored results look for it here.
 from poqi_runner.provenance import Note
 
 if TYPE_CHECKING:
-    from poqi_runner.models.frames import InputFrame
+    from poqi_runner.models.tabular.frames import InputFrame
 
 Inputs: TypeAlias = (
     NDArray[np.uint8]

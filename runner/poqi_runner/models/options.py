@@ -4,10 +4,10 @@ from collections.abc import Iterator, Mapping
 
 from poqi_common.words import joined, without_passwords
 from poqi_runner.errors import setting
-from poqi_runner.models.inputs import InputSet
+from poqi_runner.models.images.preparation import STEPS
+from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.models.model import ModelLoadError, RunOptions
 from poqi_runner.models.names import ModelAddress, ModelForm, address_of, form_of
-from poqi_runner.models.preparation import STEPS
 
 _OUTPUT = "#OUTPUT"
 

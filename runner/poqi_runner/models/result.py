@@ -6,8 +6,8 @@ from functools import cached_property
 from pathlib import Path
 
 from poqi_runner.arrays import AnyArray
-from poqi_runner.models.inputs import InputSet
-from poqi_runner.models.true_labels import in_terms_of_answers
+from poqi_runner.models.answers.true_labels import in_terms_of_answers
+from poqi_runner.models.inputs.input_set import InputSet
 
 
 @dataclass(frozen=True, eq=False, repr=False)

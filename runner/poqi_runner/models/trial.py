@@ -5,10 +5,10 @@ from dataclasses import replace
 import numpy as np
 
 from poqi_runner.arrays import AnyArray
-from poqi_runner.models.answering import Job
-from poqi_runner.models.cache import note_in
+from poqi_runner.models.answers.true_labels import with_truth
+from poqi_runner.models.asking.answering import Job
+from poqi_runner.models.cache.outputs import note_in
 from poqi_runner.models.result import AskedModels
-from poqi_runner.models.true_labels import with_truth
 from poqi_runner.reading.spelling import classes_of_labels
 
 

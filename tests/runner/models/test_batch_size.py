@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 
 import poqi
-from poqi_runner.models import batches
-from poqi_runner.models.batch_size import BatchSize
+from poqi_runner.models.asking import batches
+from poqi_runner.models.asking.batch_size import BatchSize
 
 
 def sizes_with(seconds_of, monkeypatch, tmp_path, inputs=400, setup=0.0, **options):

@@ -8,7 +8,7 @@ import pytest
 from numpy.testing import assert_equal
 from stand_in_loader import Tensor
 
-from poqi_runner.models import collation
+from poqi_runner.models.data_sets import collation
 
 
 @pytest.mark.parametrize(

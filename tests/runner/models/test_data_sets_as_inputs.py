@@ -16,8 +16,8 @@ from soaking import seed_range
 from stand_in_loader import Tensor
 
 import poqi
-from poqi_runner.models import data_sets
-from poqi_runner.models.own_batches import DictKeys
+from poqi_runner.models.data_sets import content as data_sets
+from poqi_runner.models.data_sets.own_batches import DictKeys
 
 
 class Items:

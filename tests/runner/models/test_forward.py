@@ -2,7 +2,7 @@
 
 import pytest
 
-from poqi_runner.models.forward import ForwardSignature, NetworkCall
+from poqi_runner.models.networks.forward import ForwardSignature, NetworkCall
 
 
 @pytest.mark.parametrize(

@@ -24,7 +24,7 @@ from sklearn.svm import SVC
 from sklearn.tree import DecisionTreeClassifier
 
 import poqi
-from poqi_runner.models import batches
+from poqi_runner.models.asking import batches
 
 pytestmark = [
     pytest.mark.usefixtures("own_folder"),

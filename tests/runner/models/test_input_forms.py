@@ -7,9 +7,9 @@ import numpy as np
 import pytest
 from stand_in_loader import Tensor
 
-from poqi_runner.models.collation import LoopInputs, WholeBatch
-from poqi_runner.models.forms import CallInputs, InputForms
-from poqi_runner.models.inputs import InputSet
+from poqi_runner.models.asking.forms import CallInputs, InputForms
+from poqi_runner.models.data_sets.collation import LoopInputs, WholeBatch
+from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.models.model import LoadedModel, UnansweredError
 
 ROW = np.arange(3.0)

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from poqi_runner.models.items import (
+from poqi_runner.models.data_sets.items import (
     Item,
     item_of,
     number_of_arguments,

@@ -18,7 +18,7 @@ from PIL import Image
 from soaking import seed_range
 
 import poqi
-from poqi_runner.models.loaders import LoaderPass, OwnBatch
+from poqi_runner.models.data_sets.loaders import LoaderPass, OwnBatch
 
 CLASSES = 3
 ITEMS = {

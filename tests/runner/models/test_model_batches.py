@@ -6,12 +6,12 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from poqi_runner.models.authors import AuthorCount
-from poqi_runner.models.batches import Batches
-from poqi_runner.models.collation import BatchRow, LoopInputs, WholeBatch
-from poqi_runner.models.inputs import InputSet
+from poqi_runner.models.asking.batches import Batches
+from poqi_runner.models.asking.pending import PendingInputs
+from poqi_runner.models.cache.authors import AuthorCount
+from poqi_runner.models.data_sets.collation import BatchRow, LoopInputs, WholeBatch
+from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.models.model import Features, LoadedModel, UnansweredError
-from poqi_runner.models.pending import PendingInputs
 
 ROWS = [*np.array([[0, 5], [1, 5], [2, 5], [3, 5]])]
 LOOP = LoopInputs([(row,) for row in ROWS], has_tensors=False)

@@ -7,9 +7,9 @@ import pytest
 from numpy.testing import assert_equal
 from stand_in_loader import Tensor
 
-from poqi_runner.models.items import Item
-from poqi_runner.models.loaders import OwnBatch
-from poqi_runner.models.own_batches import DictKeys, SplitBatch, split
+from poqi_runner.models.data_sets.items import Item
+from poqi_runner.models.data_sets.loaders import OwnBatch
+from poqi_runner.models.data_sets.own_batches import DictKeys, SplitBatch, split
 
 X = np.array([[1, 2, 3], [4, 5, 6]])
 Y = np.array([1, 0])

@@ -16,8 +16,8 @@ from sklearn.dummy import DummyClassifier
 
 import poqi
 from poqi.main import main
-from poqi_runner.models import pacing
-from poqi_runner.models.pacing import Deadline
+from poqi_runner.models.servers import pacing
+from poqi_runner.models.servers.pacing import Deadline
 
 pytestmark = [
     pytest.mark.usefixtures("own_folder"),

@@ -8,7 +8,7 @@ import stand_in_loader
 from numpy.testing import assert_equal
 from stand_in_loader import Tensor
 
-from poqi_runner.models.inputs import InputColumns, read_input_set
+from poqi_runner.models.inputs.input_set import InputColumns, read_input_set
 
 ROW = np.array([1, 2])
 PIXELS = np.zeros((3, 8, 8), np.uint8)

@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 
 import poqi
-from poqi_runner.models.inputs import InputSet
-from poqi_runner.models.labels import are_two_classes, in_type_of_answers
-from poqi_runner.models.true_labels import in_terms_of_answers, labels_of_data_set
+from poqi_runner.models.answers.labels import are_two_classes, in_type_of_answers
+from poqi_runner.models.answers.true_labels import in_terms_of_answers, labels_of_data_set
+from poqi_runner.models.inputs.input_set import InputSet
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 

@@ -1,0 +1,1 @@
+"""Read images, and prepare them for networks."""

@@ -1,0 +1,1 @@
+"""Neural networks of torch, Hugging Face and ONNX."""

@@ -1,0 +1,1 @@
+"""Tables in memory: their rows, their columns by name, and data frames."""
