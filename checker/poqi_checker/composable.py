@@ -7,6 +7,7 @@ into whole runs.
 from collections.abc import Mapping
 from typing import Protocol
 
+from poqi_common.arguments import spell_argument
 from poqi_core.config import Config
 from poqi_core.history import Facet
 from poqi_core.properties import Property, is_termination
@@ -64,9 +65,10 @@ def obstacle_in_options(question: Setting) -> str | None:
     """
     config = question.config
     if question.network not in ("asynchronous", "rounds"):
-        return f"it works with --network asynchronous and rounds, not with {question.network}"
+        asynchronous = spell_argument("network", "asynchronous")
+        return f"it works with {asynchronous} and rounds, not with {question.network}"
     if question.has_faulty_nodes and not question.fault.forges:
-        return f"it does not work with --fault {question.fault.name}"
+        return f"it does not work with {spell_argument('fault', question.fault.name)}"
     if question.network == "rounds" and config.has_timers:
         return (
             "in lock-step rounds, it works only without timers (timeout=none, and collect=quorum "
@@ -77,7 +79,8 @@ def obstacle_in_options(question: Setting) -> str | None:
         return reason
     reason = _other_reading(question, _READINGS_OF_SEVERAL)
     if reason is None and question.views_a_sample < config.conflict_after:
-        return "with several samples it needs every view up to a conflict, which --views cuts off"
+        views = spell_argument("views")
+        return f"with several samples it needs every view up to a conflict, which {views} cuts off"
     return reason
 
 

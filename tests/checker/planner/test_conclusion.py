@@ -32,7 +32,9 @@ OPEN = PropertyResult("agreement", Verdict.UNDETERMINED)
 )
 def test_without_a_search_only_a_holds_finishes_the_cases(result, step, counts) -> None:
     answer = begun(asked())
-    answer.found = found(asked(), results=(result,), forbidden_step=step)
+    answer.take([result])
+    if step is not None:
+        answer.give_up_proof(answer.question.properties, step)
     whole = conclude(answer)
     assert (whole.finished, whole.exhausted) == counts
 
@@ -56,7 +58,8 @@ def test_a_fallback_counts_only_without_another_verdict(result, verdict) -> None
 )
 def test_a_holds_with_reductions_must_survive_runs(engine, end, violate, verdict, played, runs):
     answer = begun(asked(case="?AAB", engine=engine))
-    answer.found = found(answer.question, end)
+    if end is not None:
+        answer.give_up([], end)
     answer.take_untested([HOLDS])
     runs.violate = violate
     assert (verdicts(conclude(answer)), runs.played["agreement"]) == (verdict, played)
@@ -104,7 +107,7 @@ def test_a_counterexample_is_shortened_and_gets_the_network_of_the_question(monk
     short = next(question.instances()).run("asynchronous", ())
     long = replace(short, deliveries=(None,))
     shortened = found(question, results=(replace(VIOLATED, run=short),))
-    monkeypatch.setattr(conclusion, "shortened", lambda *_: shortened)
+    monkeypatch.setattr(conclusion, "shorten_runs", lambda *_: shortened)
     answer = begun(question)
     answer.take([replace(VIOLATED, run=long)])
     assert conclude(answer).results[0].run == replace(short, network=PARTIALLY_SYNCHRONOUS)

@@ -6,6 +6,7 @@ from partial_answers import STEP, asked, found, holding
 from poqi_checker.poqi_protocol.evidence.engine import SAMPLES_INTERACT
 from poqi_checker.poqi_protocol.planner import notes
 from poqi_checker.poqi_protocol.planner.notes import failure_notes
+from poqi_checker.poqi_protocol.planner.proof import NOT_COVERED
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Obstacle, PropertyResult
 from poqi_checker.verdict import Verdict
 from poqi_core.readings import HARDENED, LITERAL
@@ -29,12 +30,21 @@ def test_an_obstacle_is_named_once_unless_a_verdict_makes_it_needless() -> None:
     results = (
         undetermined("agreement", obstacles=obstacles),
         undetermined("integrity", obstacles=obstacles),
-        undetermined("unanimity", obstacles=obstacles, reason="it is large; no violation"),
+        undetermined("unanimity", obstacles=obstacles, reason="too large", cited="it is large"),
         holding("total-order", obstacles=obstacles),
     )
     assert [*failure_notes(asked(), found(asked(), results=results))] == [
         "a proof and a search cannot settle agreement and integrity: it is large"
     ]
+
+
+@pytest.mark.parametrize("reason", [NOT_COVERED, SAMPLES_INTERACT, "views leak"])
+def test_an_obstacle_that_a_note_on_the_rules_explains_gets_no_second_one(reason, rules) -> None:
+    rules.obstacle = "views leak"
+    result = undetermined("agreement", obstacles=(Obstacle("a method", reason),))
+    step = STEP if reason == NOT_COVERED else None
+    answer = found(asked(), results=(result,), states=1, forbidden_step=step)
+    assert sum(reason in note for note in failure_notes(asked(), answer)) == 1
 
 
 @pytest.mark.parametrize(

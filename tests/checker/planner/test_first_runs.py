@@ -8,9 +8,11 @@ import pytest
 from partial_answers import asked, begun, still_open
 
 from poqi_checker.budget import Resource
-from poqi_checker.poqi_protocol.planner.first_runs import by_random_runs
+from poqi_checker.poqi_protocol.planner.methods import METHODS
 from poqi_core.readings import HARDENED
 from poqi_core.runs.faults_and_networks import SILENCE
+
+(by_random_runs,) = (method.settle for method in METHODS if method.name == "random runs")
 
 TWO_HONEST = {"nodes": 3, "byzantine": (0,), "renames_labels": False}
 RUNS = {

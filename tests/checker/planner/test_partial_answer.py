@@ -44,7 +44,7 @@ def test_the_cases_are_those_of_a_stopped_pass_or_the_first_whole_one(ends, coun
 )
 def test_a_property_without_a_search_adds_only_its_limit(names, searched, unsearched, expected):
     answer = begun(asked(names))
-    answer.found = found(answer.question, searched, finished=3)
+    answer.take_shortened(found(answer.question, searched, finished=3))
     other = asked("validity")
     answer.take_unsearched(other, found(other, unsearched, finished=7, missed_duty=STEP))
     whole = answer.whole()
@@ -60,6 +60,24 @@ def test_ctrl_c_without_a_search_stops_only_what_is_open(closed, end) -> None:
     answer.take_unsearched(QUESTION.about([VALIDITY]), result)
     assert (still_open(answer), answer.found.exhausted) == ("", end)
     assert answer.result_of(VALIDITY)
+
+
+@pytest.mark.parametrize(("cases", "counts"), [(None, (9, 3)), (500, (500, 0))])
+def test_giving_up_closes_only_those_properties_and_says_why(cases, counts) -> None:
+    answer = begun(QUESTION)
+    answer.take_sweep(found(QUESTION, finished=3))
+    answer.note_cases(9)
+    answer.give_up([AGREEMENT], Resource.CASES, cases=cases)
+    assert (answer.found.exhausted, still_open(answer)) == (Resource.CASES, "integrity validity")
+    assert (answer.found.instances, answer.found.finished) == counts
+
+
+def test_the_last_obstacle_is_that_of_the_latest_method() -> None:
+    answer = begun(QUESTION)
+    answer.note_obstacle(AGREEMENT, Obstacle("a proof", "it is large"))
+    answer.note_obstacle(AGREEMENT, Obstacle("a search", "it is long"))
+    obstacles = [answer.find_last_obstacle(entry) for entry in (AGREEMENT, INTEGRITY)]
+    assert obstacles == ["it is long", None]
 
 
 def test_the_time_limit_ends_the_block_and_closes_what_needs_a_search() -> None:
@@ -81,7 +99,7 @@ def test_ctrl_c_ends_the_block_and_keeps_the_obstacles() -> None:
 @pytest.mark.parametrize(("limit", "left"), [(None, None), (8, 3), (4, 0)])
 def test_the_states_of_earlier_searches_are_used_up(limit, left) -> None:
     answer = begun(QUESTION, states=limit)
-    answer.found = found(QUESTION, states=5)
+    answer.take_sweep(found(QUESTION, states=5))
     assert answer.limits_left().states == left
 
 

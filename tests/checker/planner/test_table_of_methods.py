@@ -7,7 +7,7 @@ from partial_answers import asked, begun, found, holding, still_open
 
 from poqi_checker.budget import Resource
 from poqi_checker.instance import QuestionError
-from poqi_checker.poqi_protocol.planner import searches
+from poqi_checker.poqi_protocol.planner import methods, searches
 from poqi_checker.poqi_protocol.planner.methods import METHODS, MethodRow, ask
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.question import TooManyInstancesError
@@ -102,9 +102,9 @@ def test_the_last_number_of_cases_that_is_searched(spare, is_refused, monkeypatc
 def test_an_edit_that_rules_out_the_named_engine_is_refused(rules, passes) -> None:
     rules.obstacle = "views leak"
     question = asked(engine="composed")
-    assert searches.obstacle_to_composed(question, question.properties[0]) == "views leak"
+    assert not methods.COMPOSED.applies(question, question.properties[0])
     with pytest.raises(QuestionError, match="views leak, so the engine composed cannot be used"):
-        searches.by_all_nodes(begun(question), question)
+        methods.ask_in_order(begun(question))
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
-from partial_answers import STEP, asked, begun, found, holding, still_open, verdicts
+from partial_answers import STEP, asked, begun, holding, still_open, verdicts
 
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
@@ -142,7 +142,7 @@ def test_a_fifteenth_of_the_runs_precede_the_proof_of_termination(method, script
     vars(runs).update(script)
     reports = []
     answer = begun(ENDING, reports.append)
-    answer.found = found(ENDING, forbidden_step=STEP)  # Without a violation, this shortens nothing.
+    answer.give_up_proof([], STEP)  # Without a violation, this shortens nothing.
     method(answer, ENDING)
     whole = answer.whole()
     assert (verdicts(whole), whole.random_runs, whole.exhausted) == expected

@@ -207,7 +207,7 @@ def test_a_bound_on_the_ballots_is_no_deadlock():
 
 
 def test_another_protocol_is_told_its_network():
-    with pytest.raises(QuestionError, match="use --network rounds"):
+    with pytest.raises(QuestionError, match="use network='rounds'"):
         Question(4, 1, PAPER, PARTIALLY_SYNCHRONOUS)
 
 

@@ -17,6 +17,7 @@ from typing import NamedTuple, TypeAlias
 from poqi_checker.budget import check_budget
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.compositional.node import Leave, Role, RoleEdge, Sent, tabulate
+from poqi_common.arguments import spell_argument
 from poqi_core.config import Config
 from poqi_core.messages.prediction import Label
 
@@ -472,6 +473,7 @@ class ExploredViews:
         if not remembers_proposal and (0, role.classified) not in role.simulations:
             raise QuestionError(
                 "the engine composed cannot be used with these readings, as a node loses "
-                "possible steps once its network has answered; use --engine reduced"
+                "possible steps once its network has answered; use "
+                f"{spell_argument('engine', 'reduced')}"
             )
         return role

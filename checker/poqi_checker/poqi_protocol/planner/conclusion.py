@@ -8,9 +8,10 @@ from poqi_checker.poqi_protocol.adversary.simulation import run_without_faults
 from poqi_checker.poqi_protocol.conformance.check import MOST_NODES
 from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_of_a_holds
+from poqi_checker.poqi_protocol.planner.methods import COMPOSED
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.searches import with_true_symmetry
-from poqi_checker.poqi_protocol.planner.shortest import shortened
+from poqi_checker.poqi_protocol.planner.shortest import shorten_runs
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
@@ -30,7 +31,7 @@ def conclude(answer: PartialAnswer) -> QuestionResult:
     if searchable:
         question = answer.question.about(searchable)
         _take_fallbacks(answer)
-        _count_cases_without_a_search(answer, question)
+        answer.count_cases_without_a_search(question.properties)
         _test_what_holds(answer, question)
         _doubt_large_edits(answer, question)
         _shorten(answer, question)
@@ -46,20 +47,6 @@ def _take_fallbacks(answer: PartialAnswer) -> None:
     answer.take_untested(
         [result for result in answer.fallbacks if verdicts[result.name] is Verdict.UNDETERMINED]
     )
-
-
-def _count_cases_without_a_search(answer: PartialAnswer, question: Question) -> None:
-    """Say whether all cases are covered, if arguments and random runs have settled everything."""
-    found = answer.found
-    if answer.is_swept or found.exhausted is not None or found.forbidden_step is not None:
-        return
-    verdicts = {result.verdict for result in _results(answer, question)}
-    if verdicts == {Verdict.VIOLATED}:
-        answer.found = replace(found, exhausted=Resource.PROPERTIES)
-    elif Verdict.UNDETERMINED in verdicts:
-        answer.found = replace(found, exhausted=Resource.TURN)
-    else:
-        answer.found = replace(found, finished=found.instances)
 
 
 def _test_what_holds(answer: PartialAnswer, question: Question) -> None:
@@ -120,11 +107,7 @@ def _shorten(answer: PartialAnswer, question: Question) -> None:
     if all(result.run is None for result in found.results):
         return
     if found.exhausted in (None, Resource.PROPERTIES) and found.forbidden_step is None:
-        question = with_true_symmetry(
-            question
-        )  # Only then are its cases searched for a shorter run.
-    found = shortened(question, found, answer.limits, answer.teller)
-    answer.found = replace(found, results=answer.found.results)
-    for result in found.results:
-        run = result.run and replace(result.run, network=answer.question.network)
-        answer.take([replace(result, run=run)])
+        # Only then are its cases searched for a shorter run.
+        question = with_true_symmetry(question)
+    shortened = shorten_runs(question, found, answer.limits, answer.teller, COMPOSED.applies)
+    answer.take_shortened(shortened)

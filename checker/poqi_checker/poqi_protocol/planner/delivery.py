@@ -11,7 +11,7 @@ from itertools import combinations
 from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_for
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
-from poqi_checker.poqi_protocol.planner.shortest import shortened
+from poqi_checker.poqi_protocol.planner.shortest import shrink_runs
 from poqi_checker.poqi_protocol.results.verdicts import (
     CheckMethod,
     PropertyResult,
@@ -47,7 +47,7 @@ def by_assumption(answer: PartialAnswer, question: Question) -> None:
 def by_random_runs(answer: PartialAnswer, question: Question) -> None:
     """Look for a loss that violates the properties."""
     limits = replace(answer.limits_left(), shortest_work=0)
-    answer.take_unsearched(question, shortened(question, _played(question, limits), limits, None))
+    answer.take_unsearched(question, shrink_runs(question, _played(question, limits), limits))
 
 
 def delivery_assumption(question: Question) -> str | None:

@@ -1,16 +1,13 @@
 """The random runs before a search: more of them, the longer that search would take."""
 
-from dataclasses import replace
-
 from poqi_checker.budget import Resource
-from poqi_checker.poqi_protocol.compositional.conditions import obstacle_to_composition
 from poqi_checker.poqi_protocol.planner.directed import (
     EXTRA_RUNS_FACTOR,
     RandomRuns,
     runs_for,
     runs_of_a_holds,
 )
-from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
+from poqi_checker.poqi_protocol.planner.partial_answer import Applies, PartialAnswer
 from poqi_checker.question import Question
 from poqi_core.properties import Property
 
@@ -29,10 +26,13 @@ def obstacle(question: Question, entry: Property) -> str | None:
     return question.named_engine
 
 
-def by_random_runs(answer: PartialAnswer, question: Question) -> None:
-    """Look for a violation of each property whose search would be long."""
+def by_random_runs(answer: PartialAnswer, question: Question, is_composed: Applies) -> None:
+    """Look for a violation of each property whose search would be long.
+
+    ``is_composed`` tells whether that search would go one view at a time.
+    """
     with answer.working_on("testing the rules"):
-        counts = {entry: _runs_before_a_search(question, entry) for entry in question.properties}
+        counts = {entry: _count_runs(question, entry, is_composed) for entry in question.properties}
     if answer.limits.states is not None:
         most = max(answer.limits.states // _STATES_OF_A_RUN, runs_of_a_holds(question))
         counts = {entry: min(count, most) for entry, count in counts.items()}
@@ -46,12 +46,11 @@ def by_random_runs(answer: PartialAnswer, question: Question) -> None:
         left = answer.open(question.properties)
         if "evidence-agreement" in runs.violations and left and _is_unbounded(question):
             # Only agreement on evidence could have made a search of these lies feasible.
-            answer.found = replace(answer.found, exhausted=Resource.VIOLATION)
-            answer.close(left)
+            answer.give_up(left, Resource.VIOLATION)
             return
 
 
-def _runs_before_a_search(question: Question, entry: Property) -> int:
+def _count_runs(question: Question, entry: Property, is_composed: Applies) -> int:
     """Return how many runs come before the search for ``entry``: more, the longer that is."""
     nodes = question.nodes
     cases = question.instances_count
@@ -60,9 +59,8 @@ def _runs_before_a_search(question: Question, entry: Property) -> int:
     size = cases * (4 ** max(0, nodes - 3) if question.samples > 1 else 1)
     if size >= most:
         return most  # Without the tests of the rules, which take seconds at this size.
-    is_composed = obstacle_to_composition(question, entry) is None
     # In rounds, a violation that needs a late message leaves its case to a search of all nodes.
-    if is_composed and (question.network != "rounds" or cases == 1):
+    if is_composed(question, entry) and (question.network != "rounds" or cases == 1):
         if size <= _SHORT_SEARCH and (question.samples == 1 or nodes <= 3):
             return 0
     elif _has_many_lies(question):

@@ -7,6 +7,7 @@ premises of each method.
 """
 
 from collections.abc import Callable
+from functools import partial
 from typing import NamedTuple
 
 from poqi_checker.poqi_protocol.planner import delivery, first_runs, proof, termination
@@ -48,51 +49,67 @@ class MethodRow(NamedTuple):
     obstacle: Callable[[Question, Property], str | None]
     settle: Callable[[PartialAnswer, Question], str | None]
 
+    def applies(self, question: Question, entry: Property) -> bool:
+        """Return whether the method would be asked for ``entry``, if that were still open."""
+        return self.is_for(question, entry) and self.obstacle(question, entry) is None
 
-def _of_losses(question: Question, entry: Property) -> bool:
+
+def _is_about_losses(question: Question, entry: Property) -> bool:
     return entry.of_lost is not None
 
 
-def _searchable(question: Question, entry: Property) -> bool:
+def _is_searchable(question: Question, entry: Property) -> bool:
     return question.is_searchable(entry)
 
 
-def _of_evidence(question: Question, entry: Property) -> bool:
+def _has_evidence(question: Question, entry: Property) -> bool:
     return question.is_searchable(entry) and question.config.uses_evidence
 
 
-def _of_ballots(question: Question, entry: Property) -> bool:
+def _has_ballots(question: Question, entry: Property) -> bool:
     return question.is_searchable(entry) and question.config.has_ballots
 
 
-def _of_views(question: Question, entry: Property) -> bool:
+def _has_views(question: Question, entry: Property) -> bool:
     return question.is_searchable(entry) and not question.config.uses_evidence
 
 
-def _of_one_node(question: Question, entry: Property) -> bool:
-    return _of_views(question, entry) and entry == INTEGRITY and question.samples > 1
+def _needs_one_node(question: Question, entry: Property) -> bool:
+    return _has_views(question, entry) and entry == INTEGRITY and question.samples > 1
 
 
-def _of_time(question: Question, entry: Property) -> bool:
-    return not _of_losses(question, entry) and question.assumes_timely(entry)
+def _needs_timely_network(question: Question, entry: Property) -> bool:
+    return not _is_about_losses(question, entry) and question.assumes_timely(entry)
 
 
 def _none(question: Question, entry: Property) -> None:
     return None
 
 
+COMPOSED = MethodRow("the engine composed", _has_views, obstacle_to_composed, by_composed)
+"""The quick search.  The first random runs, and the search for shorter runs, depend on it."""
+
+_by_first_runs = partial(first_runs.by_random_runs, is_composed=COMPOSED.applies)
+
 METHODS = (
-    MethodRow("the network's assumption", _of_losses, delivery.obstacle, delivery.by_assumption),
-    MethodRow("random runs with losses", _of_losses, _none, delivery.by_random_runs),
-    MethodRow("the proof of agreement", _of_evidence, proof.obstacle, proof.by_proof),
-    MethodRow("the proof of termination", _of_time, termination.obstacle, termination.by_duties),
-    MethodRow("random timely runs", _of_time, _none, termination.by_random_runs),
-    MethodRow("one node alone", _of_one_node, obstacle_to_one_node, by_one_node),
-    MethodRow("single views", _of_views, obstacle_to_views, by_single_views),
-    MethodRow("random runs", _searchable, first_runs.obstacle, first_runs.by_random_runs),
-    MethodRow("the engine evidence", _of_ballots, obstacle_to_evidence, by_evidence),
-    MethodRow("the engine composed", _of_views, obstacle_to_composed, by_composed),
-    MethodRow("a search of all nodes", _searchable, _none, by_all_nodes),
+    MethodRow(
+        "the network's assumption", _is_about_losses, delivery.obstacle, delivery.by_assumption
+    ),
+    MethodRow("random runs with losses", _is_about_losses, _none, delivery.by_random_runs),
+    MethodRow("the proof of agreement", _has_evidence, proof.obstacle, proof.by_proof),
+    MethodRow(
+        "the proof of termination",
+        _needs_timely_network,
+        termination.obstacle,
+        termination.by_duties,
+    ),
+    MethodRow("random timely runs", _needs_timely_network, _none, termination.by_random_runs),
+    MethodRow("one node alone", _needs_one_node, obstacle_to_one_node, by_one_node),
+    MethodRow("single views", _has_views, obstacle_to_views, by_single_views),
+    MethodRow("random runs", _is_searchable, first_runs.obstacle, _by_first_runs),
+    MethodRow("the engine evidence", _has_ballots, obstacle_to_evidence, by_evidence),
+    COMPOSED,
+    MethodRow("a search of all nodes", _is_searchable, _none, by_all_nodes),
 )
 """From the quickest to the most general."""
 

@@ -5,7 +5,8 @@ protocol's rules can break an assumption, so the checker tests each one.  If a t
 search runs without that reduction, and a note tells the user.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Set
+from typing import NamedTuple
 
 from poqi_checker.budget import Resource
 from poqi_checker.composable import obstacle_in_options, obstacle_in_property, obstacle_in_readings
@@ -15,6 +16,7 @@ from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
 from poqi_checker.poqi_protocol.evidence.engine import SAMPLES_INTERACT
 from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
 from poqi_checker.poqi_protocol.planner.all_cases import INTEGRITY
+from poqi_checker.poqi_protocol.planner.proof import NOT_COVERED
 from poqi_checker.poqi_protocol.planner.shortest import FEW_NODES
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Obstacle, QuestionResult
 from poqi_checker.question import Question
@@ -22,20 +24,27 @@ from poqi_checker.verdict import Verdict
 from poqi_common.words import joined
 
 
+class _Note(NamedTuple):
+    """A note on the rules, and the obstacle that it explains, if any."""
+
+    text: str
+    explains: str | None = None
+
+
 def failure_notes(question: Question, answer: QuestionResult) -> Iterator[str]:
     """Yield the notes on edited rules, and then the obstacles of the undetermined properties."""
-    of_rules = list(_notes_on_rules(question, answer))
-    yield from of_rules
-    yield from _notes_on_obstacles(answer, of_rules)
+    on_rules = list(_notes_on_rules(question, answer))
+    yield from (note.text for note in on_rules)
+    yield from _notes_on_obstacles(answer, {note.explains for note in on_rules})
 
 
-def _notes_on_obstacles(answer: QuestionResult, known: Sequence[str]) -> Iterator[str]:
-    """Yield a note for each reason that neither the ``known`` notes nor the verdict give."""
+def _notes_on_obstacles(answer: QuestionResult, explained: Set[str | None]) -> Iterator[str]:
+    """Yield a note for each obstacle that is neither ``explained`` nor cited by its verdict."""
     names: dict[Obstacle, list[str]] = {}
     for result in answer.results:
-        said = " ".join([*known, result.reason or ""])
         for obstacle in result.obstacles:
-            if result.verdict is Verdict.UNDETERMINED and obstacle.reason not in said:
+            is_new = obstacle.reason not in explained and obstacle.reason != result.cited
+            if result.verdict is Verdict.UNDETERMINED and is_new:
                 names.setdefault(obstacle, []).append(result.name)
     methods: dict[tuple[str, str], list[str]] = {}
     for (method, reason), properties in names.items():
@@ -44,55 +53,57 @@ def _notes_on_obstacles(answer: QuestionResult, known: Sequence[str]) -> Iterato
         yield f"{joined(kept)} cannot settle {subject}: {reason}"
 
 
-def _notes_on_rules(question: Question, answer: QuestionResult) -> Iterator[str]:
+def _notes_on_rules(question: Question, answer: QuestionResult) -> Iterator[_Note]:
     """Yield a note for each reduction that was disabled because the protocol failed its test."""
     config = question.config
     if answer.missed_duty is not None and answer.missed_duty != answer.forbidden_step:
-        yield f"the proof of termination fails: {step_in_words(answer.missed_duty)}"
+        yield _Note(f"the proof of termination fails: {step_in_words(answer.missed_duty)}")
     if answer.forbidden_step is not None:
         # A search of few ballots cannot tell whether locks work, so none is advised.
         advice = "" if config.has_ballots else "; --engine reduced searches all runs of a few nodes"
         way = " by it" if any(answer.results) else ""  # A search has settled another property.
-        yield f"the proof does not cover these rules, so no property can hold{way}{advice}"
-        yield step_in_words(answer.forbidden_step)
+        yield _Note(f"{NOT_COVERED}, so no property can hold{way}{advice}", NOT_COVERED)
+        yield _Note(step_in_words(answer.forbidden_step))
         return
     if answer.exhausted is Resource.VIOLATION:
-        yield (
+        yield _Note(
             "nodes disagree on the evidence, so a search for the rest would take hours; "
             "to begin it, name only the undetermined ones with --property"
         )
     for result in answer.results:
         if result.method is CheckMethod.RUN_AFTER_SEARCH:
-            yield (
+            yield _Note(
                 f"a random run violates {result.name}, though the search found no such run: these "
                 "rules break a premise of its reductions, so trust only --engine full"
             )
     reasons = {obstacle.reason for result in answer.results for obstacle in result.obstacles}
     if answer.states and SAMPLES_INTERACT in reasons:
-        yield (
+        yield _Note(
             f"{SAMPLES_INTERACT}, so all samples and predictions were explored together, which "
-            "takes much longer"
+            "takes much longer",
+            SAMPLES_INTERACT,
         )
     if question.predictions is None and not (config.orders_labels or compares_labels(config)):
-        yield (
+        yield _Note(
             "these rules do more with labels than compare them, so every pattern was checked, "
             "including those that differ only in the names of the labels"
         )
     # With many nodes these tests take seconds, and are of no use if no search was needed.
     is_needless = question.nodes > FEW_NODES and answer.methods == {CheckMethod.RANDOM_RUN}
     if not is_needless and _would_go_by_views(question) and (obstacle := obstacle_in_rules(config)):
-        yield (
+        yield _Note(
             f"{obstacle}, so all nodes were explored at once (engine reduced), which takes longer "
-            "than one view at a time"
+            "than one view at a time",
+            obstacle,
         )
     if not (config.uses_evidence or ignores_quotes(config)) and question.has_faulty_nodes:
-        yield (
+        yield _Note(
             "these rules look at the rewards or labels that messages quote, so Byzantine nodes "
             "quoted rewards of 0, 1 and 1000, and any label"
         )
     explored = {"reduced", "full", "fast"} & {result.engine for result in answer.results}
     if explored and not ignored_events_have_no_effect(config):
-        yield (
+        yield _Note(
             "these rules ignore events that can have an effect later, so every event was tried "
             "in every state"
         )

@@ -8,11 +8,13 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
+from typing import TypeAlias
 
 from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_of_a_holds
 from poqi_checker.poqi_protocol.results.verdicts import (
     CheckMethod,
+    ForbiddenStep,
     Obstacle,
     PropertyResult,
     QuestionResult,
@@ -24,6 +26,9 @@ from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.resources import occupied_kibibytes
 from poqi_core.properties import Property
+
+Applies: TypeAlias = Callable[[Question, Property], bool]
+"""Whether a method takes a property; the table passes it to whoever must know of a later method."""
 
 _GRACE = 3.0
 """Seconds for the last random runs after the time limit.  A search that has used up its time on
@@ -38,11 +43,9 @@ class PartialAnswer:
 
     Attributes:
         question: the whole question.
-        found: the verdicts so far, with the counts for the properties that a search can cover.
         untested: the names of the properties that hold, but have not yet had their random runs.
         fallbacks: a ``holds`` that may be vacuous; it counts if no search finds a better verdict.
         reported_runs: the random runs whose number the answer gives; None for the last ones.
-        is_swept: whether some search has gone through the cases.
     """
 
     def __init__(
@@ -54,11 +57,12 @@ class PartialAnswer:
     ) -> None:
         """Begin an answer; the time limit counts from ``started``, a ``time.monotonic()``."""
         self.question = question
-        self.found = unanswered(question, None)
+        self._found = unanswered(question, None)
         self.untested: set[str] = set()
         self.fallbacks: list[PropertyResult] = []
         self.reported_runs: RandomRuns | None = None
-        self.is_swept = False
+        self._is_swept = False
+        """Whether some search has gone through the cases."""
         self.limits = limits
         self.budget = Budget()
         self._report = report
@@ -73,9 +77,14 @@ class PartialAnswer:
 
     # The verdicts
 
+    @property
+    def found(self) -> QuestionResult:
+        """The verdicts so far, with the counts for the properties that a search can cover."""
+        return self._found
+
     def result_of(self, entry: Property) -> PropertyResult:
         """Return the verdict on ``entry`` so far."""
-        return next(result for result in self.found.results if result.name == entry.name)
+        return next(result for result in self._found.results if result.name == entry.name)
 
     def open(self, properties: Iterable[Property]) -> list[Property]:
         """Return those of ``properties`` that further methods are still asked for."""
@@ -89,15 +98,34 @@ class PartialAnswer:
         """Ask no further method for ``properties``."""
         self._closed.update(properties)
 
+    def give_up(
+        self, properties: Iterable[Property], reason: Resource, *, cases: int | None = None
+    ) -> None:
+        """Leave ``properties`` undetermined; their search would have had so many ``cases``."""
+        self._found = replace(self._found, exhausted=reason)
+        if cases is not None:
+            self._found = replace(self._found, instances=cases, finished=0)
+        self.close(properties)
+
+    def give_up_proof(self, properties: Iterable[Property], step: ForbiddenStep) -> None:
+        """Let none of ``properties`` hold, since the code can take a step outside their proof."""
+        self._found = replace(self._found, forbidden_step=step)
+        self.close(properties)
+
     def note_obstacle(self, entry: Property, obstacle: Obstacle) -> None:
         """Remember what has kept a method from settling ``entry``."""
         self._obstacles.setdefault(entry.name, []).append(obstacle)
 
+    def find_last_obstacle(self, entry: Property) -> str | None:
+        """Return what has kept the latest method from ``entry``; None if nothing has."""
+        obstacles = self._obstacles.get(entry.name)
+        return obstacles[-1].reason if obstacles else None
+
     def take(self, results: Iterable[PropertyResult]) -> None:
         """Replace the verdicts on these properties."""
         new = {result.name: result for result in results}
-        merged = tuple(new.get(result.name, result) for result in self.found.results)
-        self.found = replace(self.found, results=merged)
+        merged = tuple(new.get(result.name, result) for result in self._found.results)
+        self._found = replace(self._found, results=merged)
 
     def take_untested(self, results: Sequence[PropertyResult]) -> None:
         """Take verdicts of which each ``holds`` must still survive random runs."""
@@ -111,21 +139,48 @@ class PartialAnswer:
         The counts of cases are those of the pass that a limit has ended, or else of a whole one.
         """
         self.take_untested(swept.results)
-        states = self.found.states + swept.states
-        transitions = self.found.transitions + swept.transitions
-        self.found = replace(self.found, states=states, transitions=transitions)
-        is_first_whole = self.found.exhausted is (Resource.PROPERTIES if self.is_swept else None)
+        states = self._found.states + swept.states
+        transitions = self._found.transitions + swept.transitions
+        self._found = replace(self._found, states=states, transitions=transitions)
+        is_first_whole = self._found.exhausted is (Resource.PROPERTIES if self._is_swept else None)
         if is_first_whole or swept.exhausted not in _NO_LIMIT:
-            self.found = replace(
-                self.found,
+            self._found = replace(
+                self._found,
                 instances=swept.instances,
                 finished=swept.finished,
                 covered=swept.covered,
                 exhausted=swept.exhausted,
             )
-        self.is_swept = True
+        self._is_swept = True
         if swept.exhausted not in _NO_LIMIT:
             self._stop(swept.exhausted)
+
+    def note_cases(self, cases: int) -> None:
+        """Remember how many cases an argument has covered, which can be more than were asked."""
+        self._found = replace(self._found, instances=cases)
+
+    def count_cases_without_a_search(self, properties: Iterable[Property]) -> None:
+        """Say whether all cases are covered, if only arguments and random runs were needed."""
+        found = self._found
+        if self._is_swept or found.exhausted is not None or found.forbidden_step is not None:
+            return
+        verdicts = {self.result_of(entry).verdict for entry in properties}
+        if verdicts == {Verdict.VIOLATED}:
+            self._found = replace(found, exhausted=Resource.PROPERTIES)
+        elif Verdict.UNDETERMINED in verdicts:
+            self._found = replace(found, exhausted=Resource.TURN)
+        else:
+            self._found = replace(found, finished=found.instances)
+
+    def take_shortened(self, shortened: QuestionResult) -> None:
+        """Take shorter counterexamples, with the counts of their search.
+
+        Each run gets the network of the whole question, though it was found in a part of it.
+        """
+        self._found = replace(shortened, results=self._found.results)
+        for result in shortened.results:
+            run = result.run and replace(result.run, network=self.question.network)
+            self.take([replace(result, run=run)])
 
     def take_unsearched(self, question: Question, found: QuestionResult) -> None:
         """Take the final answer to ``question``, whose properties no search covers."""
@@ -163,11 +218,11 @@ class PartialAnswer:
                 for name, (instance, run) in violations.items()
             )
             if self.reported_runs in (None, runs):
-                self.found = replace(self.found, random_runs=runs.runs)
+                self._found = replace(self._found, random_runs=runs.runs)
 
     def whole(self) -> QuestionResult:
         """Return the answer on all properties, each with its obstacles."""
-        found, others = self.found, self._unsearched
+        found, others = self._found, self._unsearched
         if not any(map(self.question.is_searchable, self.question.properties)) and others:
             found, *others = others
         for other in others:
@@ -176,7 +231,7 @@ class PartialAnswer:
                 found = replace(found, exhausted=other.exhausted, finished=0)
         results = tuple(
             replace(result, obstacles=tuple(self._obstacles.get(result.name, ())))
-            for result in self.found.results
+            for result in self._found.results
         )
         return replace(found, results=results, seconds=self.seconds)
 
@@ -192,7 +247,7 @@ class PartialAnswer:
         limits = self.limits.since(self._started)
         if limits.states is None:
             return limits
-        return replace(limits, states=max(0, limits.states - self.found.states))
+        return replace(limits, states=max(0, limits.states - self._found.states))
 
     def working_on(self, activity: str, grace: float = 0.0) -> AbstractContextManager[None]:
         """Show ``activity`` during a block, and bound that by the time limit plus ``grace``."""
@@ -215,7 +270,7 @@ class PartialAnswer:
             self._stop(Resource.CTRL_C)
 
     def _stop(self, reason: Resource | None) -> None:
-        self.found = replace(self.found, exhausted=reason)
+        self._found = replace(self._found, exhausted=reason)
         # The methods for the other properties take no states, and mind the time by themselves.
         self.close(
             entry
@@ -233,7 +288,9 @@ class PartialAnswer:
         self._tell(replace(self._progress, notice=notice))
 
     def _tell(self, progress: Progress) -> None:
-        known = (result.name for result in self.found.results if result.verdict is Verdict.VIOLATED)
+        known = (
+            result.name for result in self._found.results if result.verdict is Verdict.VIOLATED
+        )
         names = tuple(dict.fromkeys((*known, *progress.violated)))
         self._progress = replace(progress, violated=names)
         if self._report is not None:

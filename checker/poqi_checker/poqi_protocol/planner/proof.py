@@ -141,8 +141,7 @@ def _without_proof(
         # The step may need a lie, and without lies a search can end.
         answer.reported_runs = None
         return f"{NOT_COVERED}: {step_in_words(step)}"
-    answer.found = replace(answer.found, forbidden_step=step)
-    answer.close(question.properties)
+    answer.give_up_proof(question.properties, step)
     runs.aim = Aim.of(step)
     # Nothing can hold now, and one counterexample is enough to show why.
     answer.play(question, runs, EXTRA_RUNS_FACTOR * runs_for(question), any)
@@ -153,8 +152,9 @@ def _by_runs_alone(answer: PartialAnswer, question: Question, runs: RandomRuns, 
     """Leave all that further runs do not violate undetermined, as no search of it would end."""
     answer.play(question, runs, EXTRA_RUNS_FACTOR * runs_for(question))
     lack = f"{reason}; no violation in {counted(runs.runs, 'random run')}"
+    method = CheckMethod.RANDOM_RUN
     answer.take(
-        PropertyResult(entry.name, Verdict.UNDETERMINED, method=CheckMethod.RANDOM_RUN, reason=lack)
+        PropertyResult(entry.name, Verdict.UNDETERMINED, method=method, reason=lack, cited=reason)
         for entry in answer.open(question.properties)
     )
     answer.close(question.properties)
@@ -171,4 +171,4 @@ def _by_counts(answer: PartialAnswer, question: Question, method: CheckMethod) -
     results = noting_abstentions(cases, holding.values())
     answer.take(replace(result, method=method) for result in results)
     if not answer.open(question.properties):
-        answer.found = replace(answer.found, instances=cases.instances_count)
+        answer.note_cases(cases.instances_count)

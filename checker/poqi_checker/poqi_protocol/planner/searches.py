@@ -16,6 +16,7 @@ from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult
 from poqi_checker.question import MOST_INSTANCES, Question, TooManyInstancesError
+from poqi_common.arguments import spell_argument
 from poqi_core.properties import Property
 
 MOST_WITH_ABSTENTIONS = 6_000
@@ -49,8 +50,10 @@ def by_all_nodes(answer: PartialAnswer, question: Question) -> str | None:
         QuestionError: the question names the engine ``composed``, and edited rules rule that out.
     """
     if question.engine == "composed" and _too_many_cases(with_true_symmetry(question)) is None:
-        reason = obstacle_to_composition(question, question.properties[0])
-        raise QuestionError(f"{reason}, so the engine composed cannot be used; leave out --engine")
+        raise QuestionError(
+            f"{answer.find_last_obstacle(question.properties[0])}, so the engine composed cannot "
+            f"be used; leave out {spell_argument('engine')}"
+        )
     return sweep(answer, question, None)
 
 
@@ -79,9 +82,7 @@ def sweep(answer: PartialAnswer, question: Question, first: CheckMethod | None) 
         searchable = list(filter(answer.question.is_searchable, answer.question.properties))
         if answer.open(searchable) == searchable:
             raise TooManyInstancesError
-        cases = question.instances_count
-        answer.found = replace(answer.found, instances=cases, finished=0, exhausted=Resource.CASES)
-        answer.close(question.properties)
+        answer.give_up(question.properties, Resource.CASES, cases=question.instances_count)
         return obstacle
     # A search of all nodes for each case would take several times as long with abstentions.
     if first not in (None, CheckMethod.COMPOSED):

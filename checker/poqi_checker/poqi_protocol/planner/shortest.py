@@ -13,10 +13,10 @@ from functools import cached_property
 from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.compositional.bounds import LowerBounds, can_be_bounded
-from poqi_checker.poqi_protocol.compositional.conditions import obstacle_to_composition
 from poqi_checker.poqi_protocol.compositional.counterexamples import shorten
 from poqi_checker.poqi_protocol.compositional.replay import in_rounds
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
+from poqi_checker.poqi_protocol.planner.partial_answer import Applies
 from poqi_checker.poqi_protocol.planner.small_bounds import within_small_bounds
 from poqi_checker.poqi_protocol.planner.timely_liars import with_timely_liars
 from poqi_checker.poqi_protocol.results.counterexamples import (
@@ -43,28 +43,27 @@ def work_for_shortest(nodes: int) -> int:
     return 600_000 if nodes <= FEW_NODES else 200_000
 
 
-def shortened(
+def shrink_runs(question: Question, found: QuestionResult, limits: Limits) -> QuestionResult:
+    """Return ``found`` with counterexamples that lack their needless steps."""
+    return _shrink_within(question, found, limits, _allow_shrinking(found, limits))
+
+
+def shorten_runs(
     question: Question,
     found: QuestionResult,
     limits: Limits,
     report: Callable[[Progress], None] | None,
+    is_composed: Applies,
 ) -> QuestionResult:
-    """Return ``found`` with shorter counterexamples, after a bounded amount of work."""
-    if not limits.shrinks:
-        return found
-    started = time.monotonic() - found.seconds
-    left = limits.since(started).seconds
-    budget = Budget(seconds=None if left is None else max(left, _GRACE))
-    budget.stop(Resource.CTRL_C if found.exhausted is Resource.CTRL_C else None)
-    found = shrunk(question, found, budget)
-    if limits.shortest_work == 0:  # Nobody has asked for a shortest run.
-        found = with_timely_liars(question, found)
-    if limits.shows_runs and limits.shortest_work and budget.exhausted is None:
-        found = within_small_bounds(question, found, budget)
-    found = replace(found, seconds=time.monotonic() - started)
+    """Return ``found`` with shorter counterexamples, after a bounded amount of work.
+
+    ``is_composed`` tells whether the engine ``composed`` searches a property.
+    """
+    budget = _allow_shrinking(found, limits)
+    found = _shrink_within(question, found, limits, budget)
     if budget.exhausted is not None or not _is_worth_a_search(question, found, limits):
         return found
-    shortening = _Shortening(question, found, limits, report)
+    shortening = _Shortening(question, found, limits, report, is_composed)
     with suppress(ExhaustedError, KeyboardInterrupt):
         lengths = shortening.lengths()
         ascending = sorted(lengths, key=lambda entry: lengths[entry])
@@ -73,16 +72,36 @@ def shortened(
     return replace(in_readable_order(question, shortening.found), seconds=shortening.seconds)
 
 
+def _allow_shrinking(found: QuestionResult, limits: Limits) -> Budget:
+    """Return the budget for shrinking: the time that is left, and none after Ctrl-C."""
+    left = limits.since(time.monotonic() - found.seconds).seconds
+    budget = Budget(seconds=None if left is None else max(left, _GRACE))
+    budget.stop(Resource.CTRL_C if found.exhausted is Resource.CTRL_C else None)
+    return budget
+
+
+def _shrink_within(
+    question: Question, found: QuestionResult, limits: Limits, budget: Budget
+) -> QuestionResult:
+    if not limits.shrinks:
+        return found
+    started = time.monotonic() - found.seconds
+    found = shrunk(question, found, budget)
+    if limits.shortest_work == 0:  # Nobody has asked for a shortest run.
+        found = with_timely_liars(question, found)
+    if limits.shows_runs and limits.shortest_work and budget.exhausted is None:
+        found = within_small_bounds(question, found, budget)
+    return replace(found, seconds=time.monotonic() - started)
+
+
 def _is_small(question: Question) -> bool:
     return question.engine == "auto" and question.nodes <= FEW_NODES
 
 
-def _is_composed(question: Question, entry: Property) -> bool:
-    return obstacle_to_composition(question, entry) is None
-
-
 def _is_worth_a_search(question: Question, found: QuestionResult, limits: Limits) -> bool:
     """Return whether to search for shortest runs; without a limit, only in a small question."""
+    if not limits.shrinks:
+        return False
     most = MOST_INSTANCES if limits.shortest_work is None else limits.shortest_work // _CASE
     if limits.shortest_work == 0 or question.instances_count > min(max(most, 1), MOST_INSTANCES):
         return False
@@ -110,10 +129,12 @@ class _Shortening:
         found: QuestionResult,
         limits: Limits,
         report: Callable[[Progress], None] | None,
+        is_composed: Applies,
     ) -> None:
         self.found = found
         self._question = question
         self._report = report
+        self._is_composed = is_composed
         self._started = time.monotonic() - found.seconds
         if limits.shortest is not None:
             ends = found.seconds + limits.shortest
@@ -150,7 +171,7 @@ class _Shortening:
                 for entry, result in zip(question.properties, self.found.results, strict=True)
                 if result.steps is not None
                 and not result.shortest
-                and (is_limited or _is_composed(question, entry))
+                and (is_limited or self._is_composed(question, entry))
             }
 
     def shorten(self, known: Mapping[Property, int]) -> None:
@@ -169,7 +190,7 @@ class _Shortening:
             for among, wanted in searches.items():
                 asked = tuple(entry for entry in lengths if entry.name in wanted)
                 own = replace(self._question, properties=asked, engine="auto")
-                composed = [entry.name for entry in asked if _is_composed(own, entry)]
+                composed = [entry.name for entry in asked if self._is_composed(own, entry)]
                 methods = dict.fromkeys(composed, CheckMethod.COMPOSED)
                 sweep = InstanceSweep(own, among, self._left(), self._tell, methods, wanted)
                 searched = sweep.answer()
@@ -194,7 +215,8 @@ class _Shortening:
         question = replace(self._question, network="asynchronous", properties=tuple(safety))
         known = {result.name: result for result in self.found.results}
         found = replace(self.found, results=tuple(known[entry.name] for entry in safety))
-        inner = _Shortening(question, replace(found, seconds=0.0), self._left(), self._report)
+        found = replace(found, seconds=0.0)
+        inner = _Shortening(question, found, self._left(), self._report, self._is_composed)
         with suppress(ExhaustedError):
             inner.shorten(safety)
         self._work_of_sweeps += inner._work_of_sweeps + inner._bounds.work
@@ -245,7 +267,7 @@ class _Shortening:
         return searches
 
     def _is_composed_safety(self, entry: Property) -> bool:
-        return not entry.when_stuck and _is_composed(self._question, entry)
+        return not entry.when_stuck and self._is_composed(self._question, entry)
 
     def _left(self) -> Limits:
         """Return what is left of the limits.

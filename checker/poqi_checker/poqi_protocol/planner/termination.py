@@ -6,7 +6,7 @@ on the code; ``poqi prove`` shows it.  No search covers this network.
 """
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
@@ -56,32 +56,34 @@ def by_duties(answer: PartialAnswer, question: Question) -> None:
     # After an unsafe edit the proof cannot succeed, and the user waits for a known counterexample.
     is_unsafe = answer.found.forbidden_step is not None and answer.found.verdict is Verdict.VIOLATED
     limits = answer.limits_left()
-    found = _Termination(
-        question, limits, answer.teller, has_proof=True, is_brief=is_unsafe
-    ).answer()
+    found = _Termination(question, limits, answer.teller, {}, is_brief=is_unsafe).answer()
     answer.take_unsearched(question, found)
 
 
 def by_random_runs(answer: PartialAnswer, question: Question) -> None:
     """Look for a run that violates the properties, which no proof covers."""
-    found = _Termination(question, answer.limits_left(), answer.teller, has_proof=False).answer()
+    obstacles = {entry: answer.find_last_obstacle(entry) for entry in question.properties}
+    found = _Termination(question, answer.limits_left(), answer.teller, obstacles).answer()
     answer.take_unsearched(question, found)
 
 
 class _Termination:
-    """The answer to a question whose properties are all about the end of runs."""
+    """The answer to a question whose properties are all about the end of runs.
+
+    ``obstacles`` has what keeps the proof from each property; it is empty if the proof is tried.
+    """
 
     def __init__(
         self,
         question: Question,
         limits: Limits,
         report: Callable[[Progress], None] | None,
+        obstacles: Mapping[Property, str | None],
         *,
-        has_proof: bool,
         is_brief: bool = False,
     ) -> None:
         self._question, self._limits, self._report = question, limits, report
-        self._has_proof = has_proof
+        self._obstacles = obstacles
         self._is_brief = is_brief
         self._runs = RandomRuns(replace(question, drawn=True), question.properties)
         self._proved: list[Property] = []
@@ -126,7 +128,7 @@ class _Termination:
         if self._is_brief:
             self._lack = f"{NOT_COVERED}, and more runs are played if it is checked alone"
             return
-        if self._has_proof and self._is_proved():
+        if not self._obstacles and self._is_proved():
             # An outcome does not depend on the sample, so one sample stands for all.
             any_sample = replace(question, samples=1, predictions=None, abstentions=True)
             self._proved = list(holding_by_counts(any_sample, question.properties))
@@ -169,6 +171,6 @@ class _Termination:
         if entry in self._proved:
             return PropertyResult(name, Verdict.HOLDS, method=CheckMethod.DUTIES, reason=ASSUMPTION)
         tried = f"no violation in {counted(self._runs.runs, 'random run')}"
-        lack = obstacle(self._question, entry) or self._lack
-        reason = "; ".join(filter(None, [lack, tried]))
-        return PropertyResult(name, Verdict.UNDETERMINED, method=method, reason=reason)
+        cited = self._obstacles.get(entry)
+        reason = "; ".join(filter(None, [cited or self._lack, tried]))
+        return PropertyResult(name, Verdict.UNDETERMINED, method=method, reason=reason, cited=cited)

@@ -93,6 +93,7 @@ class PropertyResult:
         stored_engine: the engine in a result that release 0.8.0 or an earlier one has pickled.
         obstacles: what kept each method that was asked before from settling the property.
         bounds: what decides a ``holds``, such as ``for one sample``; empty if nothing.
+        cited: the obstacle that ``reason`` includes, and that therefore needs no note.
     """
 
     name: str
@@ -110,6 +111,7 @@ class PropertyResult:
     stored_engine: str = ""
     obstacles: tuple[Obstacle, ...] = field(default=(), compare=False)
     bounds: str = field(default="", compare=False)
+    cited: str | None = field(default=None, compare=False)
 
     def __setstate__(self, stored: dict[str, object]) -> None:
         vars(self).update({"stored_engine": stored.pop("engine", "")}, **stored)
