@@ -22,8 +22,9 @@ from contextlib import redirect_stdout
 from pathlib import Path
 
 from poqi.evaluating.asking import ask_models
-from poqi.evaluating.inputs import how_it_was_read
+from poqi.evaluating.inputs import describe_reading
 from poqi.experimenting.options import add_experiment_options, design_without_liars, experiment_of
+from poqi.options.answers import read_source
 from poqi_common.errors import CommandError, Exit
 from poqi_common.output import STANDARD_STREAM, check_all_writable, print_answer, write_result
 from poqi_common.terminal import print_warnings
@@ -64,9 +65,9 @@ def run(arguments: argparse.Namespace) -> int:
 
     try:
         design = design_without_liars(arguments)
-        ask_models(arguments, "experiment", needs_truth=True)
+        source = ask_models(read_source(arguments), "experiment", needs_truth=True)
         with redirect_stdout(sys.stderr):  # What a user's function prints is not the result.
-            reading, result = experiment_of(arguments, design, warn)
+            reading, result = experiment_of(arguments, source, design, warn)
     except DataError as error:
         raise CommandError(str(error)) from None
     except KeyboardInterrupt:
@@ -88,7 +89,7 @@ def run(arguments: argparse.Namespace) -> int:
         print(json.dumps(document, indent=1))
     else:
         stream = STANDARD_STREAM if STANDARD_STREAM in files else None
-        print_answer(f"{result}{how_it_was_read(arguments, reading)}", stream)
+        print_answer(f"{result}{describe_reading(source, reading)}", stream)
     for file in files:
         changes: list[str] = []
         write_result(file, file_content(result, file, changes))

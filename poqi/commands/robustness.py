@@ -19,22 +19,15 @@ import argparse
 import json
 from dataclasses import replace
 
-from poqi.arguments.readings import select_readings_for_classes
 from poqi.evaluating.asking import ask_models
-from poqi.evaluating.inputs import how_it_was_read
-from poqi.evaluating.measurement import (
-    add_robustness_options,
-    measured_robustness,
-    remarks_on_few_models,
-)
-from poqi.evaluating.report import (
-    add_html_option,
-    check_html,
-    honest_vote,
-    with_class_names,
-    write_html,
-)
+from poqi.evaluating.inputs import describe_reading
+from poqi.evaluating.measurement import measure_robustness, remarks_on_few_models
+from poqi.evaluating.report import check_html, vote_without_liars, write_html
+from poqi.evaluating.requests import RobustnessRequest
 from poqi.evaluating.robustness import as_text
+from poqi.options.answers import add_source_options, read_source
+from poqi.options.common import add_reading_option
+from poqi.options.report import add_html_option
 from poqi_checker.instance import QuestionError
 from poqi_common.errors import CommandError, Exit
 from poqi_common.terminal import print_warnings
@@ -47,18 +40,24 @@ from poqi_runner.guessing import guess
 def configure(parser: argparse.ArgumentParser) -> None:
     """Declare the options."""
     parser.usage = "%(prog)s [options]"
-    add_robustness_options(parser)
+    add_source_options(parser)
+    add_reading_option(parser)
     add_html_option(parser)
     parser.add_argument("--json", action="store_true", help="print one JSON object")
+
+
+def read_request(arguments: argparse.Namespace) -> RobustnessRequest:
+    """Return what the options ask for."""
+    return RobustnessRequest(source=read_source(arguments), readings=tuple(arguments.reading))
 
 
 def run(arguments: argparse.Namespace) -> int:
     """Compute the accuracy with up to two liars, and print the table."""
     check_html(arguments.html)
-    readings = select_readings_for_classes(arguments.profile, arguments.reading)
-    ask_models(arguments, "robustness", needs_truth=True)
+    request = read_request(arguments)
+    source = ask_models(request.source, "robustness", needs_truth=True)
     try:
-        reading, answer, warnings = measured_robustness(arguments, readings)
+        reading, answer, warnings = measure_robustness(replace(request, source=source))
     except (DataError, ConfigError, QuestionError) as error:
         raise CommandError(str(error)) from None
     warnings += remarks_on_few_models(answer)
@@ -82,8 +81,8 @@ def run(arguments: argparse.Namespace) -> int:
             )
         )
     else:
-        print(as_text(answer) + how_it_was_read(arguments, reading))
+        print(as_text(answer) + describe_reading(source, reading))
     if arguments.html is not None:
-        vote = with_class_names(honest_vote(reading, answer.faults), arguments)
+        vote = vote_without_liars(source, reading, answer.faults)
         write_html(arguments.html, replace(answer, vote=vote).report, warnings)
     return Exit.OK if answer.undetermined is None else Exit.UNDETERMINED

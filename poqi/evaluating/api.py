@@ -1,67 +1,31 @@
 """Functions :func:`poqi.certify`, :func:`poqi.witness` and :func:`poqi.robustness`."""
 
-import argparse
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TypeAlias, TypedDict, Unpack
+from typing import Unpack
 
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi.arguments.calls import CommandCall
-from poqi.arguments.readings import GivenReadings, select_readings_for_classes
-from poqi.arguments.values import plain_value
-from poqi.evaluating.certificates import (
-    add_certification_options,
-    certification_request,
-    of_profile,
-)
-from poqi.evaluating.certification import (
-    CertificationRequest,
-    about_other_f,
-    as_estimate,
-    certified_answer,
-)
-from poqi.evaluating.inputs import labelled_answers
-from poqi.evaluating.measurement import add_robustness_options, measured_robustness
-from poqi.evaluating.report import class_names as bundled_classes
-from poqi.evaluating.report import honest_vote, with_class_names
+from poqi.arguments.calls import call_from_python, warn_at_call
+from poqi.arguments.readings import GivenReadings, list_readings
+from poqi.evaluating.certificates import certify_profile, load_scenario
+from poqi.evaluating.certification import about_other_f, as_estimate, certified_answer
+from poqi.evaluating.measurement import measure_robustness
+from poqi.evaluating.report import list_bundled_classes, vote_without_liars
+from poqi.evaluating.requests import CertifyRequest, RobustnessRequest, WitnessRequest
 from poqi.evaluating.robustness import Robustness
+from poqi.evaluating.source import AnswerOptions, Truth, build_source, list_names
 from poqi.evaluating.witness import SampleWitness, Witnesses
-from poqi_checker.poqi_protocol.analyses.attacks import DAMAGES
 from poqi_common.words import joined, percent
 from poqi_runner.agreement.export import Results, save
-from poqi_runner.kinds.classes.numbering import GivenClasses, class_names
-from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.classes.numbering import GivenClasses
 from poqi_runner.load import Networks
-from poqi_runner.reading.containers import as_cells
-from poqi_runner.reading.schema import GivenSchema, schemas_of
+from poqi_runner.reading.schema import GivenSchema
 from poqi_runner.report.page import Report, ShortAnswer
 from poqi_runner.report.vote import vote_report
 from poqi_runner.voting.findings import VoteFindings
-
-Truth: TypeAlias = Iterable[Hashable] | str | Path | None
-"""True labels: one for each sample, the name of their column, or the path of their file."""
-
-
-class AnswerOptions(TypedDict, total=False):
-    """The options of the commands that select and describe answers, such as ``--samples``."""
-
-    samples: int | None
-    nodes: str | Sequence[str] | None
-    exclude: str | Sequence[str] | None
-    data_set: str | None
-    sample_names: str | Path | Sequence[Hashable] | None
-    text_type: str | None
-    header: int | str | None
-    index_col: str | None
-    label_col: str | None
-    usecols: str | Sequence[str] | None
-    models_in: str | None
-    sep: str | None
-    decimal: str | None
-    encoding: str | None
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -175,7 +139,7 @@ def certify(
         classes: the names of the classes; empty if the answers contain them.
         schema: where things are in tables, as for :func:`poqi.agree`.
         **options: the command's other options about the answers, such as ``samples=100``,
-            ``exclude=["vgg*"]`` or ``data_set="svhn"``.
+            ``exclude=["vgg*"]`` or ``data_set="fashion_mnist"``.
 
     Raises:
         ValueError: the answers or labels are invalid, or there are too few models for f liars.
@@ -187,26 +151,33 @@ def certify(
         >>> certified.certified
         array([ True, False, False])
     """
-    call = CommandCall("certify", add_certification_options)
-    with call.in_python():
-        given = {"faults": faults, "faulty_nodes": faulty_nodes, "workers": workers, "kind": kind}
-        arguments = call_arguments(call, given, options, answers, truth, classes, schema)
-        reading, request = _answers_to_certify(call, arguments)
-        figures = of_profile(request, profile)
+    with call_from_python():
+        source = build_source(
+            answers, truth, kind=kind, classes=classes, schema=schema, options=options
+        )
+        request = CertifyRequest(
+            source=source,
+            faults=faults,
+            faulty_nodes=list_names(faulty_nodes),
+            profile=profile,
+            workers=workers,
+        )
+        reading, scenario = load_scenario(request, warn_at_call)
+        figures = certify_profile(scenario, profile)
     liars = None
-    if not isinstance(request.liars, int):
-        liars = tuple(request.outputs.names[node] for node in request.liars)
+    if not isinstance(scenario.liars, int):
+        liars = tuple(scenario.outputs.names[node] for node in scenario.liars)
     return Certification(
         figures.harm.certified,
         figures.harm.breakable,
-        request.faults,
-        request.outputs.nodes,
+        scenario.faults,
+        scenario.outputs.nodes,
         profile,
-        with_class_names(honest_vote(reading, request.faults), arguments),
+        vote_without_liars(source, reading, scenario.faults),
         certified_if_named=None if figures.if_named is None else figures.if_named.harm.certified,
         known_to_break=figures.known_to_break,
         faulty_nodes=liars,
-        right_without_liars=request.right_without_liars,
+        right_without_liars=scenario.right_without_liars,
         quorum=figures.quorum,
         samples_in_step=figures.in_step,
         undetermined=figures.undetermined,
@@ -247,7 +218,7 @@ def witness(
         classes: the names of the classes; empty if the answers contain them.
         schema: where things are in tables, as for :func:`poqi.agree`.
         **options: the command's other options about the answers, such as ``samples=100``,
-            ``exclude=["vgg*"]`` or ``data_set="svhn"``.
+            ``exclude=["vgg*"]`` or ``data_set="fashion_mnist"``.
 
     Raises:
         ValueError: the answers or labels are invalid, or there is no such sample or damage.
@@ -258,25 +229,22 @@ def witness(
         >>> poqi.witness(votes, ["dog"], sample=0).verdict
         'violated'
     """
-    if damage not in DAMAGES:
-        raise ValueError(f"damage must be one of {', '.join(DAMAGES)}, not {damage!r}")
-    call = CommandCall("certify", add_certification_options)
-    with call.in_python():
-        given = {"faults": faults, "faulty_nodes": faulty_nodes, "workers": workers, "kind": kind}
-        arguments = call_arguments(call, given, options, answers, truth, classes, schema)
-        reading, request = _answers_to_certify(call, arguments)
-        witnesses = Witnesses(request, reading, profile, bundled_classes(arguments))
-        return witnesses.of(witnesses.number_of(sample), damage)
-
-
-def _answers_to_certify(
-    call: CommandCall, arguments: argparse.Namespace
-) -> tuple[LoadedAnswers, CertificationRequest]:
-    reading, warnings = labelled_answers(arguments)
-    request = certification_request(arguments, reading)
-    for warning in warnings:
-        call.warn(warning)
-    return reading, request
+    with call_from_python():
+        source = build_source(
+            answers, truth, kind=kind, classes=classes, schema=schema, options=options
+        )
+        request = WitnessRequest(
+            source=source,
+            faults=faults,
+            faulty_nodes=list_names(faulty_nodes),
+            profile=profile,
+            workers=workers,
+            sample=str(sample),
+            damage=damage,
+        )
+        reading, scenario = load_scenario(request, warn_at_call)
+        witnesses = Witnesses(scenario, reading, profile, list_bundled_classes(source))
+        return witnesses.of(witnesses.number_of(request.sample), request.damage)
 
 
 def robustness(
@@ -302,66 +270,17 @@ def robustness(
         classes: the names of the classes; empty if the answers contain them.
         schema: where things are in tables, as for :func:`poqi.agree`.
         **options: the command's other options about the answers, such as ``samples=100``,
-            ``exclude=["vgg*"]`` or ``data_set="svhn"``.
+            ``exclude=["vgg*"]`` or ``data_set="fashion_mnist"``.
 
     Raises:
         ValueError: the answers or labels are invalid, or from a crowd, or from too few models.
     """
-    call = CommandCall("robustness", add_robustness_options)
-    with call.in_python():
-        given = {"readings": readings, "kind": kind}
-        arguments = call_arguments(call, given, options, answers, truth, classes, schema)
-        selected = select_readings_for_classes(arguments.profile, arguments.reading)
-        reading, result, warnings = measured_robustness(arguments, selected)
+    with call_from_python():
+        source = build_source(
+            answers, truth, kind=kind, classes=classes, schema=schema, options=options
+        )
+        request = RobustnessRequest(source=source, readings=list_readings(readings))
+        reading, result, warnings = measure_robustness(request)
     for warning in warnings:
-        call.warn(warning)
-    return replace(result, vote=with_class_names(honest_vote(reading, result.faults), arguments))
-
-
-def call_arguments(
-    call: CommandCall,
-    given: Mapping[str, object],
-    options: AnswerOptions,
-    answers: Networks | None,
-    truth: Truth,
-    classes: GivenClasses,
-    schema: GivenSchema | None,
-) -> argparse.Namespace:
-    """Return the options of a command, with Python's objects where the command has files.
-
-    Raises:
-        TypeError: one of ``options`` is unknown.
-        CommandError, ValueError: an argument is invalid.
-    """
-    if unknown := sorted(options.keys() - AnswerOptions.__optional_keys__):
-        raise TypeError(f"got an unexpected keyword argument {unknown[0]!r}")
-    if answers is not None and options.get("data_set") is not None:
-        raise ValueError("data_set chooses answers that come with PoQI; leave out your own")
-    words = {**given, **options}
-    # A name can have a comma, as in "SVC(C=1, gamma=2)", so lists do not pass through text.
-    lists = {
-        name: [str(plain_value(item)) for item in items]
-        for name in ("nodes", "exclude", "usecols", "faulty_nodes")
-        if isinstance(items := plain_value(words.get(name)), Iterable)
-        and not isinstance(items, str)
-    }
-    names = options.get("sample_names")
-    if not isinstance(names, str | Path):
-        words["sample_names"] = None
-    if isinstance(truth, str) and Path(truth).suffix and Path(truth).is_file():
-        truth = Path(truth)
-    if isinstance(truth, str):
-        words["label_col"] = truth
-    arguments = call.parse(words | lists)
-    vars(arguments).update(lists)
-    if answers is not None:
-        arguments.asked, arguments.outputs = answers, ()
-    if not isinstance(names, str | Path | None):
-        arguments.sample_names = [*as_cells(names).tolist()]
-    if isinstance(truth, Path):
-        arguments.labels = truth
-    elif not isinstance(truth, str | None):
-        arguments.labels = [*as_cells(truth if hasattr(truth, "__len__") else [*truth]).tolist()]
-    arguments.class_names = class_names(classes)
-    arguments.schemas = () if schema is None else schemas_of(schema)
-    return arguments
+        warn_at_call(warning)
+    return replace(result, vote=vote_without_liars(source, reading, result.faults))

@@ -1,6 +1,5 @@
-"""Options with which ``evaluate``, ``certify`` and ``robustness`` run the models themselves."""
+"""Running the models that a command names with ``--model``, and telling the user about it."""
 
-import argparse
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -8,8 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from poqi.evaluating.inputs import ONLY_FOR_EVALUATE, request_of
-from poqi.options.common import whole_number_from
+from poqi.evaluating.source import ONLY_FOR_EVALUATE, AnswerSource, ModelsToAsk
 from poqi_common.errors import CommandError, Exit, install_hint
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_warnings, printable
@@ -25,103 +23,47 @@ if TYPE_CHECKING:
     from poqi_runner.models.inputs.needs import ColumnNeeds
     from poqi_runner.models.result import AskedModels
 
-_ABOUT_THE_TABLE = ("index_col", "label_col", "usecols", "header", "sep", "decimal", "encoding")
-"""Options that describe the table of ``--inputs`` if there is a ``--model``."""
-
-_ABOUT_OUTPUTS = ("outputs", "data_set", "models_in", "sample_names")
-
-_ABOUT_MODELS = ("cache", "batch_size", "fresh", "device", "prepare", "prompt", "system")
-
 _LONGEST_PROMPT = 2000
 """Number of characters of a prompt that are printed."""
 
 
-def add_model_options(parser: argparse.ArgumentParser) -> None:
-    """Declare the options that name models and their inputs."""
-    parser.add_argument(
-        "--inputs",
-        metavar="PATH",
-        nargs="+",
-        type=Path,
-        help="folder of images (subfolders are true labels), texts, or a table",
-    )
-    parser.add_argument(
-        "--model",
-        action="append",
-        help="module:function, hf:NAME, torchvision:NAME, chat:NAME@URL, a file or URL",
-    )
-    parser.set_defaults(asked=None, previews=None)
-    models = parser.add_argument_group("running models")
-    models.add_argument(
-        "--prompt",
-        metavar="TEXT",
-        help="question with {input} or {COLUMN} for chat models, or its file",
-    )
-    models.add_argument(
-        "--system", metavar="TEXT", help="system prompt for chat models, or its file"
-    )
-    models.add_argument(
-        "--prepare",
-        metavar="KEY",
-        nargs="+",
-        action="extend",
-        help="images for torch and ONNX, such as resize=32 crop=none mean=0.5 std=0.25",
-    )
-    models.add_argument(
-        "--device",
-        metavar="NAME",
-        help="cpu, cuda, cuda:1 or mps (default: a GPU, if torch finds one)",
-    )
-    models.add_argument(
-        "--fresh",
-        action="store_true",
-        default=None,
-        help="run the models again, whatever the cache has",
-    )
-    models.add_argument(
-        "--cache",
-        metavar="DIR",
-        type=Path,
-        help=f"folder for the models' outputs (default: {CACHE})",
-    )
-    models.add_argument(
-        "--batch-size",
-        metavar="K",
-        type=whole_number_from(1),
-        help="inputs in one call of a model (default: grows while that saves time)",
-    )
+def ask_models(
+    source: AnswerSource,
+    command: str,
+    *,
+    needs_truth: bool = False,
+    result_file: Path | None = None,
+) -> AnswerSource:
+    """Read the source's inputs, run its models, and return the source of their saved answers.
 
-
-def ask_models(arguments: argparse.Namespace, command: str, *, needs_truth: bool = False) -> None:
-    """Run each ``--model``, and change ``arguments`` as if ``--outputs`` named their files.
-
-    The answers become ``arguments.asked``.  The inputs become ``arguments.previews``, also beside
-    ``--outputs``.
+    Args:
+        source: what the user has named; it is returned as it is if it has no inputs.
+        command: the name of the command, for its warnings.
+        needs_truth: True to refuse inputs without true labels, before any model runs.
+        result_file: a file that the command writes, which is not a part of any model.
 
     Raises:
-        CommandError: options contradict each other, or a model or the inputs cannot be used.
+        CommandError: a model or the inputs cannot be used.
     """
-    _check(arguments)
-    if arguments.inputs is None:
-        return
+    if source.inputs is None:
+        return source
     # Lazy imports, so that commands without models start faster.
     from poqi_runner.models.ask import ask_in_turn
     from poqi_runner.models.inputs.input_set import InputColumns, read_input_set
 
-    request = request_of(arguments)
-    if not arguments.model:
+    request = source.build_read_request()
+    if not source.models.names:
         with _as_command_errors():
-            columns = InputColumns(classes=[*map(str, request.classes)])
-            arguments.previews = read_input_set(arguments.inputs, columns)
-        return
-    if (request.parts[0].role or request.schemas[1:]) and arguments.schema:
+            columns = InputColumns(classes=list(map(str, source.classes)))
+            return replace(source, previews=read_input_set(list(source.inputs), columns))
+    if source.schemas and (request.parts[0].role or source.schemas[1:]):
         raise CommandError("with --model, --schema takes only keys such as extract; leave it out")
     with _as_command_errors():
-        job = _job_of(arguments, request)
+        job = _build_job(source, request, result_file)
 
         def read(needs: "ColumnNeeds") -> "InputSet":
-            inputs = _inputs_of(arguments, request, job, needs)
-            if needs_truth and not inputs.truth and arguments.labels is None:
+            inputs = _read_inputs(source, request, job, needs)
+            if needs_truth and not inputs.truth and source.truth is None:
                 print_warnings(command, inputs.warnings)
                 raise CommandError(
                     f"{command} needs true labels; put the inputs into a subfolder for each class, "
@@ -129,24 +71,30 @@ def ask_models(arguments: argparse.Namespace, command: str, *, needs_truth: bool
                 )
             return inputs
 
-        asked = ask_in_turn(arguments.model, read, job, lambda news: _tell(news, command))
-    inputs = asked.inputs
+        asked = ask_in_turn(list(source.models.names), read, job, lambda news: _tell(news, command))
     _sum_up(asked, job.cache)
-    if min(asked.unanswered.values()) == len(inputs):
+    if min(asked.unanswered.values()) == len(asked.inputs):
         raise CommandError("no model has answered any input")
-    if job.has_classes and not (asked.classes or arguments.labels):
+    if job.has_classes and not (asked.classes or source.truth):
         _say_folders(asked)
-    if not inputs.later:
-        arguments.samples = None
-    elif request.kind != "texts":
-        asked = _as_trial(arguments, asked, job, command, needs_truth=needs_truth)
-    vars(arguments).update(
-        dict.fromkeys(_ABOUT_THE_TABLE),
-        outputs=[*asked.files.values()],
-        previews=inputs,
-        asked=asked,
+    # The options that describe a table were about the inputs, not about the saved answers.
+    answered = replace(
+        source,
+        answers=asked,
+        models=ModelsToAsk(),
+        header=None,
+        index_col=None,
+        label_col=None,
+        usecols=None,
+        sep=None,
+        decimal=None,
+        encoding=None,
     )
-    arguments.profile = arguments.profile or "hardened"
+    if not asked.inputs.later:
+        return replace(answered, samples=None)
+    if request.kind == "texts":
+        return answered
+    return _read_as_trial(answered, asked, job, command, needs_truth=needs_truth)
 
 
 @contextmanager
@@ -165,7 +113,7 @@ def _as_command_errors() -> Iterator[None]:
         raise CommandError(f"images need Pillow; {install_hint('models')}") from None
 
 
-def _job_of(arguments: argparse.Namespace, request: ReadRequest) -> "Job":
+def _build_job(source: AnswerSource, request: ReadRequest, result_file: Path | None) -> "Job":
     """Collect the options for all models.
 
     Raises:
@@ -175,30 +123,30 @@ def _job_of(arguments: argparse.Namespace, request: ReadRequest) -> "Job":
     from poqi_runner.models.inputs.input_set import labels_in
     from poqi_runner.models.model import RunOptions
 
-    if arguments.labels is not None and not arguments.labels.exists():
-        raise CommandError(f"there is no file {arguments.labels}")
-    prepare = dict(word.partition("=")[::2] for word in " ".join(arguments.prepare or ()).split())
-    classes = [*map(str, request.classes)]
+    truth_file = source.truth if isinstance(source.truth, Path) else None
+    if truth_file is not None and not truth_file.exists():
+        raise CommandError(f"there is no file {truth_file}")
+    models = source.models
+    classes = list(map(str, source.classes))
     has_classes = request.kind not in ONLY_FOR_EVALUATE and not request.parts[0].has_replies
     labels = None
-    if arguments.labels is not None and has_classes:
-        labels = labels_in(arguments.labels, request.settings.dialect, classes)
-    files = [*arguments.inputs, arguments.labels, getattr(arguments, "save_labels", None)]
+    if truth_file is not None and has_classes:
+        labels = labels_in(truth_file, request.settings.dialect, classes)
+    files = [*(source.inputs or ()), truth_file, result_file]
+    prepare = dict(models.prepare or {})
     return Job(
-        RunOptions(
-            classes, arguments.device, prepare, arguments.prompt or "", arguments.system or ""
-        ),
-        arguments.cache or Path(CACHE),
-        arguments.batch_size,
-        bool(arguments.fresh),
+        RunOptions(classes, models.device, prepare, models.prompt or "", models.system or ""),
+        models.cache or Path(CACHE),
+        models.batch_size,
+        bool(models.fresh),
         has_classes,
         labels,
-        [*filter(None, files)],
+        list(filter(None, files)),
     )
 
 
-def _inputs_of(
-    arguments: argparse.Namespace, request: ReadRequest, job: "Job", needs: "ColumnNeeds"
+def _read_inputs(
+    source: AnswerSource, request: ReadRequest, job: "Job", needs: "ColumnNeeds"
 ) -> "InputSet":
     """Read the inputs, or the first ``--samples`` of them, and say how they were understood.
 
@@ -207,31 +155,26 @@ def _inputs_of(
     """
     from poqi_runner.models.inputs.input_set import InputColumns, read_input_set
 
-    if arguments.samples is not None and arguments.samples < 1:
-        raise CommandError(f"--samples must be at least 1, not {arguments.samples}")
+    if source.samples is not None and source.samples < 1:
+        raise CommandError(f"--samples must be at least 1, not {source.samples}")
     columns = InputColumns(
-        arguments.index_col,
-        arguments.label_col,
+        source.index_col,
+        source.label_col,
         request.usecols,
         job.options.classes,
         job.labels or (),
         needs,
     )
     with TaskProgress("reading the inputs"):
-        inputs = read_input_set(arguments.inputs, columns, request.settings.dialect)
-    inputs = inputs.first(arguments.samples)
+        inputs = read_input_set(list(source.inputs or ()), columns, request.settings.dialect)
+    inputs = inputs.first(source.samples)
     _say(f"{len(inputs):,} inputs: {inputs.meaning}")
     return inputs
 
 
-def _as_trial(
-    arguments: argparse.Namespace,
-    asked: "AskedModels",
-    job: "Job",
-    command: str,
-    *,
-    needs_truth: bool,
-) -> "AskedModels":
+def _read_as_trial(
+    source: AnswerSource, asked: "AskedModels", job: "Job", command: str, *, needs_truth: bool
+) -> AnswerSource:
     """Let the answers to the first inputs be read as those to all would be.
 
     Raises:
@@ -241,7 +184,7 @@ def _as_trial(
 
     classes = classes_of_full_run(asked, job)
     if classes is not None:
-        return replace(asked, classes=classes)
+        return replace(source, answers=replace(asked, classes=classes))
     problem = (
         f"{len(asked.inputs):,} inputs do not show which classes the numbers of the true labels "
         "mean; name the classes in their order with --classes"
@@ -249,8 +192,7 @@ def _as_trial(
     if needs_truth:
         raise CommandError(problem)
     print_warnings(command, [f"accuracy is not measured, since {problem}"])
-    arguments.labels = None
-    return without_truth(asked)
+    return replace(source, answers=without_truth(asked), truth=None)
 
 
 def _tell(news: "Announcement | ModelProgress", command: str) -> None:
@@ -305,26 +247,6 @@ def _grouped(texts: Mapping[str, str]) -> dict[str, list[str]]:
     for name, text in texts.items():
         groups.setdefault(text, []).append(name)
     return groups
-
-
-def _check(arguments: argparse.Namespace) -> None:
-    """Check that the options fit together.
-
-    Raises:
-        CommandError: they do not.
-    """
-    if arguments.model:
-        if arguments.inputs is None:
-            raise CommandError("--model needs --inputs: a folder of images, texts, or a table")
-        for name in _ABOUT_OUTPUTS:
-            if getattr(arguments, name) is not None:
-                option = f"--{name.replace('_', '-')}"
-                raise CommandError(f"{option} is for saved outputs; with --model, leave it out")
-    elif arguments.inputs is not None and arguments.outputs is None:
-        raise CommandError("--inputs needs a --model for each model, or their saved --outputs")
-    elif given := [name for name in _ABOUT_MODELS if getattr(arguments, name) is not None]:
-        option = f"--{given[0].replace('_', '-')}"
-        raise CommandError(f"{option} is for --model; saved answers follow --outputs")
 
 
 def _say(line: str) -> None:

@@ -1,24 +1,26 @@
-"""The way from the options of ``poqi certify`` to its figures; also for :func:`poqi.certify`."""
+"""The way from a request for ``certify`` to its figures, for the command and the function."""
 
-import argparse
+from collections.abc import Callable, Mapping
 from typing import NamedTuple, TypeAlias
 
 import numpy as np
 
-from poqi.evaluating.asking import add_model_options
 from poqi.evaluating.certification import (
-    ONLY_FOR_WITNESSES,
     PROFILES_TO_CERTIFY,
-    CertificationRequest,
+    AttackScenario,
     Method,
+    SearchTooLargeError,
+    certify_aggregations,
     certify_protocol,
     certify_published,
     why_estimated,
 )
 from poqi.evaluating.harm import Flags, Harm, Liars
-from poqi.evaluating.inputs import add_outputs_options
+from poqi.evaluating.inputs import load_labelled_answers
+from poqi.evaluating.requests import CertifyRequest
 from poqi.evaluating.whole_run import AttackedSequence, WholeRun
-from poqi.options.common import whole_number_from
+from poqi_checker.instance import QuestionError
+from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_common.progress import StepProgress, TaskProgress
 from poqi_common.resources import cores
@@ -56,77 +58,106 @@ class Certified(NamedTuple):
     undetermined: str | None = None
 
 
-def add_certification_options(parser: argparse.ArgumentParser) -> None:
-    """Declare the options that say which answers are certified, and against which liars."""
-    parser.add_argument(
-        "-f",
-        "--faulty",
-        metavar="F",
-        type=int,
-        required=True,
-        help="number of models that lie, and that the protocol must tolerate",
-    )
-    add_model_options(parser)
-    add_outputs_options(parser)
-    parser.add_argument(
-        "--faulty-nodes",
-        metavar="LIST",
-        help="models that lie, by number from 0 or name: 3,resnet20 (default: all choices)",
-    )
-    parser.add_argument(
-        "--profile",
-        choices=(*PROFILES_TO_CERTIFY, ONLY_FOR_WITNESSES),
-        metavar="NAME",
-        help=f"protocol: {', '.join(PROFILES_TO_CERTIFY)} (default: all, if feasible); with "
-        f"--witness also {ONLY_FOR_WITNESSES}",
-    )
-    parser.add_argument(
-        "--workers",
-        metavar="K",
-        type=whole_number_from(1),
-        default=cores(),
-        help="number of processes (default: one for each core)",
-    )
+class Certificates(NamedTuple):
+    """The result of ``poqi certify``: what liars can do to each protocol, and to the baselines.
+
+    Attributes:
+        protocols: profile -> its figures, or why they are undetermined.
+        baselines: the name of a baseline -> its figures.
+    """
+
+    scenario: AttackScenario
+    protocols: Mapping[str, Certified | str]
+    baselines: Mapping[str, Certified]
+
+    @property
+    def methods(self) -> dict[str, Certified | str]:
+        """The title of each row of the table -> its figures."""
+        titled = {name_protocol(profile): figures for profile, figures in self.protocols.items()}
+        return titled | dict(self.baselines)
+
+    @property
+    def is_undetermined(self) -> bool:
+        """Whether some protocol has no figures, or only estimates."""
+        return any(
+            isinstance(figures, str) or figures.undetermined for figures in self.protocols.values()
+        )
 
 
-def certification_request(
-    arguments: argparse.Namespace, reading: LoadedAnswers
-) -> CertificationRequest:
-    """Build the certification request from the options and the answers."""
+def name_protocol(profile: str) -> str:
+    """Return the title of a protocol among the baselines."""
+    return f"PoQI, {profile}"
+
+
+def load_scenario(
+    request: CertifyRequest, warn: Callable[[str], object]
+) -> tuple[LoadedAnswers, AttackScenario]:
+    """Read the answers, and find the liars among their models; ``warn`` gets each warning.
+
+    Raises:
+        CommandError, DataError: the answers are invalid, or the request does not fit them.
+    """
+    reading, warnings = load_labelled_answers(request.source)
     outputs = reading.labelled_scores()
-    faults: int = arguments.faulty
-    if not 0 <= faults < outputs.nodes:
-        raise CommandError(f"-f must be from 0 to {outputs.nodes - 1}, not {faults}")
-    liars: Liars = faults
-    if arguments.faulty_nodes is not None:
-        liars = faulty_numbers(arguments.faulty_nodes, outputs.names, reading.aliases)
+    if not 0 <= request.faults < outputs.nodes:
+        raise CommandError(
+            f"{spell_argument('faults')} must be from 0 to {outputs.nodes - 1}, not "
+            f"{request.faults}"
+        )
+    liars: Liars = request.faults
+    if request.faulty_nodes is not None:
+        liars = faulty_numbers(request.faulty_nodes, outputs.names, reading.aliases)
         if len(liars) == outputs.nodes:
             raise CommandError("every node is faulty, so there is nothing to certify")
-    return CertificationRequest(outputs, faults, liars, arguments.workers)
+    for warning in warnings:
+        warn(warning)
+    return reading, AttackScenario(outputs, request.faults, liars, request.workers or cores())
 
 
-def of_profile(request: CertificationRequest, profile: str) -> Certified:
+def certify_methods(
+    scenario: AttackScenario, profile: str | None, warn: Callable[[str], object]
+) -> Certificates:
+    """Compute what liars can do to the baselines, and to a profile or to all.
+
+    Among all profiles, the published one is left out with a warning if its search is too large.
+    """
+    protocols: dict[str, Certified | str] = {}
+    for name in PROFILES_TO_CERTIFY if profile is None else (profile,):
+        try:
+            protocols[name] = certify_profile(scenario, name)
+        except QuestionError as error:
+            is_optional = profile is None and name == "paper"
+            if is_optional and isinstance(error, SearchTooLargeError):
+                warn(f"the profile {name} is left out: {error}")
+            else:
+                protocols[name] = str(error)
+    aggregations = certify_aggregations(scenario)
+    baselines = {name: measure_harm(scenario, method) for name, method in aggregations.items()}
+    return Certificates(scenario, protocols, baselines)
+
+
+def certify_profile(scenario: AttackScenario, profile: str) -> Certified:
     """Compute what liars can do to the protocol that is called ``profile``.
 
     Raises:
         QuestionError: the checker cannot compute the result for these rules, or so many models.
     """
     readings = profile_named(profile)
-    config = Config(request.outputs.nodes, request.faults, readings)
+    config = Config(scenario.outputs.nodes, scenario.faults, readings)
     if config.uses_evidence:
-        figures = figures_of(request, certify_protocol(request, readings, request.placements))
+        figures = measure_harm(scenario, certify_protocol(scenario, readings, scenario.placements))
         return figures._replace(
             quorum=None if config.has_broadcast else config.quorum,
-            undetermined=why_estimated(request, readings),
+            undetermined=why_estimated(scenario, readings),
         )
-    published = certify_published(request, readings, request.placements)
-    as_read = figures_of(request, published.as_read)
-    if_named = figures_of(request, published.if_named)
-    in_step = published.in_step(request.liars)
+    published = certify_published(scenario, readings, scenario.placements)
+    as_read = measure_harm(scenario, published.as_read)
+    if_named = measure_harm(scenario, published.if_named)
+    in_step = published.in_step(scenario.liars)
     runs: list[WholeRun] = []
-    if in_step < request.outputs.samples:
+    if in_step < scenario.outputs.samples:
         with TaskProgress("playing attacks on all samples"):
-            runs = AttackedSequence(request, config).whole_runs()
+            runs = AttackedSequence(scenario, config).whole_runs()
     only_if_named = if_named.harm.certified & ~as_read.harm.certified
     return as_read._replace(
         quorum=config.quorum,
@@ -134,21 +165,21 @@ def of_profile(request: CertificationRequest, profile: str) -> Certified:
         known_to_break=only_if_named & np.any([run.broken for run in runs], axis=0),
         in_step=in_step,
         run=next((run for run in runs if run.broken.any()), None),
-        undetermined=why_estimated(request, readings),
+        undetermined=why_estimated(scenario, readings),
     )
 
 
-def figures_of(request: CertificationRequest, method: Method) -> Certified:
-    """Compute what the liars of ``request`` can do to a way to agree."""
+def measure_harm(scenario: AttackScenario, method: Method) -> Certified:
+    """Compute what the liars of ``scenario`` can do to a way to agree."""
     by_placement = []
-    with StepProgress(len(request.placements), "choices of liars") as progress:
-        for placement in request.placements:
-            by_placement.append(shares_of(request, method(placement)))
+    with StepProgress(len(scenario.placements), "choices of liars") as progress:
+        for placement in scenario.placements:
+            by_placement.append(compute_shares(scenario, method(placement)))
             progress(len(by_placement))
-    return Certified(method(request.liars), by_placement)
+    return Certified(method(scenario.liars), by_placement)
 
 
-def shares_of(request: CertificationRequest, harm: Harm) -> Shares:
+def compute_shares(scenario: AttackScenario, harm: Harm) -> Shares:
     """Return the share of the samples in each of the :data:`COLUMNS`."""
-    columns = zip(COLUMNS, (*harm, harm.breakable & request.right_without_liars), strict=True)
+    columns = zip(COLUMNS, (*harm, harm.breakable & scenario.right_without_liars), strict=True)
     return {name: None if flags is None else float(flags.mean()) for name, flags in columns}

@@ -78,8 +78,8 @@ class SearchTooLargeError(QuestionError):
 
 
 @dataclass(frozen=True)
-class CertificationRequest:
-    """Input of a certification: the models' outputs, the true labels, and who may lie.
+class AttackScenario:
+    """What is attacked, and by whom: the models' outputs, the true labels, and who may lie.
 
     Attributes:
         faults: f, the number of lying models that the protocol tolerates.
@@ -158,7 +158,7 @@ def certified_answer(
 
 
 def certify_protocol(
-    request: CertificationRequest, readings: Readings, placements: Sequence[Placement]
+    scenario: AttackScenario, readings: Readings, placements: Sequence[Placement]
 ) -> Method:
     """Prepare the worst cases of the protocol that ``readings`` selects.
 
@@ -167,33 +167,33 @@ def certify_protocol(
     Raises:
         QuestionError: the checker cannot compute the result for these rules, or so many models.
     """
-    nodes = request.outputs.nodes
-    faults = request.faults
+    nodes = scenario.outputs.nodes
+    faults = scenario.faults
     if readings.agree_on == "label":
-        return certify_published(request, readings, placements).as_read
-    protocol = RepairedProtocol(nodes, faults, readings, request.workers)
+        return certify_published(scenario, readings, placements).as_read
+    protocol = RepairedProtocol(nodes, faults, readings, scenario.workers)
     config = Config(nodes, faults, readings)
     if not protocol.takes_most_votes:
         _check_size(nodes, placements)
-        return _searched(request, protocol, request.outputs.votes, placements)
+        return _searched(scenario, protocol, scenario.outputs.votes, placements)
     if (faulty := max(map(len, placements), default=0)) > faults:
         raise QuestionError(f"{faulty} nodes are faulty, more than f = {faults}")
     # In a broadcast, an absent liar lowers the support by the one vote that it could have given.
     # In ballots the proof lets f answers be late, whatever the rules say of the size of evidence.
     late = 0 if config.has_broadcast else faults
-    return partial(request.margins.harm_between_nodes, support=config.support(nodes), late=late)
+    return partial(scenario.margins.harm_between_nodes, support=config.support(nodes), late=late)
 
 
-def why_estimated(request: CertificationRequest, readings: Readings) -> str | None:
+def why_estimated(scenario: AttackScenario, readings: Readings) -> str | None:
     """Say why the result of :func:`certify_protocol` is an estimate; None if it is a certificate.
 
     Only edited rules get estimates.  They may have to be proved to decide, which takes a while.
     """
-    config = Config(request.outputs.nodes, request.faults, readings)
+    config = Config(scenario.outputs.nodes, scenario.faults, readings)
     if not is_edited(config):
         return None
     with TaskProgress("proving the edited rules"):
-        gap = gap_in_certificate(config, request.workers)
+        gap = gap_in_certificate(config, scenario.workers)
     if gap is None and not RepairedProtocol(config.nodes, config.faults, readings).takes_most_votes:
         return "the outcomes of these edited rules are searched with only some rewards"
     return gap
@@ -212,7 +212,7 @@ def estimated(sentence: str, reason: str | None) -> str:
 
 
 def certify_published(
-    request: CertificationRequest, readings: Readings, placements: Sequence[Placement]
+    scenario: AttackScenario, readings: Readings, placements: Sequence[Placement]
 ) -> Published:
     """Prepare the worst cases of the published protocol, as :func:`certify_protocol` does.
 
@@ -222,14 +222,14 @@ def certify_published(
     Raises:
         QuestionError: the checker cannot compute the result for these rules, or so many models.
     """
-    outputs = request.outputs
+    outputs = scenario.outputs
     _check_size(outputs.nodes, placements)
-    protocol = PublishedProtocol(outputs.nodes, request.faults, readings)
-    alone = _searched(request, protocol, request.worst_labels, placements)
+    protocol = PublishedProtocol(outputs.nodes, scenario.faults, readings)
+    alone = _searched(scenario, protocol, scenario.worst_labels, placements)
     keeps_in_step = cache(protocol.keeps_in_step)
     canonical = cache(protocol.canonical)
     first_with: dict[Pattern, int] = {}
-    for sample, row in enumerate(request.worst_labels.T.tolist()):
+    for sample, row in enumerate(scenario.worst_labels.T.tolist()):
         first_with.setdefault(by_frequency((*row,))[0], sample)
 
     @cache
@@ -284,7 +284,7 @@ def _check_size(nodes: int, placements: Sequence[Placement]) -> None:
 
 
 def _searched(
-    request: CertificationRequest,
+    scenario: AttackScenario,
     protocol: PublishedProtocol | RepairedProtocol,
     answers: Integers,
     placements: Sequence[Placement],
@@ -296,7 +296,7 @@ def _searched(
     """
     # The true label comes last, so that samples with the same pattern share a row.
     named = [
-        by_frequency((*row,)) for row in np.vstack([answers, request.outputs.truth]).T.tolist()
+        by_frequency((*row,)) for row in np.vstack([answers, scenario.outputs.truth]).T.tolist()
     ]
     rows, row_of_sample = np.unique([row for row, _ in named], axis=0, return_inverse=True)
     alike: dict[Pattern, tuple[Pattern, tuple[int, ...]]] = {}
@@ -313,7 +313,7 @@ def _searched(
                     f"these rules need a search, which takes at most {MOST_PATTERNS:,} patterns "
                     "of answers; take fewer samples or models"
                 )
-    known = _worst_cases(protocol, asked, request.workers)
+    known = _worst_cases(protocol, asked, scenario.workers)
     worst = {pattern: known[plain].renamed(names) for pattern, (plain, names) in alike.items()}
     harms = {
         faulty: np.array([*map(_harm_of, map(worst.__getitem__, own), rows[:, -1].tolist())]).T
@@ -346,11 +346,11 @@ def _worst_cases(
     return known
 
 
-def certify_aggregations(request: CertificationRequest) -> dict[str, Method]:
+def certify_aggregations(scenario: AttackScenario) -> dict[str, Method]:
     """Return the baselines, in which each node aggregates what it has received, by their names."""
-    truth = request.outputs.truth
-    weights = (request.outputs.votes == truth).sum(axis=1).astype(np.float64)
+    truth = scenario.outputs.truth
+    weights = (scenario.outputs.votes == truth).sum(axis=1).astype(np.float64)
     return {
-        "majority voting": request.margins.harm_of_majority,
-        "weighted average": partial(harm_of_average, request.outputs.vectors, weights, truth),
+        "majority voting": scenario.margins.harm_of_majority,
+        "weighted average": partial(harm_of_average, scenario.outputs.vectors, weights, truth),
     }

@@ -1,34 +1,21 @@
-"""The way from the options of ``poqi robustness`` to its table; also for its function."""
+"""The way from a request for ``robustness`` to its table, for the command and the function."""
 
-import argparse
 from collections.abc import Iterator
 
-from poqi.evaluating.asking import add_model_options
-from poqi.evaluating.inputs import add_outputs_options, labelled_answers
+from poqi.evaluating.inputs import load_labelled_answers
+from poqi.evaluating.requests import RobustnessRequest
 from poqi.evaluating.robustness import MOST_LIARS, Robustness, robustness
-from poqi.options.common import add_reading_option
-from poqi_core.readings import Readings
 from poqi_runner.kinds.outputs import LoadedAnswers
 
 
-def add_robustness_options(parser: argparse.ArgumentParser) -> None:
-    """Declare the options that select the answers, and the rules of the protocol."""
-    add_model_options(parser)
-    add_outputs_options(parser)
-    add_reading_option(parser)
-    parser.set_defaults(profile="hardened")
-
-
-def measured_robustness(
-    arguments: argparse.Namespace, readings: Readings
-) -> tuple[LoadedAnswers, Robustness, list[str]]:
-    """Read the answers that the options name, and return ``(answers, robustness, warnings)``.
+def measure_robustness(request: RobustnessRequest) -> tuple[LoadedAnswers, Robustness, list[str]]:
+    """Read the answers that the request names, and return ``(answers, robustness, warnings)``.
 
     Raises:
         DataError, ConfigError, QuestionError: the answers are invalid, or do not suit the rules.
     """
-    reading, warnings = labelled_answers(arguments)
-    return reading, robustness(reading.labelled_scores(), readings), warnings
+    reading, warnings = load_labelled_answers(request.source)
+    return reading, robustness(reading.labelled_scores(), request.select_readings()), warnings
 
 
 def remarks_on_few_models(answer: Robustness) -> Iterator[str]:

@@ -1,46 +1,45 @@
 """The paragraphs below the table of ``poqi certify``, which say how to read its rows."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 
-from poqi.evaluating.certificates import Certified
-from poqi.evaluating.certification import CertificationRequest
+from poqi.evaluating.certificates import Certificates, Certified
+from poqi.evaluating.certification import AttackScenario
 from poqi.evaluating.whole_run import WholeRun
 from poqi_common.words import counted, joined, percent
 from poqi_runner.kinds.outputs import LoadedAnswers
 
 
-def remarks(
-    request: CertificationRequest, reading: LoadedAnswers, methods: Mapping[str, Certified | str]
-) -> Iterator[str]:
+def remarks(certificates: Certificates, reading: LoadedAnswers) -> Iterator[str]:
     """Yield a paragraph on the vote without liars, and one on each protocol that has figures."""
-    nodes, faults = request.outputs.nodes, request.faults
-    wrong = ~request.right_without_liars
+    scenario = certificates.scenario
+    nodes = scenario.outputs.nodes
+    faults = scenario.faults
+    wrong = ~scenario.right_without_liars
     yield (
         f"Without any liar, a vote already misses the true label of {wrong.sum():,} of "
         f"{counted(len(wrong), 'sample')} ({percent(float(wrong.mean()), 2)} %). The column "
         "spoiled leaves these samples out."
     )
     certified = {}
-    for name, figures in methods.items():
+    for profile, figures in certificates.protocols.items():
         if isinstance(figures, Certified) and figures.undetermined is not None:
-            profile = name.removeprefix("PoQI, ")
             yield f"{profile}: its figures are only estimates, as {figures.undetermined}."
         elif isinstance(figures, Certified):
-            certified[name] = figures
-    if (paper := certified.get("PoQI, paper")) is not None:
+            certified[profile] = figures
+    if (paper := certified.get("paper")) is not None:
         of_all = (
             f"of {nodes} nodes" if (paper.quorum or 0) <= nodes else "nodes, more than there are"
         )
         yield (
             f"paper: -f {faults} also sets the quorum, 2f+1 = {paper.quorum} {of_all}. "
-            + " ".join(_about_steps(request, reading, paper))
+            + " ".join(_about_steps(scenario, reading, paper))
         )
-    if (hardened := certified.get("PoQI, hardened")) is not None:
+    if (hardened := certified.get("hardened")) is not None:
         yield (
             f"hardened: the quorum is {hardened.quorum} of {nodes} nodes. It is never blocked, but "
             f"liars can keep the answers of {counted(faults, 'honest node')} out of the vote."
         )
-    if "PoQI, synchronous" in certified:
+    if "synchronous" in certified:
         cost = " The difference to hardened is the cost of an asynchronous network."
         yield (
             "synchronous: it assumes lock-step rounds, so every honest answer counts."
@@ -49,13 +48,13 @@ def remarks(
 
 
 def _about_steps(
-    request: CertificationRequest, reading: LoadedAnswers, paper: Certified
+    scenario: AttackScenario, reading: LoadedAnswers, paper: Certified
 ) -> Iterator[str]:
     """Yield sentences on what happens across samples in the published protocol."""
     in_step, known = paper.in_step, paper.known_to_break
     assert in_step is not None
     assert known is not None
-    if in_step == request.outputs.samples:
+    if in_step == scenario.outputs.samples:
         yield "The nodes stay in step on all samples."
         return
     names = reading.answers.samples
@@ -67,7 +66,7 @@ def _about_steps(
         "paper's messages name no sample."
     )
     if paper.run is not None and paper.run.broken.any():
-        yield _about_run(request, paper.run)
+        yield _about_run(scenario, paper.run)
     yield (
         "Of the samples that are certified only if messages name theirs (the reading "
         f"name_sample=yes), {known.sum():,} are known to break "
@@ -75,8 +74,8 @@ def _about_steps(
     )
 
 
-def _about_run(request: CertificationRequest, run: WholeRun) -> str:
-    names = request.outputs.names
+def _about_run(scenario: AttackScenario, run: WholeRun) -> str:
+    names = scenario.outputs.names
     liars = joined([names[node] for node in run.liars])
     where = "In one run over all samples"
     if run.stretches > 1:

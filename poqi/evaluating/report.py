@@ -1,10 +1,10 @@
-"""The report page of ``evaluate``, ``robustness`` and ``certify``, and their option ``--html``."""
+"""The report page of ``evaluate``, ``robustness`` and ``certify``."""
 
-import argparse
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from poqi.evaluating.source import AnswerSource
 from poqi_common.errors import CommandError
 from poqi_common.progress import TaskProgress
 from poqi_core.protocols.rules import most_faults
@@ -15,13 +15,6 @@ from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.bundled import CLASS_NAMES, SHIPPED
 from poqi_runner.report.page import Report
 from poqi_runner.voting.rules import Rules
-
-
-def add_html_option(parser: argparse.ArgumentParser) -> None:
-    """Declare ``--html``."""
-    parser.add_argument(
-        "--html", metavar="FILE", type=Path, help="write the report as a page, such as report.html"
-    )
 
 
 def check_html(path: Path | None, other: Path | None = None) -> None:
@@ -48,20 +41,19 @@ def write_html(path: Path | None, report: Callable[[], Report], warnings: Sequen
         save_labels(path, Results(report=lambda: content._replace(notes=notes)))
 
 
-def honest_vote(reading: LoadedAnswers, faults: int) -> Agreement:
+def vote_without_liars(source: AnswerSource, reading: LoadedAnswers, faults: int) -> Agreement:
     """Return the vote in which nobody lies, for the report of an analysis with this f."""
     rules = Rules(faults=min(faults, most_faults(len(reading.sources))))
-    return vote(reading, rules)
+    return name_bundled_classes(vote(reading, rules), source)
 
 
-def with_class_names(agreement: Agreement, arguments: argparse.Namespace) -> Agreement:
+def name_bundled_classes(agreement: Agreement, source: AnswerSource) -> Agreement:
     """Name the classes of the outputs that come with PoQI; their saved labels stay numbers."""
-    if arguments.outputs is not None or agreement.classes:
+    if not source.is_bundled or agreement.classes:
         return agreement
-    return replace(agreement, classes=class_names(arguments))
+    return replace(agreement, classes=list_bundled_classes(source))
 
 
-def class_names(arguments: argparse.Namespace) -> tuple[str, ...]:
+def list_bundled_classes(source: AnswerSource) -> tuple[str, ...]:
     """Return the names of the classes in the outputs that come with PoQI; none for others."""
-    is_bundled = arguments.outputs is None
-    return (*CLASS_NAMES[arguments.data_set or SHIPPED[0]].split(),) if is_bundled else ()
+    return tuple(CLASS_NAMES[source.data_set or SHIPPED[0]].split()) if source.is_bundled else ()

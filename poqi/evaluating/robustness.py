@@ -10,7 +10,7 @@ import numpy as np
 
 from poqi.checking.scope_table import scope_table
 from poqi.evaluating.certification import (
-    CertificationRequest,
+    AttackScenario,
     certify_protocol,
     estimated,
     why_estimated,
@@ -195,13 +195,13 @@ def robustness(outputs: LabelledScores, readings: Readings = HARDENED) -> Robust
     placements = [(), *single, *pairs]
     tolerable = [liars for liars in placements if len(liars) <= faults]
 
-    request = CertificationRequest(outputs, faults, MOST_LIARS, cores())
-    harm = certify_protocol(request, readings, tolerable)
+    scenario = AttackScenario(outputs, faults, MOST_LIARS, cores())
+    harm = certify_protocol(scenario, readings, tolerable)
     guaranteed = {}
     voted = {}
     with StepProgress(len(placements), "choices of liars") as progress:
         for liars in placements:
-            voted[liars] = float(request.margins.holds(liars, support).mean())
+            voted[liars] = float(scenario.margins.holds(liars, support).mean())
             if len(liars) <= faults:
                 guaranteed[liars] = float(harm(liars).certified.mean())
             progress(len(voted))
@@ -210,7 +210,7 @@ def robustness(outputs: LabelledScores, readings: Readings = HARDENED) -> Robust
     worst = min(pairs, key=lambda pair: (guaranteed.get(pair, 0), voted[pair]))
     if not guaranteed.get(worst):  # The sentence then promises this figure for any two liars.
         voted[worst] = min(voted[pair] for pair in pairs)
-    protocol = RepairedProtocol(nodes, faults, readings, request.workers)
+    protocol = RepairedProtocol(nodes, faults, readings, scenario.workers)
     # An edited rule may take most votes and still break a tie otherwise, so it is simulated.
     is_counted = protocol.takes_most_votes and are_voting_rules_shipped()
     answers = outputs.votes
@@ -234,12 +234,12 @@ def robustness(outputs: LabelledScores, readings: Readings = HARDENED) -> Robust
     measured = {}
     with StepProgress(len(chosen), "runs") as progress:
         # Simulations with more liars take longer, so start them first.
-        workers = 1 if is_counted else request.workers
+        workers = 1 if is_counted else scenario.workers
         for liars, share in in_processes(right_with_random_lies, chosen[::-1], workers):
             measured[liars] = share
             progress(len(measured))
     rows = (RobustnessRow(who, measured[who], guaranteed.get(who), voted[who]) for who in chosen)
-    reason = why_estimated(request, readings)
+    reason = why_estimated(scenario, readings)
     return Robustness(
         outputs.names, outputs.samples, faults, readings, tuple(rows), undetermined=reason
     )

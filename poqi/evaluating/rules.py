@@ -1,10 +1,10 @@
-"""The rules of a vote, from the options of ``poqi evaluate``."""
+"""The rules of a vote that ``poqi evaluate`` was asked for."""
 
-import argparse
 from dataclasses import replace
 from pathlib import Path
 
 from poqi.arguments.readings import select_readings_for_classes
+from poqi.evaluating.requests import EvaluateRequest
 from poqi_common.errors import CommandError
 from poqi_runner.errors import DataError
 from poqi_runner.kinds.classes.evaluation import needs_no_messages
@@ -13,43 +13,42 @@ from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.models import faulty_numbers
 from poqi_runner.voting.known import KnownLabels
 from poqi_runner.voting.rules import Rules
-from poqi_runner.voting.weights import parse_weights
 
 DEFAULT_ATTACK = "random"
 
 
-def rules_of(arguments: argparse.Namespace, reading: LoadedAnswers) -> Rules:
-    """Collect the rules of the vote from the options.
+def build_rules(request: EvaluateRequest, reading: LoadedAnswers, *, has_page: bool) -> Rules:
+    """Return the rules of the vote that the request asks for on these answers.
+
+    ``has_page`` is True if a report is written, for which ``hardened`` is the default.
 
     Raises:
-        CommandError: an option does not fit the others, or the answers.
-        DataError: ``--faulty-nodes`` or ``--known`` does not fit the answers.
+        CommandError: the request does not fit the answers.
+        DataError: its faulty nodes or its known labels do not.
     """
-    if arguments.attack is not None and not arguments.faulty_nodes:
-        raise CommandError("--attack says how faulty nodes lie; name them with --faulty-nodes")
-    try:
-        weights = parse_weights(arguments.weights)
-    except ValueError as error:
-        raise CommandError(str(error)) from None
     rules = Rules(
-        faulty=faulty_numbers(arguments.faulty_nodes, reading.names, reading.aliases),
-        faults=arguments.assumed_faults,
-        attack=arguments.attack,
-        seed=arguments.seed,
-        weights=weights,
+        faulty=faulty_numbers(request.faulty_nodes, reading.names, reading.aliases),
+        faults=request.faults,
+        attack=request.attack,
+        seed=request.seed,
+        weights=request.weights,
     )
-    complete = _for_classes if reading.has_classes else _for_other_kinds
-    return complete(rules, arguments, reading)
+    if reading.has_classes:
+        return _complete_for_classes(rules, request, reading, has_page=has_page)
+    return _complete_for_other_kinds(rules, request)
 
 
-def _for_classes(rules: Rules, arguments: argparse.Namespace, reading: LoadedAnswers) -> Rules:
-    nodes, known = len(reading.sources), _known(arguments.known, reading)
-    if (profile := arguments.profile) is None:
+def _complete_for_classes(
+    rules: Rules, request: EvaluateRequest, reading: LoadedAnswers, *, has_page: bool
+) -> Rules:
+    nodes = len(reading.sources)
+    known = _read_known(request.known, reading)
+    if (profile := request.profile) is None:
         are_votes = all(source.kind == "votes" for source in reading.sources)
-        needs_count = (arguments.weights, arguments.html, arguments.known) != (None, None, None)
-        counts_votes = needs_count or (are_votes and not arguments.reading)
+        needs_count = has_page or request.weights is not None or request.known is not None
+        counts_votes = needs_count or (are_votes and not request.readings)
         profile = "hardened" if counts_votes else "paper"
-    readings = select_readings_for_classes(profile, arguments.reading)
+    readings = select_readings_for_classes(profile, request.readings)
     faults = rules.faults
     if faults is not None and not 0 <= faults < nodes:
         raise CommandError(f"-f {faults}: f must be from 0 to {nodes - 1}")
@@ -61,8 +60,8 @@ def _for_classes(rules: Rules, arguments: argparse.Namespace, reading: LoadedAns
         profile=profile,
         known=known,
         changed_readings=readings,
-        network=arguments.network,
-        amplitude=arguments.amplitude,
+        network=request.network,
+        amplitude=request.amplitude,
     )
     if (known or rules.weights is not None) and not needs_no_messages(rules, nodes):
         raise CommandError(
@@ -73,21 +72,17 @@ def _for_classes(rules: Rules, arguments: argparse.Namespace, reading: LoadedAns
     return rules
 
 
-def _for_other_kinds(rules: Rules, arguments: argparse.Namespace, reading: LoadedAnswers) -> Rules:
-    if arguments.known is not None:
+def _complete_for_other_kinds(rules: Rules, request: EvaluateRequest) -> Rules:
+    if request.known is not None:
         raise CommandError("--known needs one class for each sample; leave it out")
-    if arguments.json:
-        what = f"--kind {arguments.kind}" if arguments.kind else "these answers"
-        what = "for boxes" if reading.kind == "boxes" else f"with {what}"
-        raise CommandError(f"--json is not supported {what}; write the answers with --save-labels")
-    if arguments.reading:
+    if request.readings:
         raise CommandError("--reading applies only to scores and votes; use --profile instead")
     # The command's default, paper, would take too long for a million pixels.
-    profile = "hardened" if arguments.profile in (None, "paper") else arguments.profile
+    profile = "hardened" if request.profile in (None, "paper") else request.profile
     return rules._replace(profile=profile)
 
 
-def _known(path: Path | None, reading: LoadedAnswers) -> KnownLabels | None:
+def _read_known(path: Path | None, reading: LoadedAnswers) -> KnownLabels | None:
     """Read the file of ``--known``.
 
     Raises:
@@ -101,7 +96,7 @@ def _known(path: Path | None, reading: LoadedAnswers) -> KnownLabels | None:
     return known_labels(known, reading.answers, are_texts=reading.kind == "texts")
 
 
-def without_known(reading: LoadedAnswers, rules: Rules) -> LoadedAnswers:
+def hide_known_labels(reading: LoadedAnswers, rules: Rules) -> LoadedAnswers:
     """Take the samples that the vote is given out of the true labels, so that they do not count."""
     if rules.known is None or reading.truth is None:
         return reading

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 import numpy as np
 
+from poqi_common.arguments import spell_argument
 from poqi_core.readings import Readings
 from poqi_runner.kinds.classes.kind import warnings_about_models
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -36,5 +37,6 @@ def warnings_about_first(first: int | None, reading: LoadedAnswers) -> Iterator[
         of_all = f" of the {reading.classes:,} classes" if present < reading.classes else " class"
         yield (
             f"the true labels of the first {first:,} samples have only {present:,}{of_all}, and "
-            "the figures say nothing about others; for all samples, leave out --samples"
+            "the figures say nothing about others; for all samples, leave out "
+            + spell_argument("samples")
         )

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from poqi.evaluating.certification import CertificationRequest, lacks_votes, with_liars
+from poqi.evaluating.certification import AttackScenario, lacks_votes, with_liars
 from poqi.evaluating.harm import Flags, Placement
 from poqi_checker.instance import Pattern
 from poqi_checker.poqi_protocol.adversary.split_run import SplitRun
@@ -63,20 +63,20 @@ class Piece(NamedTuple):
 
 
 class AttackedSequence:
-    """The samples of a request, as the liars of the published protocol see them.
+    """The samples of a scenario, as the liars of the published protocol see them.
 
     Attributes:
         votes: for each sample, the class that each model answers; -1 for none.
         truth: the true class of each sample.
     """
 
-    def __init__(self, request: CertificationRequest, config: Config) -> None:
-        self._request, self._config = request, config
+    def __init__(self, scenario: AttackScenario, config: Config) -> None:
+        self._scenario, self._config = scenario, config
         # Class numbers mean the same in every sample, and places in the vectors do not.
-        classes_at = VoteScores(request.outputs.vectors, request.outputs.kept).classes_at
+        classes_at = VoteScores(scenario.outputs.vectors, scenario.outputs.kept).classes_at
         self.votes, self.truth = (
-            classes_at(request.outputs.votes).T,
-            classes_at(request.outputs.truth),
+            classes_at(scenario.outputs.votes).T,
+            classes_at(scenario.outputs.truth),
         )
         self._stretches = cache(self._find_stretches)
         self._splits = cache(self._find_splits)
@@ -90,7 +90,7 @@ class AttackedSequence:
         return next((one for one in self._stretches(liars) if sample in one), range(0))
 
     def _find_stretches(self, liars: Placement) -> list[range]:
-        outputs = self._request.outputs
+        outputs = self._scenario.outputs
         silent = np.flatnonzero(lacks_votes(outputs, liars) & (not self._config.uses_evidence))
         skipped = set(silent.tolist())
         cuts = {0, outputs.samples, *outputs.after_gaps, *skipped, *(silent + 1).tolist()}
@@ -101,7 +101,7 @@ class AttackedSequence:
         return self._splits(by_frequency((*self.votes[sample].tolist(),))[0], split)
 
     def _find_splits(self, row: Pattern, split: Split) -> dict[Placement, list[int]]:
-        patterns = {liars: with_liars(row, liars) for liars in self._request.placements}
+        patterns = {liars: with_liars(row, liars) for liars in self._scenario.placements}
         return {
             liars: views
             for liars, pattern in patterns.items()

@@ -14,7 +14,7 @@ from poqi.checking.api import Counterexample
 from poqi.evaluating import searched_attacks
 from poqi.evaluating.certification import (
     MOST_SEARCHED_NODES,
-    CertificationRequest,
+    AttackScenario,
     certify_protocol,
     why_estimated,
 )
@@ -125,11 +125,11 @@ class _Attack(NamedTuple):
 
 
 class Witnesses:
-    """The attacks of some liars on the samples of a request, under one protocol."""
+    """The attacks of some liars on the samples of a scenario, under one protocol."""
 
     def __init__(
         self,
-        request: CertificationRequest,
+        scenario: AttackScenario,
         reading: LoadedAnswers,
         profile: str,
         classes: Sequence[Hashable] = (),
@@ -139,17 +139,17 @@ class Witnesses:
         Raises:
             QuestionError: there are too many models, or no attacks on this profile.
         """
-        outputs = request.outputs
-        self._config = Config(outputs.nodes, request.faults, profile_named(profile))
+        outputs = scenario.outputs
+        self._config = Config(outputs.nodes, scenario.faults, profile_named(profile))
         if outputs.nodes > MOST_SEARCHED_NODES:
             raise QuestionError(f"a witness takes at most {MOST_SEARCHED_NODES} models")
         if self._config.has_broadcast:
             raise QuestionError(
                 f"the profile {profile} has no witnesses; take paper, experiments or hardened"
             )
-        self._request, self._reading, self._profile = request, reading, profile
+        self._scenario, self._reading, self._profile = scenario, reading, profile
         self._class_names = reading.answers.classes or classes
-        self._sequence = AttackedSequence(request, self._config)
+        self._sequence = AttackedSequence(scenario, self._config)
 
     def name_of(self, sample: int) -> str:
         """Return the name of a sample, or its number."""
@@ -162,7 +162,7 @@ class Witnesses:
         Raises:
             DataError: no sample with a true label has this name, or several do.
         """
-        samples = range(self._request.outputs.samples)
+        samples = range(self._scenario.outputs.samples)
         found = [sample for sample in samples if self.name_of(sample) == str(name)]
         if len(found) != 1:
             raise DataError(
@@ -218,7 +218,7 @@ class Witnesses:
         found = self._first_trace(
             (self._attack_of(one, sample) for one in shorter), damage, command
         )
-        liars = joined([self._request.outputs.names[node] for node in piece.liars])
+        liars = joined([self._scenario.outputs.names[node] for node in piece.liars])
         whole = (
             f"In a run from sample {self.name_of(piece.samples[0])}, {liars} "
             f"can {_HARMS[damage].format(self.name_of(sample))}. That run is too long for a trace"
@@ -234,7 +234,7 @@ class Witnesses:
 
     def _in_words(self, trace: poqi_traces.Trace, attack: _Attack, damage: str) -> str:
         """Say who lies, if the run needs a lie, and how it ends."""
-        run, models = trace.run, self._request.outputs.names
+        run, models = trace.run, self._scenario.outputs.names
         who = joined([models[node] for node in run.faulty]) if run.faulty else "Nobody"
         deed = "lies" if len(run.faulty) < 2 else "lie"
         if trace.breach and run.faulty and self._needs_no_lie(trace, attack):
@@ -270,22 +270,22 @@ class Witnesses:
 
         The third value has the liars for whom the damage is not ruled out.
         """
-        request = self._request
+        scenario = self._scenario
         # No figure of a sample depends on later ones.
-        outputs = request.outputs._replace(
-            vectors=request.outputs.vectors[:, : sample + 1],
-            truth=request.outputs.truth[: sample + 1],
-            votes=request.outputs.votes[:, : sample + 1],
-            after_gaps=tuple(one for one in request.outputs.after_gaps if one <= sample),
+        outputs = scenario.outputs._replace(
+            vectors=scenario.outputs.vectors[:, : sample + 1],
+            truth=scenario.outputs.truth[: sample + 1],
+            votes=scenario.outputs.votes[:, : sample + 1],
+            after_gaps=tuple(one for one in scenario.outputs.after_gaps if one <= sample),
         )
-        request = replace(request, outputs=outputs)
-        placements = [*request.placements]
+        scenario = replace(scenario, outputs=outputs)
+        placements = [*scenario.placements]
         try:
-            method = certify_protocol(request, self._config.readings, request.placements)
+            method = certify_protocol(scenario, self._config.readings, scenario.placements)
         except QuestionError as error:
             return "undetermined", f"No known attack can {harm}, but {error}.", placements
-        if not getattr(method(request.liars), damage)[sample]:
-            if (gap := why_estimated(request, self._config.readings)) is not None:
+        if not getattr(method(scenario.liars), damage)[sample]:
+            if (gap := why_estimated(scenario, self._config.readings)) is not None:
                 return "undetermined", f"No known attack can {harm}, but {gap}.", []
             return "holds", f"No lies can {harm}.", []
         unknown = f"No known attack can {harm}; it counts only in the upper bound."
@@ -383,8 +383,8 @@ class Witnesses:
     def _targets(self, sample: int) -> Iterator[AttackedSample]:
         """Yield the sample as each choice of liars sees it."""
         is_right = self._sequence.votes[sample] == self._sequence.truth[sample]
-        strongest = np.argsort(~is_right, kind="stable")[: number_of(self._request.liars)]
-        placements = self._request.placements or [tuple(sorted(strongest.tolist()))]
+        strongest = np.argsort(~is_right, kind="stable")[: number_of(self._scenario.liars)]
+        placements = self._scenario.placements or [tuple(sorted(strongest.tolist()))]
         if self._config.has_ballots:  # Liars do most harm in the place of models that are right.
             placements = sorted(placements, key=lambda liars: -is_right[[*liars]].sum())
         for liars in placements:
@@ -408,7 +408,7 @@ class Witnesses:
 
     def _on_real_scores(self, attack: _Attack) -> PlayedAttack:
         """Play ``attack`` with the models' scores, and give the run its names."""
-        outputs, (plan, samples) = self._request.outputs, attack
+        outputs, (plan, samples) = self._scenario.outputs, attack
         used = plan.labels
         has_scores = self._reading.answers.scores is not None
         classes = [*range(outputs.vectors.shape[2])]

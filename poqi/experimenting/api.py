@@ -7,7 +7,7 @@ from typing import TypeAlias, Unpack
 from numpy.typing import ArrayLike
 
 from poqi.arguments.calls import CommandCall
-from poqi.evaluating.api import AnswerOptions, Truth, call_arguments
+from poqi.evaluating.source import AnswerOptions, Truth, build_source
 from poqi.experimenting.options import (
     DEFAULT_ATTACKS,
     DEFAULT_METHODS,
@@ -87,8 +87,11 @@ def experiment(
     """
     call = CommandCall("experiment", add_experiment_options)
     with call.in_python():
-        given = {"faults": faults, "seeds": seeds, "store": store, "workers": workers, "kind": kind}
-        arguments = call_arguments(call, given, options, answers, truth, classes, schema)
+        given = {"faults": faults, "seeds": seeds, "store": store, "workers": workers}
+        source = build_source(
+            answers, truth, kind=kind, classes=classes, schema=schema, options=options
+        )
+        arguments = call.parse(given)
         vars(arguments).update(methods=methods, attacks=attacks, liars=liars)
-        _, result = experiment_of(arguments, design_without_liars(arguments), call.warn)
+        _, result = experiment_of(arguments, source, design_without_liars(arguments), call.warn)
     return result

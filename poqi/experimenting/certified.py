@@ -3,10 +3,10 @@
 from collections.abc import Callable
 from itertools import product
 
-from poqi.evaluating.certificates import of_profile
+from poqi.evaluating.certificates import certify_profile
 from poqi.evaluating.certification import (
     PROFILES_TO_CERTIFY,
-    CertificationRequest,
+    AttackScenario,
     certify_aggregations,
 )
 from poqi.evaluating.harm import Harm
@@ -31,9 +31,7 @@ def certified_shares(
         if isinstance(method, ProtocolMethod) and len(liars) > ensemble.faults:
             continue
         try:
-            harm = _harm(
-                CertificationRequest(ensemble.outputs, ensemble.faults, liars, workers), method
-            )
+            harm = _harm(AttackScenario(ensemble.outputs, ensemble.faults, liars, workers), method)
         except (QuestionError, ConfigError) as error:
             reasons[method.title] = str(error)
             continue
@@ -46,7 +44,7 @@ def certified_shares(
     return shares
 
 
-def _harm(request: CertificationRequest, method: AnyMethod) -> Harm | None:
+def _harm(request: AttackScenario, method: AnyMethod) -> Harm | None:
     """Return the worst that the liars can do; None if ``poqi certify`` lacks the method.
 
     Raises:
@@ -56,7 +54,7 @@ def _harm(request: CertificationRequest, method: AnyMethod) -> Harm | None:
         return certify_aggregations(request)[_BASELINES[method.name]](request.liars)
     for profile in PROFILES_TO_CERTIFY:
         if isinstance(method, ProtocolMethod) and method.readings == profile_named(profile):
-            figures = of_profile(request, profile)
+            figures = certify_profile(request, profile)
             if figures.undetermined is not None:
                 raise QuestionError(figures.undetermined)
             return figures.harm

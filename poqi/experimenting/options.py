@@ -7,11 +7,12 @@ from functools import cache, partial
 from pathlib import Path
 
 from poqi.checking.loading import run_file
-from poqi.evaluating.asking import add_model_options
-from poqi.evaluating.inputs import add_outputs_options, labelled_answers
+from poqi.evaluating.inputs import load_labelled_answers
+from poqi.evaluating.source import AnswerSource
 from poqi.evaluating.votes import warnings_about_missing_votes
 from poqi.experimenting.certified import certified_shares
 from poqi.experimenting.running import run_experiment
+from poqi.options.answers import add_source_options
 from poqi.options.common import whole_number_from
 from poqi_common.errors import CommandError
 from poqi_common.resources import cores
@@ -73,8 +74,7 @@ def add_experiment_options(parser: argparse.ArgumentParser) -> None:
         default=1,
         help="number of runs of an attack that draws lots (default: 1)",
     )
-    add_model_options(parser)
-    add_outputs_options(parser)
+    add_source_options(parser)
     running = parser.add_argument_group("running the experiment")
     running.add_argument(
         "--store",
@@ -89,8 +89,6 @@ def add_experiment_options(parser: argparse.ArgumentParser) -> None:
         default=cores(),
         help="number of processes (default: one for each core)",
     )
-    # Rescaling a rounded row would change the labels of a rule that takes the greatest score.
-    parser.set_defaults(keeps_probabilities=True, profile=None)
 
 
 def design_without_liars(arguments: argparse.Namespace) -> Design:
@@ -131,14 +129,18 @@ def _with_files(given: object, load: Callable[[Path], Mapping[str, object]]) -> 
 
 
 def experiment_of(
-    arguments: argparse.Namespace, design: Design, warn: Callable[[str], object]
+    arguments: argparse.Namespace,
+    source: AnswerSource,
+    design: Design,
+    warn: Callable[[str], object],
 ) -> tuple[LoadedAnswers, Experiment]:
     """Read the answers, and run the experiment with the liars that the options name.
 
     Raises:
         CommandError, DataError: the answers or options are invalid, or a user's code fails.
     """
-    reading, warnings = labelled_answers(arguments)
+    # Rescaling a rounded row would change the labels of a rule that takes the greatest score.
+    reading, warnings = load_labelled_answers(source, keeps_probabilities=True)
     outputs = reading.labelled_scores()
     faults = most_faults(outputs.nodes) if arguments.faulty is None else arguments.faulty
     if faults >= outputs.nodes:

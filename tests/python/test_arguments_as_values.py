@@ -10,7 +10,6 @@ import pytest
 import poqi
 from poqi.arguments.calls import CommandCall
 from poqi.checking.search import add_search_options
-from poqi.evaluating.certificates import add_certification_options
 
 TRUTH = ["dog", "cat", "fox", "dog"]
 VOTES = {"ann": TRUTH, "bob": TRUTH, "eve": TRUTH, "joe": ["dog", "fox", "cat", "dog"]}
@@ -38,13 +37,6 @@ def test_a_fraction_is_not_rounded(faults):
 @pytest.mark.parametrize("value", [False, np.False_, np.array(False), "no"])
 def test_a_reading_takes_a_truth_value_of_any_type(value):
     assert parsed(readings={"check_final": value}).reading == ["check_final=no"]
-
-
-@pytest.mark.parametrize("name", ["None", "--", "-f", "a,b", "x=1"])
-def test_a_text_stays_as_it_is(name):
-    call = CommandCall("certify", add_certification_options)
-    assert call.parse({"faults": 1, "label_col": name}).label_col == name
-    assert f"--label-col={name}" in call.command
 
 
 def test_names_and_numbers_reach_a_certificate():

@@ -16,7 +16,7 @@ import poqi
 import poqi_traces
 from poqi.arguments.calls import option_of
 from poqi.commands import module_of
-from poqi.evaluating.api import AnswerOptions
+from poqi.evaluating.source import AnswerOptions
 from poqi.main import main
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget

@@ -13,7 +13,7 @@ from soaking import in_soak
 from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi
-from poqi.evaluating.certification import CertificationRequest, certify_aggregations
+from poqi.evaluating.certification import AttackScenario, certify_aggregations
 from poqi_checker.poqi_protocol.adversary.simulation import run_of
 from poqi_checker.question import Question
 from poqi_core.history import Record
@@ -128,7 +128,7 @@ def test_no_lie_spoils_a_sample_that_a_baseline_certifies(nodes: int, faults: in
     for random in trials(10):
         votes, truth, _ = drawn(random, nodes, faults)
         outputs = LabelledScores(tuple("abcdefg"[:nodes]), np.eye(CLASSES)[votes], truth, votes)
-        methods = certify_aggregations(CertificationRequest(outputs, faults, faults, 1))
+        methods = certify_aggregations(AttackScenario(outputs, faults, faults, 1))
         weights = np.ones(nodes), (votes == truth).sum(axis=1)
         for method, own in zip(methods.values(), weights, strict=True):
             certified = method(faults).certified

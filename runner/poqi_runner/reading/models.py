@@ -5,6 +5,7 @@ from difflib import get_close_matches
 from fnmatch import fnmatchcase
 from pathlib import Path
 
+from poqi_common.arguments import spell_argument
 from poqi_runner.errors import DataError
 from poqi_runner.formats.registry import READ
 
@@ -107,8 +108,8 @@ def faulty_numbers(
             continue
         if part in names and str(names.index(part)) != part:
             raise DataError(
-                f"--faulty-nodes {part} can mean node {part}, or the file {part}.npy, which is "
-                f"node {names.index(part)}; write {part}.npy for the file"
+                f"{spell_argument('faulty_nodes', part)} can mean node {part}, or the file "
+                f"{part}.npy, which is node {names.index(part)}; write {part}.npy for the file"
             )
         if len(part) > 9 or int(part) >= len(names):
             raise DataError(
@@ -116,6 +117,6 @@ def faulty_numbers(
             )
         nodes.append(int(part))
     if len(set(nodes)) < len(nodes):
-        parts = ",".join(names_in(listing))
-        raise DataError(f"--faulty-nodes {parts} names a node twice; leave one out")
+        argument = spell_argument("faulty_nodes", names_in(listing))
+        raise DataError(f"{argument} names a node twice; leave one out")
     return tuple(sorted(nodes))

@@ -10,7 +10,7 @@ from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi
 from poqi.commands import certify
-from poqi.evaluating.certificates import figures_of
+from poqi.evaluating import certificates, suggestion
 from poqi.evaluating.whole_run import WholeRun
 from poqi.main import main
 from poqi_checker.instance import QuestionError
@@ -203,10 +203,10 @@ def test_a_certificate_for_fewer_faults_than_the_default_says_so() -> None:
 def estimates(monkeypatch: pytest.MonkeyPatch) -> None:
     """Give ``paper`` the figures of a majority as estimates, and the other profiles none."""
 
-    def of_profile(request, profile: str):
+    def certify_profile(scenario, profile: str):
         if profile != "paper":
             raise QuestionError("it is too large")
-        figures = figures_of(request, request.margins.harm_of_majority)
+        figures = certificates.measure_harm(scenario, scenario.margins.harm_of_majority)
         harm = figures.harm._replace(blocked=figures.harm.differ)
         figures = figures._replace(harm=harm)
         run = WholeRun((0,), {1: np.arange(SAMPLES) < 5}, 1)
@@ -214,8 +214,8 @@ def estimates(monkeypatch: pytest.MonkeyPatch) -> None:
             undetermined="it is edited", if_named=figures, known_to_break=run.broken, run=run
         )
 
-    monkeypatch.setattr(certify, "of_profile", of_profile)
-    monkeypatch.setattr(certify.Witnesses, "shows", lambda *_: False)
+    monkeypatch.setattr(certificates, "certify_profile", certify_profile)
+    monkeypatch.setattr(suggestion.Witnesses, "shows", lambda *_: False)
 
 
 def test_estimates_are_marked_and_undetermined_in_each_output(data, estimates, capsys) -> None:
@@ -251,7 +251,7 @@ def test_a_question_without_a_certificate_is_refused(options, error, data, capsy
 def test_a_witness_is_offered_for_as_many_models_as_it_takes(
     most, has_witness, data, estimates, monkeypatch, capsys
 ) -> None:
-    monkeypatch.setattr(certify, "MOST_SEARCHED_NODES", most)
-    monkeypatch.setattr(certify.Witnesses, "shows", lambda *_: True)
+    monkeypatch.setattr(suggestion, "MOST_SEARCHED_NODES", most)
+    monkeypatch.setattr(suggestion.Witnesses, "shows", lambda *_: True)
     main(command(data, "-f", "1", "--json"))
     assert bool(json.loads(capsys.readouterr().out)["witness"]) == has_witness

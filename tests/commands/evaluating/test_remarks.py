@@ -5,20 +5,19 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from poqi.evaluating.certificates import Certified
+from poqi.evaluating.certificates import Certificates, Certified
 from poqi.evaluating.remarks import remarks
 from poqi.evaluating.whole_run import WholeRun
 
 LAST = np.arange(4) == 3
 MODELS = SimpleNamespace(nodes=3, samples=4, names=("ann", "bob", "eve"))
-REQUEST = SimpleNamespace(outputs=MODELS, faults=1, right_without_liars=~LAST)
+SCENARIO = SimpleNamespace(outputs=MODELS, faults=1, right_without_liars=~LAST)
 READING = SimpleNamespace(answers=SimpleNamespace(samples=[*"wxyz"]))
 FIGURES = Certified(None, [], quorum=3, known_to_break=LAST, in_step=4)
 
 
 def paragraphs(**profiles: Certified | str) -> list[str]:
-    methods = {f"PoQI, {name}": figures for name, figures in profiles.items()}
-    first, *others = remarks(REQUEST, READING, methods)
+    first, *others = remarks(Certificates(SCENARIO, profiles, {}), READING)
     assert "misses the true label of 1 of 4 samples (25.00 %)" in first
     return others
 

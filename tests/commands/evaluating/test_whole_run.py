@@ -7,7 +7,7 @@ A row has the votes of four models and the true label, and model 0 lies.  The no
 import numpy as np
 import pytest
 
-from poqi.evaluating.certification import CertificationRequest
+from poqi.evaluating.certification import AttackScenario
 from poqi.evaluating.whole_run import AttackedSequence, Piece
 from poqi_checker.poqi_protocol.adversary.splitting import Split
 from poqi_core import Config
@@ -20,7 +20,7 @@ SIX = "abaaa" + " bbbbb" * 5
 def sequence(rows: str) -> AttackedSequence:
     table = np.array([["abc".find(letter) for letter in row] for row in rows.split()]).T
     outputs = LabelledScores((*"wxyz",), np.eye(3)[table[:4]], table[4], table[:4])
-    return AttackedSequence(CertificationRequest(outputs, 1, (0,), 1), Config(4, 1))
+    return AttackedSequence(AttackScenario(outputs, 1, (0,), 1), Config(4, 1))
 
 
 @pytest.mark.parametrize("rows", ["aaaaa bbbbb", "aaaaa abaaa", "abaaa b-bbb ccccc"])

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 import poqi
-from poqi.evaluating.certification import CertificationRequest
+from poqi.evaluating.certification import AttackScenario
 from poqi.main import main
 from poqi_core import Config
 from poqi_core.protocols import outcome_from_evidence, plurality, rules
@@ -143,6 +143,6 @@ def test_robustness_simulates_the_nodes_of_an_edited_core(monkeypatch) -> None:
 def test_the_vote_without_liars_beside_a_certificate_follows_an_edit(monkeypatch) -> None:
     votes = np.array([[0, 1], [0, 1], [0, 1], [7, 1]])
     outputs = LabelledScores(tuple("abcd"), np.eye(8)[votes], np.array([7, 1]), votes)
-    assert CertificationRequest(outputs, 1, 1, 1).right_without_liars.tolist() == [False, True]
+    assert AttackScenario(outputs, 1, 1, 1).right_without_liars.tolist() == [False, True]
     edit_plurality(monkeypatch, with_a_veto_of_label_7)
-    assert CertificationRequest(outputs, 1, 1, 1).right_without_liars.tolist() == [True, True]
+    assert AttackScenario(outputs, 1, 1, 1).right_without_liars.tolist() == [True, True]

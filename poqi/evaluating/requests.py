@@ -1,0 +1,121 @@
+"""What a user asks of ``evaluate``, ``certify``, ``witness`` and ``robustness``.
+
+The command and the function build the same record.  A record checks all that can be checked before
+the answers are read, and raises :class:`~poqi_common.errors.CommandError` otherwise.
+"""
+
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from poqi.arguments.readings import select_readings_for_classes
+from poqi.arguments.values import check_integer, check_optional_integer
+from poqi.evaluating.source import AnswerSource
+from poqi_checker.poqi_protocol.analyses.attacks import DAMAGES
+from poqi_common.arguments import spell_argument
+from poqi_common.errors import CommandError
+from poqi_core.readings import Readings
+from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.weights import GivenWeights
+
+_DEFAULTS = Rules()
+
+
+@dataclass(frozen=True, kw_only=True)
+class EvaluateRequest:
+    """A vote on the answers, as ``poqi evaluate`` asks for it.
+
+    Attributes:
+        faults: f, the number of liars to tolerate; None for the default of the profile.
+        faulty_nodes: the models that lie: numbers, names or patterns.
+        profile: the protocol; None to choose it by the answers.
+        readings: changes to the protocol's rules, each as ``NAME=VALUE``.
+        known: the file with gold labels.
+    """
+
+    source: AnswerSource = field(default_factory=AnswerSource)
+    faults: int | None = None
+    faulty_nodes: tuple[str, ...] = ()
+    attack: str | None = None
+    profile: str | None = None
+    readings: tuple[str, ...] = ()
+    weights: GivenWeights | None = None
+    known: Path | None = None
+    network: str = _DEFAULTS.network
+    amplitude: float = _DEFAULTS.amplitude
+    seed: int = _DEFAULTS.seed
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "profile", _choose_profile(self.profile, self.source))
+        if self.attack is not None and not self.faulty_nodes:
+            raise CommandError(
+                f"{spell_argument('attack')} says how faulty nodes lie; name them with "
+                f"{spell_argument('faulty_nodes')}"
+            )
+
+
+@dataclass(frozen=True, kw_only=True)
+class CertifyRequest:
+    """The question which samples liars can harm.
+
+    Attributes:
+        faults: f, the number of models that lie, and that the vote tolerates.
+        faulty_nodes: the models that lie: numbers, names or patterns; None for every choice.
+        profile: the protocol; None for all that have an answer to the question.
+        workers: the number of processes; None for one for each core.
+    """
+
+    source: AnswerSource = field(default_factory=AnswerSource)
+    faults: int
+    faulty_nodes: tuple[str, ...] | None = None
+    profile: str | None = None
+    workers: int | None = None
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "faults", check_integer("faults", self.faults))
+        object.__setattr__(self, "profile", _choose_profile(self.profile, self.source))
+        object.__setattr__(self, "workers", check_optional_integer("workers", self.workers, 1))
+
+
+@dataclass(frozen=True, kw_only=True)
+class WitnessRequest(CertifyRequest):
+    """The question for a run in which the liars harm one sample.
+
+    Attributes:
+        sample: the name of the sample; its number if the samples have no names.
+        damage: what the liars aim at.
+    """
+
+    sample: str
+    damage: str = "breakable"
+
+    def __post_init__(self) -> None:
+        if self.damage not in DAMAGES:
+            raise CommandError(
+                f"{spell_argument('damage')} must be one of {', '.join(DAMAGES)}, not "
+                f"{self.damage!r}"
+            )
+        super().__post_init__()
+
+
+@dataclass(frozen=True, kw_only=True)
+class RobustnessRequest:
+    """The question how many answers stay right with one or two liars.
+
+    Attributes:
+        readings: changes to the rules of ``hardened``, each as ``NAME=VALUE``.
+    """
+
+    source: AnswerSource = field(default_factory=AnswerSource)
+    readings: tuple[str, ...] = ()
+
+    def __post_init__(self) -> None:
+        self.select_readings()
+
+    def select_readings(self) -> Readings:
+        """Return the rules of the protocol."""
+        return select_readings_for_classes("hardened", self.readings)
+
+
+def _choose_profile(profile: str | None, source: AnswerSource) -> str | None:
+    """Return the profile; models that a command runs itself vote by ``hardened`` by default."""
+    return "hardened" if profile is None and source.models.names else profile

@@ -1,0 +1,297 @@
+"""Where the answers of models and the true labels come from, and how they are read.
+
+Every request about answers has an :class:`AnswerSource`.  A function builds it with
+:func:`build_source`, and a command with :func:`poqi.options.answers.read_source`.
+"""
+
+from collections.abc import Hashable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from os import PathLike
+from pathlib import Path
+from typing import TYPE_CHECKING, TypeAlias, TypedDict
+
+from poqi.arguments.values import check_choice, check_optional_integer, plain_value, unwrap_scalar
+from poqi_common.arguments import spell_argument
+from poqi_common.errors import IN_COMMAND, CommandError
+from poqi_runner.errors import DataError
+from poqi_runner.formats.table import NO_HEADER
+from poqi_runner.kinds.classes.numbering import GivenClasses, class_names
+from poqi_runner.kinds.classes.scores import KINDS_OF_SCORES
+from poqi_runner.kinds.texts.statements import TEXT_TYPES
+from poqi_runner.load import Networks
+from poqi_runner.reading.bundled import OUTPUTS_SCHEMA, SHIPPED
+from poqi_runner.reading.containers import as_cells
+from poqi_runner.reading.models import names_in
+from poqi_runner.reading.request import ReadRequest
+from poqi_runner.reading.schema import FORMS, GivenSchema, Schema, schemas_of
+
+if TYPE_CHECKING:
+    from poqi_runner.models.inputs.input_set import InputSet
+
+ONLY_FOR_EVALUATE = ("masks", "numbers", "multilabel", "boxes", *FORMS)
+"""Kinds of answers that only the command ``poqi evaluate`` accepts."""
+
+KINDS = (*KINDS_OF_SCORES, "votes", "texts", *ONLY_FOR_EVALUATE)
+"""All kinds of answers that a user can name."""
+
+Truth: TypeAlias = Iterable[Hashable] | str | Path | None
+"""True labels: one for each sample, the name of their column, or the path of their file."""
+
+
+class AnswerOptions(TypedDict, total=False):
+    """The options of the commands that select and describe answers, such as ``--samples``."""
+
+    samples: int | None
+    nodes: str | Sequence[str] | None
+    exclude: str | Sequence[str] | None
+    data_set: str | None
+    sample_names: str | Path | Sequence[Hashable] | None
+    text_type: str | None
+    header: int | str | None
+    index_col: str | None
+    label_col: str | None
+    usecols: str | Sequence[str] | None
+    models_in: str | None
+    sep: str | None
+    decimal: str | None
+    encoding: str | None
+
+
+@dataclass(frozen=True, kw_only=True)
+class ModelsToAsk:
+    """The models that a command runs itself, and how; each field is None unless it was given.
+
+    Attributes:
+        names: what follows each ``--model``.
+        prepare: how images are prepared, such as ``{"resize": "32"}``.
+    """
+
+    names: tuple[str, ...] | None = None
+    cache: Path | None = None
+    batch_size: int | None = None
+    fresh: bool | None = None
+    device: str | None = None
+    prepare: Mapping[str, str] | None = None
+    prompt: str | None = None
+    system: str | None = None
+
+
+@dataclass(frozen=True, kw_only=True)
+class AnswerSource:
+    """The answers of models and the true labels, as the user has named and described them.
+
+    Attributes without a description are the options of the same name.
+
+    Attributes:
+        answers: a tuple of files and folders, or objects; None for the bundled ``data_set``, and
+            while ``models`` have still to be asked.
+        truth: the true labels, or their file; None to look for them beside the answers.
+        inputs: the files of the samples themselves, for ``models`` and for the report.
+        previews: the ``inputs``, once they have been read.
+        schemas: where things are in the tables; empty to infer that.
+    """
+
+    answers: Networks | None = None
+    truth: Path | tuple[Hashable, ...] | None = None
+    data_set: str | None = None
+    inputs: tuple[Path, ...] | None = None
+    models: ModelsToAsk = field(default_factory=ModelsToAsk)
+    previews: "InputSet | None" = None
+    samples: int | None = None
+    nodes: tuple[str, ...] | None = None
+    exclude: tuple[str, ...] | None = None
+    classes: tuple[Hashable, ...] = ()
+    sample_names: Path | tuple[Hashable, ...] | None = None
+    kind: str | None = None
+    text_type: str | None = None
+    schemas: tuple[Schema, ...] = ()
+    header: int | None = None
+    index_col: str | None = None
+    label_col: str | None = None
+    usecols: tuple[str, ...] | None = None
+    models_in: str | None = None
+    sep: str | None = None
+    decimal: str | None = None
+    encoding: str | None = None
+
+    def __post_init__(self) -> None:
+        """Check the values, and that they fit together.
+
+        Raises:
+            CommandError: they are invalid or contradict each other.
+        """
+        object.__setattr__(self, "samples", check_optional_integer("samples", self.samples))
+        for name, choices in ("kind", KINDS), ("text_type", TEXT_TYPES), ("data_set", SHIPPED):
+            if getattr(self, name) is not None:
+                object.__setattr__(self, name, check_choice(name, getattr(self, name), choices))
+        self._check_models()
+        if self.text_type is not None and self.kind != "texts":
+            raise CommandError(
+                f"{spell_argument('text_type')} says what texts state; add "
+                f"{spell_argument('kind', 'texts')}"
+            )
+        if self.answers is not None and self.data_set is not None:
+            raise CommandError(
+                "--data-set chooses outputs that come with PoQI; leave out --outputs"
+                if IN_COMMAND.get()
+                else "data_set chooses answers that come with PoQI; leave out your own"
+            )
+        self._build_settings()
+
+    def _check_models(self) -> None:
+        """Check the options for running models, which only commands have."""
+        if self.models.names:
+            if self.inputs is None:
+                raise CommandError("--model needs --inputs: a folder of images, texts, or a table")
+            for flag, value in (
+                ("--outputs", self.answers),
+                ("--data-set", self.data_set),
+                ("--models-in", self.models_in),
+                ("--sample-names", self.sample_names),
+            ):
+                if value is not None:
+                    raise CommandError(f"{flag} is for saved outputs; with --model, leave it out")
+            return
+        if self.inputs is not None and self.answers is None:
+            raise CommandError("--inputs needs a --model for each model, or their saved --outputs")
+        for name, value in vars(self.models).items():
+            if value is not None:
+                raise CommandError(
+                    f"{spell_argument(name)} is for --model; saved answers follow --outputs"
+                )
+
+    def _build_settings(self) -> Schema:
+        """Return the keys of the schema that have an option of their own."""
+        keys = {
+            "sample": self.index_col,
+            "truth": self.label_col,
+            "sep": self.sep,
+            "decimal": self.decimal,
+            "encoding": self.encoding,
+        }
+        try:
+            (settings,) = schemas_of(keys, "the command" if IN_COMMAND.get() else "the call")
+        except DataError as error:
+            raise CommandError(str(error)) from None
+        return Schema(kind=self.kind, header=self.header).over(settings)
+
+    @property
+    def is_bundled(self) -> bool:
+        """Whether the answers are outputs that come with PoQI."""
+        return self.answers is None and not self.models.names
+
+    @property
+    def paths(self) -> tuple[Path, ...]:
+        """The files and folders in ``answers``; none if it has anything else."""
+        return _list_paths(self.answers)
+
+    def build_read_request(self) -> ReadRequest:
+        """Return what the reader has to know beside the answers themselves."""
+        return ReadRequest(
+            self.schemas or ((OUTPUTS_SCHEMA,) if self.answers is None else ()),
+            self._build_settings(),
+            usecols=self.usecols or (),
+            models_in=self.models_in,
+            wanted=self.nodes,
+            unwanted=self.exclude,
+            classes=self.classes,
+            finds_classes=True,
+            samples=self.sample_names or (),
+            first=self.samples,
+            truth=self.truth,
+            text_type=self.text_type,
+        )
+
+
+def build_source(
+    answers: Networks | None,
+    truth: Truth,
+    *,
+    kind: str | None,
+    classes: GivenClasses,
+    schema: GivenSchema | None,
+    options: AnswerOptions,
+) -> AnswerSource:
+    """Return the source that the arguments of a function such as :func:`poqi.certify` describe.
+
+    Raises:
+        TypeError: one of ``options`` is unknown.
+        CommandError, DataError: an argument is invalid.
+    """
+    if unknown := sorted(options.keys() - AnswerOptions.__optional_keys__):
+        raise TypeError(f"got an unexpected keyword argument {unknown[0]!r}")
+    label_col = options.get("label_col")
+    if isinstance(truth, str) and not (Path(truth).suffix and Path(truth).is_file()):
+        label_col = truth
+        truth = None
+    return AnswerSource(
+        answers=_list_paths(answers) or answers,
+        truth=_collect_cells(truth),
+        data_set=options.get("data_set"),
+        samples=options.get("samples"),
+        nodes=list_names(options.get("nodes")),
+        exclude=list_names(options.get("exclude")),
+        classes=class_names(classes),
+        sample_names=_collect_cells(options.get("sample_names")),
+        kind=kind,
+        text_type=options.get("text_type"),
+        schemas=() if schema is None else schemas_of(schema),
+        header=_check_header(options.get("header")),
+        index_col=_spell_text(options.get("index_col")),
+        label_col=_spell_text(label_col),
+        usecols=list_names(options.get("usecols")),
+        models_in=_spell_text(options.get("models_in")),
+        sep=_spell_text(options.get("sep")),
+        decimal=_spell_text(options.get("decimal")),
+        encoding=_spell_text(options.get("encoding")),
+    )
+
+
+def list_names(given: object) -> tuple[str, ...] | None:
+    """Return the names or numbers in a collection, or in a text with commas; None for None.
+
+    A name in a collection can have a comma, as in ``SVC(C=1, gamma=2)``.
+    """
+    if given is None:
+        return None
+    if isinstance(unwrap_scalar(given), str):
+        return tuple(names_in(str(given)))
+    return tuple(names_in(_spell_items(given)))
+
+
+def _spell_items(given: object) -> list[str]:
+    """Return each item of a collection as a text; any other value is the only item."""
+    given = unwrap_scalar(given)
+    items = given if isinstance(given, Iterable) and not isinstance(given, str) else [given]
+    return [str(plain_value(item)) for item in items]
+
+
+def _spell_text(given: object) -> str | None:
+    """Return a name as a text.  Users of pandas also give a number, or a list with one name."""
+    given = unwrap_scalar(given)
+    if isinstance(given, Iterable):
+        return ",".join(_spell_items(given))
+    return None if given is None else str(given)
+
+
+def _check_header(given: object) -> int | None:
+    is_none = isinstance(given, str) and given.casefold() == "none"
+    return NO_HEADER if is_none else check_optional_integer("header", given)
+
+
+def _list_paths(answers: object) -> tuple[Path, ...]:
+    """Return the paths if ``answers`` is one, or a list of them.  Texts in a list may be votes."""
+    if isinstance(answers, str | PathLike):
+        return (Path(answers),)
+    if isinstance(answers, list | tuple) and all(isinstance(item, PathLike) for item in answers):
+        return tuple(map(Path, answers))
+    return ()
+
+
+def _collect_cells(given: Truth) -> Path | tuple[Hashable, ...] | None:
+    """Return the value of each sample, or the path of the file that has these values."""
+    if given is None:
+        return None
+    if isinstance(given, str | Path):
+        return Path(given)
+    return tuple(as_cells(given if hasattr(given, "__len__") else list(given)).tolist())
