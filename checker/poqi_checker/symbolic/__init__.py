@@ -8,8 +8,9 @@ Where a value is not modelled exactly, a fresh variable stands in.  So the formu
 CPython can do, and maybe more: a proof is sound, and a counterexample has to be confirmed.
 
 This package is trusted code, and knows nothing of PoQI.  Each module imports only earlier ones:
-:mod:`.terms`, :mod:`.solver`, :mod:`.source`, :mod:`.remedies`, :mod:`.fingerprint`,
-:mod:`.values`, :mod:`.log_calls`, :mod:`.import_time`, :mod:`.purity`, :mod:`.paths`,
-:mod:`.integers`, :mod:`.containers`, :mod:`.functions`, :mod:`.executor`.  The last begins with an
-example.  ``docs/design/python-subset.md`` lists the subset.
+:mod:`.terms`, :mod:`.solver`, :mod:`.remedies`, :mod:`.read_sets`, :mod:`.values`,
+:mod:`.log_calls`, :mod:`.import_time`, :mod:`.purity`, :mod:`.paths`, :mod:`.integers`,
+:mod:`.containers`, :mod:`.functions`, :mod:`.executor`.  The last begins with an example.
+:mod:`poqi_common.source` finds the syntax of a running function.  ``docs/design/python-subset.md``
+lists the subset.
 """

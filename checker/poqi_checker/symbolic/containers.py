@@ -7,9 +7,8 @@ from enum import Enum
 from functools import cache
 from itertools import product
 
-from poqi_checker.symbolic.fingerprint import ReadLog
 from poqi_checker.symbolic.integers import Integers
-from poqi_checker.symbolic.source import UnsupportedError, check_plain
+from poqi_checker.symbolic.read_sets import ReadLog
 from poqi_checker.symbolic.terms import (
     Bool,
     Int,
@@ -51,6 +50,7 @@ from poqi_checker.symbolic.values import (
     merge,
     tuple_of,
 )
+from poqi_common.source import UnsupportedError, check_plain
 
 DICTIONARIES = dict, Counter
 _CONTAINERS = tuple, list, set, range, *DICTIONARIES

@@ -34,11 +34,9 @@ from types import FunctionType, MemberDescriptorType, ModuleType, NoneType, Unio
 from typing import NamedTuple, Protocol
 
 from poqi_checker.budget import check_budget
-from poqi_checker.symbolic import source
 from poqi_checker.symbolic.containers import DICTIONARIES
 from poqi_checker.symbolic.functions import MISSING, Appended, Functions
 from poqi_checker.symbolic.log_calls import FORMATTED_TEXT
-from poqi_checker.symbolic.source import UnsupportedError, is_of_python, is_record
 from poqi_checker.symbolic.terms import Bool, and_, fresh, ite_bool, not_, or_, term, times
 from poqi_checker.symbolic.values import (
     Binding,
@@ -60,6 +58,8 @@ from poqi_checker.symbolic.values import (
     leaves_of,
     serials,
 )
+from poqi_common import source
+from poqi_common.source import UnsupportedError, is_of_python, is_record
 
 _DEEPEST_CALL = 30
 _MOST_ROUNDS = 4

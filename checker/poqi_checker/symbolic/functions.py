@@ -11,7 +11,6 @@ from typing import NamedTuple
 
 from poqi_checker.symbolic.containers import DICTIONARIES, Containers, unknown_in_block
 from poqi_checker.symbolic.log_calls import LogCalls
-from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import (
     Bool,
     Expr,
@@ -47,6 +46,7 @@ from poqi_checker.symbolic.values import (
     merge,
     tuple_of,
 )
+from poqi_common.source import UnsupportedError
 
 MISSING = object()
 """An argument that was not given."""

@@ -12,7 +12,7 @@ from contextlib import suppress
 from importlib.util import resolve_name
 from typing import NamedTuple, TypeAlias
 
-from poqi_checker.symbolic.source import parsed
+from poqi_common.source import parsed
 
 Globals: TypeAlias = Mapping[str, object]
 """The variables of a module."""

@@ -3,7 +3,6 @@
 import ast
 
 from poqi_checker.symbolic.paths import Paths
-from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import (
     Bool,
     Int,
@@ -30,6 +29,7 @@ from poqi_checker.symbolic.values import (
     first_of,
     is_truth,
 )
+from poqi_common.source import UnsupportedError
 
 _LONGEST_SHIFT = 4096
 

@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterable
 from enum import Enum
 from types import FunctionType, NoneType
 
-from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import Bool, fresh
 from poqi_checker.symbolic.values import (
     Either,
@@ -25,6 +24,7 @@ from poqi_checker.symbolic.values import (
     cases_of,
     is_number,
 )
+from poqi_common.source import UnsupportedError
 
 LOG_CALLS = "critical", "debug", "error", "exception", "info", "log", "warning"
 """The functions of ``logging``, and the methods of a logger, that write a line."""

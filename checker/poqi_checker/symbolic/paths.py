@@ -5,7 +5,6 @@ from contextlib import contextmanager
 from typing import NamedTuple, TypeVar
 
 from poqi_checker.budget import ExhaustedError
-from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import Bool, Expr, and_, not_, or_, parts
 from poqi_checker.symbolic.values import (
     Binding,
@@ -17,6 +16,7 @@ from poqi_checker.symbolic.values import (
     first_of,
     serials,
 )
+from poqi_common.source import UnsupportedError
 
 Result = TypeVar("Result")
 

@@ -30,10 +30,10 @@ from types import (
 )
 from typing import NamedTuple
 
-from poqi_checker.symbolic.fingerprint import Name, name_of
 from poqi_checker.symbolic.import_time import Globals, Imported, origins_of
 from poqi_checker.symbolic.log_calls import LOG_CALLS, check_keywords, check_logger
-from poqi_checker.symbolic.source import (
+from poqi_common.fingerprint import Name, name_of
+from poqi_common.source import (
     ANNOTATION_METHODS,
     Definition,
     UnsupportedError,

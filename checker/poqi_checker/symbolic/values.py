@@ -9,7 +9,6 @@ from dataclasses import dataclass, field, replace
 from itertools import count, zip_longest
 from typing import NamedTuple, TypeAlias, TypeGuard
 
-from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import (
     Bool,
     Expr,
@@ -24,6 +23,7 @@ from poqi_checker.symbolic.terms import (
     term,
     times,
 )
+from poqi_common.source import UnsupportedError
 
 Value: TypeAlias = object
 Case: TypeAlias = tuple[Bool, Value]

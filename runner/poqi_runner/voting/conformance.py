@@ -5,16 +5,13 @@ the user's own table.  It also votes on a drawn table with many close votes, as 
 would happen if some models answered otherwise.
 """
 
-import sys
 from collections.abc import Iterator
 from functools import cache, partial
-from hashlib import sha256
-from pathlib import Path
-from types import FunctionType
 
 import numpy as np
 
-from poqi_core import HARDENED, Config, config, initial
+from poqi_common.core_edits import edited_rules
+from poqi_core import HARDENED, Config, initial
 from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.messages.prediction import ABSTAINS, Batch
 from poqi_core.node.step_outputs import Decided
@@ -26,50 +23,12 @@ from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import VoteTable, size_of
 from poqi_runner.voting.weights import summable
 
-SHIPPED = "352a7c38ccf1621057f70f2b3ae19955b9ec4e2cc018af9245f1c438ad9f4294"
-"""The value of :func:`digest_of_voting_rules` for the core that the tests compare with."""
-
-_MODULES = config, outcome_from_evidence, plurality, rules
-"""The modules of the core on which the outcome of a vote depends."""
-
 _NODES, _FAULTS, _SAMPLES = 7, 2, 300
 
 
-def digest_of_voting_rules() -> str:
-    """Hash the files of the core's vote, and the constants that it reads in memory."""
-    digest = sha256(repr((HARDENED.support, HARDENED.outcome)).encode())
-    for module in _MODULES:
-        numbers = {name: value for name, value in vars(module).items() if type(value) is int}
-        digest.update(repr([numbers[name] for name in sorted(numbers) if name.isupper()]).encode())
-        try:
-            digest.update(Path(str(module.__file__)).read_bytes().replace(b"\r\n", b"\n"))
-        except OSError:  # Such as a package in a zip file.
-            return "unknown"
-    return digest.hexdigest()
-
-
-_AS_IMPORTED = digest_of_voting_rules()
-"""A file can be restored while its edited rules still run, as in a notebook."""
-
-
 def are_voting_rules_shipped() -> bool:
-    """Return whether the core's vote is unedited, in its files and in memory."""
-    if not SHIPPED == _AS_IMPORTED == digest_of_voting_rules():
-        return False
-    owners = *_MODULES, *Config.__mro__[:-1], plurality.Winner
-    members = (item for owner in owners for item in vars(owner).items())
-    return not any(_is_replaced(member) for name, member in members if not name.startswith("__"))
-
-
-def _is_replaced(member: object) -> bool:
-    """Return whether a function of the core was replaced from outside, as in a notebook's cell."""
-    if isinstance(member, partial):
-        return True
-    function = getattr(member, "fget", None) or getattr(member, "func", member)
-    if not isinstance(function, FunctionType):
-        return False
-    package = str(function.__globals__.get("__name__")).partition(".")[0]
-    return package != "poqi_core" and package not in sys.stdlib_module_names
+    """Return whether the core is unedited, in its files and in memory."""
+    return not edited_rules()
 
 
 def difference_from_core(

@@ -18,7 +18,7 @@ from poqi_checker.poqi_protocol.results.cache import (
     until_edited,
 )
 from poqi_checker.poqi_protocol.results.proof_lock import proof_lock
-from poqi_checker.symbolic.fingerprint import ReadSet
+from poqi_checker.symbolic.read_sets import ReadSet
 from poqi_core.protocols import rules
 
 
@@ -44,6 +44,7 @@ def test_a_result_in_memory_outlasts_a_look_for_edits() -> None:
 
 
 def test_rules_have_no_digest_while_the_checker_holds_one_from_before_a_reload(monkeypatch) -> None:
+    monkeypatch.setattr(rules, "EARNED", 2)
     # A function of the checker itself is no rule.
     own = FunctionType(instance.faulty_in.__code__, vars(instance))
     monkeypatch.setattr(instance, "older", own, raising=False)

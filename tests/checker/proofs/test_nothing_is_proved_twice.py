@@ -16,7 +16,7 @@ from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 from poqi_checker.poqi_protocol.conformance import check, refutation, start
 from poqi_checker.poqi_protocol.conformance.kinds import Proved, actions_of, direct_kinds
 from poqi_checker.poqi_protocol.results.proof_lock import proof_lock
-from poqi_checker.symbolic.fingerprint import ReadSet
+from poqi_checker.symbolic.read_sets import ReadSet
 from poqi_core import Config
 from poqi_core.readings import HARDENED
 

@@ -15,7 +15,7 @@ from poqi_checker.poqi_protocol.conformance.start import check_start
 from poqi_checker.poqi_protocol.conformance.votes import in_all_votes
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.symbolic.executor import Executor
-from poqi_checker.symbolic.source import UnsupportedError
+from poqi_common.source import UnsupportedError
 from poqi_core import Config
 from poqi_core.messages import quoted_signatures
 from poqi_core.messages.events import BallotTimeOut, RoundEnded

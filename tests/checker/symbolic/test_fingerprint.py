@@ -10,7 +10,8 @@ from types import ModuleType
 import pytest
 from edited_functions import run_source
 
-from poqi_checker.symbolic.fingerprint import Fingerprint, ReadLog, ReadSet, SourceFingerprint
+from poqi_checker.symbolic.read_sets import ReadLog, ReadSet
+from poqi_common.fingerprint import Fingerprint
 
 IMPORTS = """\
 import logging, math, typing
@@ -81,11 +82,6 @@ HARMLESS = [
     "@dataclass(frozen=True, repr=«True→False»)\nclass f: 'Text.'",
     RECORD + "@cached_property\n    def a(self): pass\nf = f()\n«→f.a»",
 ]
-HARMLESS_IN_SOURCE = [
-    "def f(x):\n    '«One text.→Another text.»'",
-    "def f(x: «int→str») -> «int→str»: return «u→»'a'",
-    "_ = «1→2»\ndef f(x):\n    for _ in x: pass",
-]
 
 
 def module_of(source, monkeypatch):
@@ -99,18 +95,16 @@ def versions_of(edit):
     return [re.sub(r"«([^»]*)→([^»]*)»", side, edit) for side in (r"\1", r"\2")]
 
 
-def digest_of(source, kind, monkeypatch):
-    fingerprint = kind(lambda name: True)
+def digest_of(source, monkeypatch):
+    fingerprint = Fingerprint(lambda name: True)
     fingerprint.add(module_of(source, monkeypatch).f)
     return fingerprint.digest
 
 
-@pytest.mark.parametrize("edit", EDITS + HARMLESS + HARMLESS_IN_SOURCE)
+@pytest.mark.parametrize("edit", EDITS + HARMLESS)
 def test_a_digest_changes_exactly_if_an_edit_can_change_a_result(edit, monkeypatch):
-    kinds = [SourceFingerprint] if edit in HARMLESS_IN_SOURCE else [Fingerprint, SourceFingerprint]
-    for kind in kinds:
-        before, after = (digest_of(source, kind, monkeypatch) for source in versions_of(edit))
-        assert (before != after) == (edit in EDITS), kind
+    before, after = (digest_of(source, monkeypatch) for source in versions_of(edit))
+    assert (before != after) == (edit in EDITS)
 
 
 def test_all_members_of_a_module_are_described_but_not_its_file(monkeypatch):

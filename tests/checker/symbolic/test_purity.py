@@ -14,7 +14,7 @@ import pytest
 from edited_functions import run_source
 
 from poqi_checker.symbolic.purity import code_behind, impurity_of
-from poqi_checker.symbolic.source import UnsupportedError
+from poqi_common.source import UnsupportedError
 
 
 def function_of(body, before=""):

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from poqi_checker.symbolic.source import UnsupportedError, definition_of, is_reserved
+from poqi_common.source import UnsupportedError, definition_of, is_reserved
 
 FIRST = "def f():\n    return 1"
 SECOND = "def f():\n    return 2"

@@ -21,7 +21,7 @@ from poqi_core.protocols import hardened, plurality, published
 from poqi_core.readings import HARDENED, PAPER, PROFILES, SYNCHRONOUS
 
 RENAMES = hardened, "_leader", "    return ", "    pass\n    return "
-BREAKS_TIES = plurality, "plurality", "-one)", "one)"
+EDITS_OUTCOME = plurality, "plurality", "-one)", "0 - one)"
 EDITS_PAPER = published, "on_prepare", "    valid = ", "    pass\n    valid = "
 
 
@@ -54,17 +54,11 @@ def votes(models):
     return {f"m{model}": ["a", "b"] for model in range(models)}, ["a", "b"]
 
 
-def test_the_digests_are_those_of_the_running_rules():
-    notice_edits()
-    assert shipped.running_published_rules().digest == shipped.PUBLISHED_DIGEST
-    assert shipped.running_outcome().digest == shipped.OUTCOME_DIGEST
-
-
 @pytest.mark.parametrize(
     ("change", "parts"),
     [
         (RENAMES, (True, False, False)),
-        (BREAKS_TIES, (True, True, False)),
+        (EDITS_OUTCOME, (True, True, False)),
         (EDITS_PAPER, (False, False, True)),
     ],
     ids=["ballots", "outcome", "paper"],
@@ -80,8 +74,8 @@ def test_an_edit_concerns_only_its_part(change, parts, monkeypatch):
     [
         (RENAMES, 10, None),
         (RENAMES, 11, "these edited rules are proved only at N=4"),
-        (BREAKS_TIES, 8, None),
-        (BREAKS_TIES, 9, "this edited outcome is proved only at N=7"),
+        (EDITS_OUTCOME, 8, None),
+        (EDITS_OUTCOME, 9, "this edited outcome is proved only at N=7"),
     ],
 )
 def test_a_certificate_needs_a_proof_of_its_size(change, models, reason, proved, monkeypatch):
@@ -108,7 +102,7 @@ def test_an_outcome_without_a_proof_is_not_certified(monkeypatch):
 
 
 def test_a_broadcast_needs_no_duties(proved, monkeypatch):
-    edited(monkeypatch, RENAMES)
+    edited(monkeypatch, EDITS_OUTCOME)
     monkeypatch.setattr(check, "missed_duty", None)
     assert check.gap_in_certificate(Config(4, 1, SYNCHRONOUS)) is None
     monkeypatch.setattr("poqi_core.config.LARGEST_LABEL", 15)

@@ -16,7 +16,6 @@ from types import NoneType
 from poqi_checker.poqi_protocol.conformance.kinds import alternatives
 from poqi_checker.poqi_protocol.conformance.layout import FieldPath, Layout, layout_of
 from poqi_checker.symbolic.executor import Executor
-from poqi_checker.symbolic.source import UnsupportedError, is_record
 from poqi_checker.symbolic.terms import Bool, Expr, Int, and_, fresh, implies, or_, term
 from poqi_checker.symbolic.values import (
     Either,
@@ -37,6 +36,7 @@ from poqi_checker.symbolic.values import (
     is_truth,
     leaves_of,
 )
+from poqi_common.source import UnsupportedError, is_record
 from poqi_core.config import Config
 from poqi_core.messages.events import Event, Received
 from poqi_core.messages.message_types import SignedPrediction

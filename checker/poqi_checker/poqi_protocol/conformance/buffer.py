@@ -20,7 +20,6 @@ from typing import NamedTuple
 from poqi_checker.poqi_protocol.conformance.arbitrary import Arbitrary
 from poqi_checker.symbolic.executor import Executor
 from poqi_checker.symbolic.paths import Problem
-from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import Bool, and_, fresh, not_, or_
 from poqi_checker.symbolic.values import (
     Binding,
@@ -36,6 +35,7 @@ from poqi_checker.symbolic.values import (
     merge,
     serials,
 )
+from poqi_common.source import UnsupportedError
 from poqi_core.node.node_in_step import Node
 from poqi_core.node.state import NodeState
 

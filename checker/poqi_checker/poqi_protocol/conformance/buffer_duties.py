@@ -20,10 +20,10 @@ from poqi_checker.poqi_protocol.conformance.summaries import message_summary
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_checker.symbolic.remedies import cannot_be_followed
 from poqi_checker.symbolic.solver import Solver
-from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import Bool, and_, count, eq, implies, not_, or_
 from poqi_checker.symbolic.values import Struct, Value, sources_of
 from poqi_common.garbage import collector_paused
+from poqi_common.source import UnsupportedError
 from poqi_core.config import Config
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import EVIDENCE_MESSAGES

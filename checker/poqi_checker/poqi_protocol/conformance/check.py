@@ -51,7 +51,7 @@ from poqi_checker.poqi_protocol.results.cache import (
 )
 from poqi_checker.poqi_protocol.results.proof_lock import proof_lock
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
-from poqi_checker.symbolic.fingerprint import ReadSet
+from poqi_checker.symbolic.read_sets import ReadSet
 from poqi_common.parallel import in_order
 from poqi_core.config import Config
 from poqi_core.messages.events import Received

@@ -27,10 +27,10 @@ from poqi_checker.poqi_protocol.conformance.summaries import (
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_checker.symbolic.remedies import cannot_be_followed
 from poqi_checker.symbolic.solver import Solver
-from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import Bool, and_, fresh, not_, or_
 from poqi_checker.symbolic.values import Mutable, Native, Opaque, Struct, Value, Vector
 from poqi_common.garbage import collector_paused
+from poqi_common.source import UnsupportedError
 from poqi_core.config import Config
 from poqi_core.messages.events import Event
 from poqi_core.node.state import NodeState, initial

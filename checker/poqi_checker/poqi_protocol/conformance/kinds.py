@@ -8,7 +8,7 @@ from types import UnionType
 from typing import NamedTuple
 
 from poqi_checker.poqi_protocol.conformance.ballots import ACTIONS
-from poqi_checker.symbolic.fingerprint import ReadSet
+from poqi_checker.symbolic.read_sets import ReadSet
 from poqi_core.config import Config
 from poqi_core.messages.events import (
     BallotCollectionClosed,

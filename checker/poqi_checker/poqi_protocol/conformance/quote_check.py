@@ -11,9 +11,9 @@ from poqi_checker.poqi_protocol.conformance.quotes import is_sendable, of_quotes
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_checker.symbolic.remedies import cannot_be_followed
 from poqi_checker.symbolic.solver import Solver
-from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import and_, fresh, not_, or_
 from poqi_common.garbage import collector_paused
+from poqi_common.source import UnsupportedError
 from poqi_core.node.state import initial
 
 

@@ -19,10 +19,10 @@ from poqi_checker.poqi_protocol.conformance.steps import StepFormula
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_checker.symbolic.remedies import cannot_be_followed
 from poqi_checker.symbolic.solver import Assignment, OutOfWorkError, Solver
-from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import Bool, and_, le, not_, or_
 from poqi_checker.symbolic.values import Vector
 from poqi_common.garbage import collector_paused
+from poqi_common.source import UnsupportedError
 from poqi_core.config import Config
 from poqi_core.messages.events import Event
 from poqi_core.node.state import NodeState, initial

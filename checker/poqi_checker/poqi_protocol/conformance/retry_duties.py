@@ -30,9 +30,9 @@ from poqi_checker.poqi_protocol.conformance.obligations import RETRY, STEP_MODUL
 from poqi_checker.poqi_protocol.conformance.rule_stand_in import StandInFormula
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_checker.symbolic.executor import StatementsEnd
-from poqi_checker.symbolic.source import UnsupportedError, definition_of
 from poqi_checker.symbolic.terms import Bool, and_, count, eq, fresh, implies, le, not_, or_
 from poqi_checker.symbolic.values import Binding, ItemSlot, Mutable, Opaque, Value, is_truth
+from poqi_common.source import UnsupportedError, definition_of
 from poqi_core.config import Config
 from poqi_core.node.node_in_step import Node
 

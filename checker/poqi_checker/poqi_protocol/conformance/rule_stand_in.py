@@ -19,7 +19,6 @@ from poqi_checker.poqi_protocol.conformance.arbitrary import Arbitrary
 from poqi_checker.poqi_protocol.conformance.formulas import Formulas
 from poqi_checker.poqi_protocol.conformance.obligations import STEP_MODULE
 from poqi_checker.poqi_protocol.conformance.summaries import HANDLE
-from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import (
     Bool,
     Int,
@@ -45,6 +44,7 @@ from poqi_checker.symbolic.values import (
     cases_of,
     merge,
 )
+from poqi_common.source import UnsupportedError
 from poqi_core.config import Config
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import (

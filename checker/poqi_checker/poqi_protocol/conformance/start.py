@@ -22,9 +22,9 @@ from poqi_checker.poqi_protocol.conformance.obligations import first_failure
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_checker.symbolic.remedies import cannot_be_followed
 from poqi_checker.symbolic.solver import Solver
-from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import and_, fresh, not_, or_
 from poqi_checker.symbolic.values import merge, tuple_of
+from poqi_common.source import UnsupportedError
 from poqi_core.config import Config
 from poqi_core.node.state import NodeState, initial
 

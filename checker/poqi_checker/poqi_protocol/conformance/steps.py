@@ -25,7 +25,6 @@ from poqi_checker.poqi_protocol.conformance.obligations import (
     Transition,
     obligations,
 )
-from poqi_checker.symbolic.source import UnsupportedError
 from poqi_checker.symbolic.terms import Bool, and_, fresh, natural, not_, or_, predicate
 from poqi_checker.symbolic.values import (
     Items,
@@ -37,6 +36,7 @@ from poqi_checker.symbolic.values import (
     sources_of,
     tuple_of,
 )
+from poqi_common.source import UnsupportedError
 from poqi_core.node.state import NodeState
 from poqi_core.protocols.outcome_from_evidence import SampleOutcome, compute_outcome
 from poqi_core.step import step

@@ -17,11 +17,13 @@ from importlib import import_module
 from importlib.resources import files
 from importlib.resources.abc import Traversable
 from pathlib import Path
-from types import FunctionType, ModuleType
+from types import ModuleType
 from typing import NamedTuple, Protocol, TypeVar
 
-from poqi_checker.symbolic.fingerprint import Fingerprint, Name, ReadSet, text_of
+from poqi_checker.symbolic.read_sets import ReadSet
+from poqi_common.core_edits import DIGESTS_FILE, edited_rules, find_outdated_imports
 from poqi_common.fileio import cache_folder
+from poqi_common.fingerprint import Fingerprint, Name, text_of
 
 _CORE = "poqi_core"
 
@@ -48,6 +50,7 @@ def notice_edits() -> None:
     if is_known and (_known_code() is None or _known_code() != running_code()):
         for memo in _memos:
             memo.cache_clear()
+    _known_code()  # The next call compares with this.
 
 
 def cached_on_disk(trial: Callable[[Subject], bool]) -> Callable[[Subject], bool]:
@@ -161,13 +164,15 @@ def _modules_in(folder: Traversable, package: str) -> Iterator[tuple[str, Traver
 
 def _digest_of_checker() -> str:
     read = sha256()
-    for _, file in _modules_in(files("poqi_checker"), "poqi_checker"):
-        read.update(file.read_bytes())
+    for package in "poqi_checker", "poqi_common":
+        for _, file in _modules_in(files(package), package):
+            read.update(file.read_bytes())
+    read.update(files("poqi_common").joinpath(DIGESTS_FILE).read_bytes())
     return read.hexdigest()
 
 
 _CHECKER = _digest_of_checker()
-"""The checker's source as it was imported."""
+"""The checker's source as it was imported, and the digests of the shipped core."""
 
 
 @until_edited
@@ -178,11 +183,13 @@ def _known_code() -> str | None:
 
 def running_code() -> str | None:
     """Return a digest of the rules in memory and of the checker; None if that would not say all."""
+    if not edited_rules():
+        return _hash(f"{sys.version} {_CHECKER}")
     description = Fingerprint(_is_of_core)
     for module in _core_modules():
         description.add_module(module)
     # Code from elsewhere, such as a notebook's cell or a module of constants, is not described.
-    if any(_is_foreign(module) for module in description.modules) or _holds_replaced_rules():
+    if any(_is_foreign(module) for module in description.modules) or find_outdated_imports():
         return None
     return _hash(f"{sys.version} {_CHECKER} {description.digest}")
 
@@ -190,17 +197,6 @@ def running_code() -> str | None:
 @cache
 def _core_modules() -> list[ModuleType]:
     return [import_module(name) for name, _ in _modules_in(files(_CORE), _CORE)]
-
-
-def _holds_replaced_rules() -> bool:
-    """Return whether the checker still calls a function of a module that was reloaded since."""
-    return any(
-        getattr(sys.modules[value.__module__], value.__name__, value) is not value
-        for name, module in list(sys.modules.items())
-        if name.startswith("poqi_checker.")
-        for value in vars(module).values()
-        if isinstance(value, FunctionType) and _is_of_core((str(value.__module__), ""))
-    )
 
 
 def _is_of_core(name: Name) -> bool:

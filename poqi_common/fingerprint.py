@@ -1,12 +1,11 @@
-"""A digest of functions, classes and constants as they are in memory, and what a proof has read.
+"""A digest of functions, classes and constants as they are in memory.
 
-The digest starts from some objects, and follows all that the executor could reach from them: the
+The digest starts from some objects, and follows all that a call could reach from them: the
 globals that a function names, its defaults and closure, the members and type hints of a class, and
 the items of a container.  It never follows a module by itself, as a function does not name the
-attributes that it reads of one.  :class:`ReadSet` lists those.
+attributes that it reads of one.
 """
 
-import ast
 import dataclasses
 import inspect
 import logging
@@ -19,56 +18,16 @@ from enum import Enum
 from functools import cached_property
 from hashlib import sha256
 from types import CodeType, FunctionType, ModuleType, UnionType
-from typing import NamedTuple, TypeAlias
+from typing import TypeAlias
 
-from poqi_checker.symbolic import source
-from poqi_checker.symbolic.source import UnsupportedError, is_of_python, is_record
+from poqi_common import source
+from poqi_common.source import UnsupportedError, is_of_python, is_record
 
 Name: TypeAlias = tuple[str, str]
 """The name of a module, and a qualified name in it."""
 
-_MISSING = "no such name"
-
-
-class ReadSet(NamedTuple):
-    """The names of what an execution has read, from which another process can compute its digest.
-
-    Attributes:
-        definitions: the functions that were called, and the classes that were looked into.
-        attributes: the attributes of modules that were read.
-    """
-
-    definitions: frozenset[Name] = frozenset()
-    attributes: frozenset[Name] = frozenset()
-
-    def union(self, other: "ReadSet") -> "ReadSet":
-        """Return what either execution has read."""
-        return ReadSet(self.definitions | other.definitions, self.attributes | other.attributes)
-
-    def fingerprint(self) -> "Fingerprint":
-        """Describe what these names stand for now; of other functions, only the name counts."""
-        found = Fingerprint(self.definitions.__contains__, self.attributes)
-        for module, name in sorted(self.definitions):
-            members = getattr(sys.modules.get(module), "__dict__", {})
-            found.add(members.get(name.partition(".")[0], _MISSING))
-        for module, _ in sorted(self.attributes):
-            found.add(sys.modules.get(module, _MISSING))
-        return found
-
-
-class ReadLog:
-    """The functions, classes and attributes of modules that one executor has read so far."""
-
-    def __init__(self) -> None:
-        self.definitions: set[FunctionType | type] = set()
-        self.attributes: set[Name] = set()
-
-    def names(self) -> ReadSet | None:
-        """Return the log as names; None if they do not lead to all of it, as in a deleted class."""
-        reads = ReadSet(frozenset(map(name_of, self.definitions)), frozenset(self.attributes))
-        if self.definitions <= reads.fingerprint().opened:
-            return reads
-        return None
+MISSING_NAME = "no such name"
+"""What stands for the value of a name that is not bound."""
 
 
 def name_of(definition: FunctionType | type) -> Name:
@@ -107,6 +66,11 @@ class Fingerprint:
         """A hash of the description."""
         return sha256("\n".join(self._lines).encode(errors="backslashreplace")).hexdigest()
 
+    @property
+    def objects(self) -> list[object]:
+        """The objects that were met, apart from plain values, tuples and sets."""
+        return [value for _, value in self._seen.values()]
+
     def add(self, value: object) -> None:
         """Describe ``value``, and all that can be reached from it."""
         self._mention(value)
@@ -116,7 +80,10 @@ class Fingerprint:
 
     def add_module(self, module: ModuleType) -> None:
         """Describe all members of a module."""
-        self.add((module.__name__, *_own_members(vars(module))))
+        members = vars(module).items()
+        # A package gets an attribute for each of its modules that is imported.
+        declared = {name: value for name, value in members if not _is_submodule(value, module)}
+        self.add((module.__name__, *_own_members(declared)))
 
     def _mention(self, value: object) -> None:
         """Write out a plain value; give any other object a number, and describe it later."""
@@ -157,7 +124,7 @@ class Fingerprint:
             yield value.__name__
             for module, name in self._attributes:
                 if module == value.__name__:
-                    yield name, vars(value).get(name, _MISSING)
+                    yield name, vars(value).get(name, MISSING_NAME)
         else:
             yield type(value)
             yield from _parts_of_instance(value)
@@ -175,7 +142,7 @@ class Fingerprint:
             try:
                 yield cell.cell_contents
             except ValueError:  # The variable is not bound yet.
-                yield _MISSING
+                yield MISSING_NAME
         builtins = getattr(function, "__builtins__")  # noqa: B009
         for variable in sorted(names):
             if variable in function.__globals__:
@@ -206,45 +173,8 @@ class Fingerprint:
         yield from _own_members(members)
 
 
-class SourceFingerprint(Fingerprint):
-    """A description that is the same in every version of Python: functions count by their syntax.
-
-    Adding a function raises ``UnsupportedError`` if no source is that of its code.
-    """
-
-    def _body_of(self, function: FunctionType) -> tuple[object, set[str]]:
-        names: set[str] = set()
-        syntax = _syntax_of(source.definition_of(function), names)
-        # Python's prompt keeps its last result in the builtin `_`, which is also a usual local.
-        if "_" not in super()._body_of(function)[1]:
-            names.discard("_")
-        return syntax, names
-
-
-_WITHOUT_EFFECT = "annotation", "ctx", "decorator_list", "kind", "returns", "type_comment"
-"""The fields of a syntax tree on which the result of a call does not depend."""
-
-
-def _syntax_of(node: object, names: set[str]) -> str:
-    """Return a tree as text, and add its variables to ``names``; ``ast.dump`` has versions."""
-    if isinstance(node, list):
-        return (
-            f"[{', '.join(_syntax_of(child, names) for child in node if not _is_docstring(child))}]"
-        )
-    if not isinstance(node, ast.AST):
-        return repr(node)
-    if isinstance(node, ast.Name):
-        names.add(node.id)
-    fields = []
-    for name, value in ast.iter_fields(node):
-        # A field that a later Python adds is empty in code that does not use it.
-        if name not in _WITHOUT_EFFECT and value is not None and value != []:
-            fields.append(f"{name}={_syntax_of(value, names)}")
-    return f"{type(node).__name__}({', '.join(fields)})"
-
-
-def _is_docstring(node: object) -> bool:
-    return isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)
+def _is_submodule(value: object, package: ModuleType) -> bool:
+    return isinstance(value, ModuleType) and value.__name__.startswith(f"{package.__name__}.")
 
 
 def _parts_of_code(code: CodeType) -> Iterator[object]:
@@ -305,7 +235,7 @@ def _parts_of_instance(value: object) -> Iterator[object]:
     elif isinstance(value, Mapping):
         yield from value.items()
     elif dataclasses.is_dataclass(value):
-        yield from (getattr(value, field.name, _MISSING) for field in dataclasses.fields(value))
+        yield from (getattr(value, field.name, MISSING_NAME) for field in dataclasses.fields(value))
         for name in getattr(value, "__dict__", ()):
             if not isinstance(getattr(type(value), name, None), cached_property):
                 yield name

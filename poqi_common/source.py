@@ -11,13 +11,14 @@ import inspect
 import linecache
 import sys
 import types
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from enum import Enum, EnumType
 from functools import lru_cache
+from importlib.abc import InspectLoader
 from importlib.machinery import ModuleSpec
 from pathlib import Path
-from typing import Generic, TypeAlias
+from typing import Generic, TypeAlias, cast
 
 Definition: TypeAlias = ast.FunctionDef | ast.Lambda
 
@@ -25,6 +26,8 @@ ANNOTATION_METHODS = "__annotate__", "__annotate_func__"
 """The functions in which Python keeps type hints from 3.14 on."""
 _HARMLESS = (*ANNOTATION_METHODS, "__doc__", "__getstate__", "__post_init__", "__setstate__")
 """Special methods that no operation of the subset calls."""
+_NO_SOURCE = AttributeError, ImportError, KeyError, OSError, SyntaxError
+"""What it raises to ask for a module that has no loader, no file, or a file that is no Python."""
 
 
 class UnsupportedError(Exception):
@@ -43,6 +46,11 @@ def definition_of(function: types.FunctionType) -> Definition:
     raise UnsupportedError(f"calls {code.co_name}, whose code is not that of its source ({place})")
 
 
+def is_compiled_from(code: types.CodeType, text: str) -> bool:
+    """Return whether ``code`` is that of a function in a module with the source ``text``."""
+    return code in _compiled(text, by_statement=False)
+
+
 def _sources_of(function: types.FunctionType) -> Iterator[tuple[str, list[types.CodeType]]]:
     """Yield each text from which ``function`` may come, with the functions compiled from it."""
     file = function.__code__.co_filename
@@ -55,11 +63,25 @@ def _sources_of(function: types.FunctionType) -> Iterator[tuple[str, list[types.
     text = "".join(linecache.getlines(file, module))
     yield text, _compiled(text, by_statement=False)
     # Python keeps its bytecode over a patch release, whose compiler may give slightly other code.
-    with suppress(AttributeError, ImportError, KeyError, OSError, SyntaxError):
-        spec = module["__spec__"]
-        if _has_current_bytecode(spec):
-            stored = spec.loader.get_code(spec.name)
-            yield spec.loader.get_source(spec.name) or "", list(nested_code(stored))
+    yield module_source(module), stored_code(module)
+
+
+def module_source(module: Mapping[str, object]) -> str:
+    """Return the present source of the module with these globals; empty if it has none."""
+    with suppress(*_NO_SOURCE):
+        spec = cast("ModuleSpec", module["__spec__"])
+        return cast("InspectLoader", spec.loader).get_source(spec.name) or ""
+    return ""
+
+
+def stored_code(module: Mapping[str, object]) -> list[types.CodeType]:
+    """Return the code that Python has stored for :func:`module_source`, which saves compiling."""
+    with suppress(*_NO_SOURCE):
+        spec = cast("ModuleSpec", module["__spec__"])
+        loader = cast("InspectLoader", spec.loader)
+        if _has_current_bytecode(spec) and (code := loader.get_code(spec.name)):
+            return list(nested_code(code))
+    return []
 
 
 def _has_current_bytecode(spec: ModuleSpec) -> bool:

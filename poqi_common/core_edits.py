@@ -1,0 +1,234 @@
+"""What is edited in ``poqi_core``, for the checker and the runner alike.
+
+An *edit* is named by its place.  ``protocols/hardened.py:_decide`` is the parameters and the body
+of a function.  ``protocols/hardened.py`` is all else in that module: its imports, constants,
+classes, decorators and default values, and the names that it has.
+
+Files count by their syntax, so comments, docstrings and layout are no edits.  What is replaced in
+memory, as in a notebook, counts too.  Both are compared with the digests in ``shipped_core.json``.
+This command makes the present core the shipped one::
+
+    python -m poqi_common.core_edits
+"""
+
+import ast
+import dataclasses
+import gc
+import json
+import sys
+from collections.abc import Iterable, Iterator
+from functools import cache
+from hashlib import sha256
+from importlib import import_module
+from importlib.resources import files
+from itertools import chain
+from operator import is_
+from pathlib import Path
+from types import FunctionType, ModuleType
+from typing import TypedDict
+
+from poqi_common import source
+from poqi_common.fingerprint import Fingerprint, name_of
+
+DIGESTS_FILE = "shipped_core.json"
+"""The file in this package that has the digests of the shipped core."""
+
+_CORE = "poqi_core"
+_OUTSIDE_FUNCTIONS = ""
+"""The name of the part of a module that is no function's parameters or body."""
+_WITHOUT_EFFECT = "annotation", "ctx", "kind", "returns", "type_comment"
+"""The fields of a syntax tree that do not count.  A record's type hints count as objects."""
+
+
+class _ModuleDigests(TypedDict):
+    """The digests of one module."""
+
+    text: str
+    """Of the source.  A module with the shipped text need not be parsed."""
+    syntax: dict[str, str]
+    """Of each function by its qualified name, and of the rest."""
+    objects: str
+    """Of the module's members in memory, without the code of functions."""
+
+
+def edited_rules() -> tuple[str, ...]:
+    """Return the places at which the core differs from the shipped one, in alphabetical order.
+
+    The core is compared once, and again only after one of its objects was replaced.
+    """
+    if not _compare_core().is_current():
+        _compare_core.cache_clear()
+    return _compare_core().edits
+
+
+def find_outdated_imports() -> set[str]:
+    """Return the core's modules of which PoQI still holds a definition from before a reload."""
+    loaded = [module for name, module in list(sys.modules.items()) if name.startswith("poqi")]
+    members = chain.from_iterable(list(vars(module).values()) for module in filter(None, loaded))
+    return {
+        member.__module__
+        for member in members
+        if type(member) is FunctionType
+        and str(member.__module__).startswith(f"{_CORE}.")
+        and getattr(sys.modules.get(member.__module__), member.__name__, member) is not member
+    }
+
+
+class _Comparison:
+    """The edits of the core, and the objects that it consisted of when they were found."""
+
+    def __init__(self) -> None:
+        self._collections: list[Iterable[object]] = []
+        self._holders: list[object] = []
+        shipped = json.loads(files("poqi_common").joinpath(DIGESTS_FILE).read_bytes())
+        modules = {file: _import_file(file) for file in shipped}
+        outdated = find_outdated_imports()
+        edits = set[str]()
+        for file, module in modules.items():
+            if module is None or module.__name__ in outdated:
+                edits.add(file)
+            if module is not None:
+                parts = self._find_edited_parts(module, shipped[file])
+                edits.update(f"{file}:{part}" if part else file for part in parts)
+        self.edits = tuple(sorted(edits))
+        self._contents = self._read_contents()
+
+    def is_current(self) -> bool:
+        """Return whether the core still consists of the same objects."""
+        contents = self._read_contents()
+        return len(contents) == len(self._contents) and all(map(is_, contents, self._contents))
+
+    def _read_contents(self) -> list[object]:
+        # The referents of a function are its code and defaults; those of a record, its fields.
+        return [*chain.from_iterable(self._collections), *gc.get_referents(*self._holders)]
+
+    def _find_edited_parts(self, module: ModuleType, shipped: _ModuleDigests) -> Iterator[str]:
+        text = source.module_source(vars(module))
+        if _digest(text) != shipped["text"]:
+            differences = _digest_syntax(text).items() ^ shipped["syntax"].items()
+            yield from (part for part, _ in differences)
+        members = _ModuleFingerprint(module)
+        if _digest(members.digest) != shipped["objects"]:
+            yield _OUTSIDE_FUNCTIONS
+        stored = set(source.stored_code(vars(module)))
+        for function in members.opened:
+            if isinstance(function, FunctionType):
+                code = function.__code__
+                if code not in stored and not source.is_compiled_from(code, text):
+                    part = code.co_qualname.partition(".<locals>")[0]
+                    yield part if part in shipped["syntax"] else _OUTSIDE_FUNCTIONS
+        for value in (module, *members.objects):
+            self._watch(value, module)
+
+    def _watch(self, value: object, module: ModuleType) -> None:
+        """Let :meth:`is_current` see a change in ``value``, which was found in ``module``."""
+        if value is module:
+            self._watch(vars(module), module)
+        elif isinstance(value, dict):
+            self._collections += value.keys(), value.values()
+        elif isinstance(value, type):
+            if value.__module__ == module.__name__:
+                self._collections.append(vars(value).values())
+                self._watch(getattr(value, "__annotations__", None), module)
+                self._holders += value, value.__new__, getattr(value, "__init__")  # noqa: B009
+        elif isinstance(value, FunctionType):
+            self._holders += value, value.__kwdefaults__, *(value.__closure__ or ())
+        elif isinstance(value, list) or dataclasses.is_dataclass(value):
+            self._holders.append(value)
+
+
+@cache
+def _compare_core() -> _Comparison:
+    return _Comparison()
+
+
+class _ModuleFingerprint(Fingerprint):
+    """A description of one module's members that is the same in every version of Python.
+
+    It leaves out the code of functions.  Of what other modules define, only the name counts.
+    """
+
+    def __init__(self, module: ModuleType) -> None:
+        super().__init__(lambda name: name[0] == module.__name__)
+        self.add_module(module)
+
+    def _body_of(self, function: FunctionType) -> tuple[object, set[str]]:
+        return None, set()
+
+    def _parts_of_class(self, cls: type) -> Iterator[object]:
+        name = name_of(cls)
+        if name[0].startswith(_CORE) and not self._opens(name):
+            yield name
+        else:
+            yield from super()._parts_of_class(cls)
+
+
+def _import_file(file: str) -> ModuleType | None:
+    """Import a file of the core, such as ``node/state.py``; None if an edit prevents that."""
+    name = f"{_CORE}/{file}".removesuffix(".py").removesuffix("/__init__").replace("/", ".")
+    try:
+        return import_module(name)
+    except Exception:  # A command that needs the module fails with this error by itself.
+        return None
+
+
+def _digest_syntax(text: str) -> dict[str, str]:
+    """Return the digest of each function of a module, and that of the rest."""
+    parts: dict[str, str] = {}
+
+    def describe(node: object, prefix: str | None) -> str:
+        # The text of ast.dump differs between versions of Python.  Inside a function, the prefix
+        # is None; elsewhere, it names the enclosing classes.
+        if isinstance(node, list):
+            children = (describe(child, prefix) for child in node if not _is_docstring(child))
+            return f"[{', '.join(children)}]"
+        if not isinstance(node, ast.AST):
+            return repr(node)
+        if isinstance(node, ast.FunctionDef) and prefix is not None:
+            name = prefix + node.name
+            # A property and its setter have the same name.
+            parts[name] = parts.get(name, "") + describe([node.args, node.body], None)
+            at_import = [
+                node.decorator_list,
+                node.args.defaults,
+                *filter(None, node.args.kw_defaults),
+            ]
+            return f"def {name}{describe(at_import, None)}"
+        if isinstance(node, ast.ClassDef) and prefix is not None:
+            prefix = f"{prefix}{node.name}."
+        fields = [
+            f"{field}={describe(value, prefix)}"
+            for field, value in ast.iter_fields(node)
+            # A field that a later Python adds is empty or 0 in code that does not use it.
+            if field not in _WITHOUT_EFFECT and (value or field == "value")
+        ]
+        return f"{type(node).__name__}({', '.join(fields)})"
+
+    parts[_OUTSIDE_FUNCTIONS] = describe(source.parsed(text).body, "")
+    return {name: _digest(description) for name, description in parts.items()}
+
+
+def _is_docstring(node: object) -> bool:
+    return isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)
+
+
+def _digest(text: str) -> str:
+    return sha256(text.encode()).hexdigest()[:16]
+
+
+def digest_core() -> dict[str, _ModuleDigests]:
+    """Return what ``shipped_core.json`` has to contain if the present core is the shipped one."""
+    folder = Path(str(files(_CORE)))
+    digests = {}
+    for file in sorted(path.relative_to(folder).as_posix() for path in folder.rglob("*.py")):
+        if (module := _import_file(file)) is not None:
+            text = source.module_source(vars(module))
+            objects = _digest(_ModuleFingerprint(module).digest)
+            digests[file] = _ModuleDigests(
+                text=_digest(text), syntax=_digest_syntax(text), objects=objects
+            )
+    return digests
+
+
+if __name__ == "__main__":
+    Path(__file__).with_name(DIGESTS_FILE).write_text(json.dumps(digest_core(), indent=1) + "\n")
