@@ -19,12 +19,15 @@ import re
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import redirect_stdout
+from dataclasses import replace
 from pathlib import Path
 
 from poqi.evaluating.asking import ask_models
 from poqi.evaluating.inputs import describe_reading
-from poqi.experimenting.options import add_experiment_options, design_without_liars, experiment_of
-from poqi.options.answers import read_source
+from poqi.experimenting.preparation import conduct_experiment
+from poqi.experimenting.request import DEFAULT_ATTACKS, DEFAULT_METHODS, ExperimentRequest
+from poqi.options.answers import add_source_options, read_source
+from poqi.options.common import whole_number_from
 from poqi_common.errors import CommandError, Exit
 from poqi_common.output import STANDARD_STREAM, check_all_writable, print_answer, write_result
 from poqi_common.terminal import print_warnings
@@ -37,7 +40,55 @@ from poqi_runner.guessing import guess
 def configure(parser: argparse.ArgumentParser) -> None:
     """Declare the options."""
     parser.usage = "%(prog)s [options]"
-    add_experiment_options(parser)
+    parser.add_argument(
+        "--methods",
+        metavar="NAME",
+        nargs="+",
+        action="extend",
+        help=f"what decides (default: {' '.join(DEFAULT_METHODS)})",
+    )
+    parser.add_argument(
+        "--attacks",
+        metavar="NAME",
+        nargs="+",
+        action="extend",
+        help=f"how liars lie (default: {' '.join(DEFAULT_ATTACKS)})",
+    )
+    parser.add_argument(
+        "--liars",
+        metavar="K",
+        nargs="+",
+        action="extend",
+        help="the last K models, or names such as vgg11,vgg16 (default: 0 to F)",
+    )
+    parser.add_argument(
+        "-f",
+        "--faulty",
+        metavar="F",
+        type=whole_number_from(0),
+        help="number of liars that protocols tolerate (default: (N-1)/3)",
+    )
+    parser.add_argument(
+        "--seeds",
+        metavar="S",
+        type=whole_number_from(1),
+        default=1,
+        help="number of runs of an attack that draws lots (default: 1)",
+    )
+    add_source_options(parser)
+    running = parser.add_argument_group("running the experiment")
+    running.add_argument(
+        "--store",
+        metavar="DIR",
+        type=Path,
+        help="folder for finished runs (default: in PoQI's cache folder)",
+    )
+    running.add_argument(
+        "--workers",
+        metavar="K",
+        type=whole_number_from(1),
+        help="number of processes (default: one for each core)",
+    )
     parser.add_argument(
         "--save",
         metavar="FILE",
@@ -50,13 +101,24 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--json", action="store_true", help="print one JSON object")
 
 
+def read_request(arguments: argparse.Namespace) -> ExperimentRequest:
+    """Return what the options ask for."""
+    return ExperimentRequest(
+        source=read_source(arguments),
+        methods=tuple(_split_names(arguments.methods or DEFAULT_METHODS)),
+        attacks=tuple(_split_names(arguments.attacks or DEFAULT_ATTACKS)),
+        liars=arguments.liars and tuple(_parse_choices(arguments.liars)),
+        faults=arguments.faulty,
+        seeds=arguments.seeds,
+        store=arguments.store,
+        workers=arguments.workers,
+    )
+
+
 def run(arguments: argparse.Namespace) -> int:
     """Run the experiment, print its table, and write the files."""
     files: list[Path] = arguments.save
     _check_files(files, prints=arguments.json)
-    arguments.methods = arguments.methods and [*_names(arguments.methods)]
-    arguments.attacks = arguments.attacks and [*_names(arguments.attacks)]
-    arguments.liars = arguments.liars and [*_choices(arguments.liars)]
     warnings: list[str] = []
 
     def warn(warning: str) -> None:
@@ -64,10 +126,11 @@ def run(arguments: argparse.Namespace) -> int:
         print_warnings("experiment", [warning])
 
     try:
-        design = design_without_liars(arguments)
-        source = ask_models(read_source(arguments), "experiment", needs_truth=True)
+        request = read_request(arguments)
+        design = request.load_design()  # A mistake in it shows before any model runs.
+        source = ask_models(request.source, "experiment", needs_truth=True)
         with redirect_stdout(sys.stderr):  # What a user's function prints is not the result.
-            reading, result = experiment_of(arguments, source, design, warn)
+            reading, result = conduct_experiment(replace(request, source=source), design, warn)
     except DataError as error:
         raise CommandError(str(error)) from None
     except KeyboardInterrupt:
@@ -107,14 +170,14 @@ def _check_files(files: Sequence[Path], *, prints: bool) -> None:
     check_all_writable(files, prints=prints)
 
 
-def _names(words: Sequence[str]) -> Iterator[str]:
+def _split_names(words: Sequence[str]) -> Iterator[str]:
     """Split words at commas, as other commands do; a reading stays with its profile."""
     for word in words:
         is_one_file = os.path.isfile(word.rpartition(":")[0])  # noqa: PTH113 - It never raises.
         yield from [word] if is_one_file else re.split(r",(?![^,]*=)", word)
 
 
-def _choices(words: Sequence[str]) -> Iterator[object]:
+def _parse_choices(words: Sequence[str]) -> Iterator[object]:
     """Yield the choices of liars: ``0,1,2`` has three numbers of liars, ``[3,5]`` two models."""
     for word in words:
         parts = [part.strip() for part in word.strip("[]").split(",")]
@@ -122,4 +185,4 @@ def _choices(words: Sequence[str]) -> Iterator[object]:
         if not word.startswith("[") and all(isinstance(item, int) for item in items):
             yield from items
         else:
-            yield items
+            yield tuple(items)

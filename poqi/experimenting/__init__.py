@@ -1,1 +1,1 @@
-"""The function :func:`poqi.experiment`, its options, and the certificates beside its runs."""
+"""The function :func:`poqi.experiment`, its request, and the certificates beside its runs."""

@@ -6,14 +6,15 @@ from typing import TypeAlias, Unpack
 
 from numpy.typing import ArrayLike
 
-from poqi.arguments.calls import CommandCall
+from poqi.arguments.calls import call_from_python, warn_at_call
 from poqi.evaluating.source import AnswerOptions, Truth, build_source
-from poqi.experimenting.options import (
+from poqi.experimenting.preparation import conduct_experiment
+from poqi.experimenting.request import (
     DEFAULT_ATTACKS,
     DEFAULT_METHODS,
-    add_experiment_options,
-    design_without_liars,
-    experiment_of,
+    ExperimentRequest,
+    list_choices,
+    list_items,
 )
 from poqi_runner.experiments.result import Experiment
 from poqi_runner.kinds.classes.numbering import GivenClasses
@@ -71,7 +72,7 @@ def experiment(
         classes: the names of the classes; empty if the answers contain them.
         schema: where things are in tables, as for :func:`poqi.agree`.
         **options: the command's other options about the answers, such as ``samples=100``,
-            ``exclude=["vgg*"]`` or ``data_set="svhn"``.
+            ``exclude=["vgg*"]`` or ``data_set="fashion_mnist"``.
 
     Raises:
         ValueError: an argument is invalid; or a function raises an exception, changes its input,
@@ -85,13 +86,18 @@ def experiment(
         >>> [(row.liars, row.accuracy) for row in found.rows]
         [(0, 1.0), (1, 1.0)]
     """
-    call = CommandCall("experiment", add_experiment_options)
-    with call.in_python():
-        given = {"faults": faults, "seeds": seeds, "store": store, "workers": workers}
-        source = build_source(
-            answers, truth, kind=kind, classes=classes, schema=schema, options=options
+    with call_from_python():
+        request = ExperimentRequest(
+            source=build_source(
+                answers, truth, kind=kind, classes=classes, schema=schema, options=options
+            ),
+            methods=DEFAULT_METHODS if methods is None else list_items(methods),
+            attacks=DEFAULT_ATTACKS if attacks is None else list_items(attacks),
+            liars=None if liars is None else list_choices(liars),
+            faults=faults,
+            seeds=1 if seeds is None else seeds,
+            store=None if store is None else Path(store),
+            workers=workers,
         )
-        arguments = call.parse(given)
-        vars(arguments).update(methods=methods, attacks=attacks, liars=liars)
-        _, result = experiment_of(arguments, source, design_without_liars(arguments), call.warn)
+        _, result = conduct_experiment(request, request.load_design(), warn_at_call)
     return result

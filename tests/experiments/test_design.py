@@ -46,7 +46,7 @@ def test_titles_have_one_line_and_differ():
     ("given", "placements"),
     [
         ([0, 3, 0], [(), (1, 2, 3)]),
-        (["eve", "ann"], [(0, 2)]),
+        ([["eve", "ann"]], [(0, 2)]),
         (["bob", 1, [3, 0], "ev*"], [(1,), (3,), (0, 3), (2, 3)]),
     ],
 )
@@ -57,7 +57,7 @@ def test_a_number_means_the_last_models_and_a_list_names_them(given, placements)
 @pytest.mark.parametrize(
     ("read", "given", "message"),
     [
-        (methods_of, {}, "at least one method"),
+        (methods_of, [], "at least one method"),
         (methods_of, "papers", "there is no method 'papers'"),
         (methods_of, "paper majority", "write each reading once"),
         (methods_of, "hardened outcome=median", "decides numbers"),
@@ -74,9 +74,9 @@ def test_what_is_no_method_or_attack_is_refused(read, given, message):
     ("given", "message"),
     [
         ([], "at least one number of liars"),
-        (4, "from 0 to 3, not 4"),
+        ([4], "from 0 to 3, not 4"),
         ([["ann", 0]], "a model twice"),
-        (NAMES, "all 4 models lie"),
+        ([NAMES], "all 4 models lie"),
     ],
 )
 def test_liars_are_distinct_models_and_leave_an_honest_one(given, message):

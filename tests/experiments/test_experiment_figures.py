@@ -132,7 +132,7 @@ def test_without_a_promise_the_column_is_empty_and_says_why(experiment, monkeypa
     def refusing(*_):
         raise QuestionError("the rules leave the proof")
 
-    monkeypatch.setattr(certified, "of_profile", refusing)
+    monkeypatch.setattr(certified, "certify_profile", refusing)
     with pytest.warns(UserWarning, match="hardened is not certified: the rules leave the proof"):
         assert experiment(methods="hardened").rows[0].certified is None
 

@@ -161,7 +161,7 @@ def test_ctrl_c_says_how_to_go_on(asked, capsys, monkeypatch) -> None:
     def interrupted(*_):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(command, "experiment_of", interrupted)
+    monkeypatch.setattr(command, "conduct_experiment", interrupted)
     assert main(asked) == 130
     assert "the same command goes on" in capsys.readouterr().err
 

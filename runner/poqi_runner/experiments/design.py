@@ -42,7 +42,7 @@ class Titled(NamedTuple):
 
 
 def methods_of(given: object) -> list[AnyMethod]:
-    """Return the methods for a name or a function, a list of them, or a dict by title.
+    """Return the methods for a name or a function, or a list of them.
 
     Raises:
         ExperimentError: there is none, or one is unknown.
@@ -51,7 +51,7 @@ def methods_of(given: object) -> list[AnyMethod]:
 
 
 def attackers_of(given: object) -> list[Attacker]:
-    """Return the attacks for a name, a class or a function, a list of them, or a dict by title.
+    """Return the attacks for a name, a class or a function, or a list of them.
 
     Raises:
         ExperimentError: there is none, or one is unknown.
@@ -106,11 +106,9 @@ def _attacker(title: str, given: object) -> Attacker:
 
 def _titled(given: object, noun: str) -> Iterator[tuple[str, object]]:
     """Yield each item with a title of one line that no other has."""
-    if isinstance(given, Mapping):
-        items = [(str(title), item) for title, item in given.items()]
-    else:
-        listed = as_list(given)
-        items = [item if isinstance(item, Titled) else (_name_of(item), item) for item in listed]
+    items = [
+        item if isinstance(item, Titled) else (_name_of(item), item) for item in as_list(given)
+    ]
     if not items:
         raise ExperimentError(f"an experiment needs at least one {noun}")
     taken = set()
@@ -143,20 +141,15 @@ def as_list(given: object) -> list[object]:
 
 
 def placements_of(
-    given: object, names: Sequence[str], aliases: Mapping[str, str]
+    choices: Sequence[object], names: Sequence[str], aliases: Mapping[str, str]
 ) -> list[tuple[int, ...]]:
     """Return the choices of liars.  A number means the last models, and a list names them.
-
-    ``given`` is one choice or a list of choices.  A list of names alone is one choice.
 
     Raises:
         DataError: there is no choice, a model does not exist, or none stays honest.
     """
-    choices = as_list(given)
     if not choices:
         raise ExperimentError("an experiment needs at least one number of liars, such as 0")
-    if all(isinstance(choice, str) for choice in choices):
-        choices = [choices]
     return [*dict.fromkeys(_placement(choice, names, aliases) for choice in choices)]
 
 
@@ -173,7 +166,9 @@ def _placement(choice: object, names: Sequence[str], aliases: Mapping[str, str])
         else:
             liars += map(names.index, matching(model, names, aliases))
     if len({*liars}) < len(liars):
-        raise ExperimentError(f"the liars {choice!r:.80} have a model twice; leave one out")
+        raise ExperimentError(
+            f"the liars {as_list(choice)!r:.80} have a model twice; leave one out"
+        )
     if len(liars) == nodes:
         raise ExperimentError(f"all {nodes} models lie, so none is left to decide; leave one out")
     return (*sorted(liars),)

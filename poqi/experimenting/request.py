@@ -1,0 +1,110 @@
+"""What a user asks of an experiment.  The command and the function build the same record."""
+
+import re
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+from functools import cache
+from pathlib import Path
+
+from poqi.arguments.values import check_integer, check_optional_integer, unwrap_scalar
+from poqi.checking.loading import run_file
+from poqi.evaluating.source import AnswerSource
+from poqi_common.errors import CommandError
+from poqi_runner.experiments.design import Design, Titled, as_list, attackers_of, methods_of
+
+DEFAULT_METHODS = ("hardened", "majority", "weighted_average", "median")
+DEFAULT_ATTACKS = ("random", "adaptive")
+
+_IN_A_FILE = re.compile(r"(.*\.py):(\w+)", re.S)
+
+_Loader = Callable[[Path], Mapping[str, object]]
+
+
+@dataclass(frozen=True, kw_only=True)
+class ExperimentRequest:
+    """Methods under attacks, on some answers.
+
+    The record checks all that needs neither the answers nor the user's Python files.
+
+    Attributes:
+        methods: as :func:`list_items` returns them: names, ``FILE.py:NAME`` or objects.
+        attacks: likewise.
+        liars: as :func:`list_choices` returns them; None for 0 to f liars.
+        faults: f, the number of liars that the protocols tolerate; None for the default.
+        seeds: the number of runs of an attack that draws lots.
+        store: the folder for finished runs; None for PoQI's cache folder.
+        workers: the number of processes; None for one for each core.
+    """
+
+    source: AnswerSource = field(default_factory=AnswerSource)
+    methods: tuple[object, ...] = DEFAULT_METHODS
+    attacks: tuple[object, ...] = DEFAULT_ATTACKS
+    liars: tuple[object, ...] | None = None
+    faults: int | None = None
+    seeds: int = 1
+    store: Path | None = None
+    workers: int | None = None
+
+    def __post_init__(self) -> None:
+        """Check the values.
+
+        Raises:
+            CommandError, DataError: one of them is invalid.
+        """
+        object.__setattr__(self, "faults", check_optional_integer("faults", self.faults, 0))
+        object.__setattr__(self, "seeds", check_integer("seeds", self.seeds, 1))
+        object.__setattr__(self, "workers", check_optional_integer("workers", self.workers, 1))
+        for items, check in (self.methods, methods_of), (self.attacks, attackers_of):
+            outside_files = [item for item in items if not _match_file(item)]
+            if outside_files or not items:
+                check(outside_files)
+
+    def load_design(self) -> Design:
+        """Run each Python file once, and return the design; its liars need the models' names.
+
+        Raises:
+            CommandError, DataError: a file fails, or lacks what is named.
+        """
+        load = cache(run_file)
+        methods = methods_of([_load_item(item, load) for item in self.methods])
+        attackers = attackers_of([_load_item(item, load) for item in self.attacks])
+        return Design(methods, attackers, placements=(), seeds=self.seeds)
+
+
+def list_items(given: object) -> tuple[object, ...]:
+    """Return the methods or attacks in a list or a dict by title; anything else is the only one."""
+    if isinstance(given, Mapping):
+        return tuple(Titled(str(title), item) for title, item in given.items())
+    return tuple(as_list(given))
+
+
+def list_choices(given: object) -> tuple[object, ...]:
+    """Return the choices of liars, each as a number or as a tuple of names and numbers.
+
+    ``given`` is one choice or a list of choices.  A list of names alone is one choice.
+    """
+    choices = list(map(unwrap_scalar, as_list(unwrap_scalar(given))))
+    if choices and all(isinstance(choice, str) for choice in choices):
+        return (tuple(choices),)
+    return tuple(
+        tuple(as_list(choice)) if isinstance(choice, Iterable) else choice for choice in choices
+    )
+
+
+def _match_file(item: object) -> re.Match[str] | None:
+    text = item.item if isinstance(item, Titled) else item
+    return _IN_A_FILE.fullmatch(text) if isinstance(text, str) else None
+
+
+def _load_item(item: object, load: _Loader) -> object:
+    """Replace ``FILE.py:NAME`` by what it names, with NAME as its title unless it has one."""
+    parts = _match_file(item)
+    if parts is None:
+        return item
+    file, name = parts.groups()
+    if not Path(file).is_file():
+        raise CommandError(f"there is no Python file {file}")
+    function = load(Path(file)).get(name)
+    if not callable(function):
+        raise CommandError(f"{file} has no function or class {name}")
+    return Titled(item.title if isinstance(item, Titled) else name, function)
