@@ -8,7 +8,7 @@ from poqi_runner.agreement.export import results_of, save
 from poqi_runner.report.vote import vote_report
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.picture import svg_of
-from poqi_runner.voting.table import columns_of_table, make_frame, text_of
+from poqi_runner.voting.table import columns_of_table, list_paragraphs, make_frame
 
 if TYPE_CHECKING:
     from pandas import DataFrame
@@ -58,7 +58,7 @@ class Agreement(VoteFindings):
         save(Path(path), results_of(self))
 
     def __repr__(self) -> str:
-        return text_of(self)
+        return "\n\n".join(list_paragraphs(self))
 
     def _repr_html_(self) -> str:
         return vote_report(self).fragment()

@@ -24,11 +24,14 @@ class TruthComparison(NamedTuple, Generic[_Result]):
         result: the result of the vote.
         rows: a header, a row for the agreed answers and one for each model; or no rows.
         warnings: what the comparison suggests may have been misread.
+        paragraphs: the result as text, sentences first and then tables; empty for classes, which
+            have a report of their own.
     """
 
     result: _Result
     rows: Rows = ()
     warnings: Sequence[str] = ()
+    paragraphs: Sequence[str] = ()
 
 
 def true_like(agreed: "AnyArray | NDArray[np.int64]", truth: object) -> NDArray[np.float64]:

@@ -40,8 +40,8 @@ MODELS_SHOWN = 20
 """Maximum number of models in a table that has a row for each."""
 
 
-def text_of(agreement: VoteFindings) -> str:
-    """Format an agreement for ``repr``.
+def list_paragraphs(agreement: VoteFindings) -> list[str]:
+    """Return the paragraphs of an agreement's ``repr``: one of sentences, and then tables.
 
     The text says how sure the answers are, lists the first samples, and tells how often each model
     differs from the agreed answers.
@@ -50,7 +50,7 @@ def text_of(agreement: VoteFindings) -> str:
     counts = " ".join([*summary_of(agreement), *strays])
     summary = "\n".join([counts, *about_bloc(agreement), *suspects_of(agreement)])
     parts = [summary] if is_mask(agreement) else [summary, table([*rows_of(agreement)])]
-    return "\n\n".join(filter(None, [*parts, table_of_differences(agreement), agreement.guess]))
+    return list(filter(None, [*parts, table_of_differences(agreement), agreement.guess]))
 
 
 def about_bloc(agreement: VoteFindings) -> list[str]:

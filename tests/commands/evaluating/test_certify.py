@@ -60,7 +60,7 @@ def test_every_method_has_a_row_and_the_last_lines_are_the_scope_and_a_witness(
         "  bounds      12 samples, one after the other, from every start view",
     ]
     assert certify.__doc__.split("\n\n")[2] in shown.out, "the help has the same legend"
-    assert shown.out.splitlines()[-1].startswith("  poqi certify --outputs ")
+    assert shown.out.splitlines()[-1].startswith("  poqi certify -f 1 --outputs ")
 
 
 def test_the_figures_of_one_choice_of_faulty_nodes_as_json(

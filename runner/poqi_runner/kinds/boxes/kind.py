@@ -189,7 +189,7 @@ def compare(reading: LoadedBoxes, rules: Rules) -> TruthComparison[AgreedBoxes]:
                 f"{100 * part:.1f}" for part in truth.precision(by_name, is_part=reading.is_part)
             ]
         rows.append(row)
-    return TruthComparison(result, rows, warnings)
+    return TruthComparison(result, rows, warnings, result._list_paragraphs())
 
 
 def write(comparison: TruthComparison[AgreedBoxes], reading: LoadedBoxes) -> Results:

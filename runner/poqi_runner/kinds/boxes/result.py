@@ -92,6 +92,10 @@ class AgreedBoxes:
         return self.report().fragment()
 
     def __repr__(self) -> str:
+        return "\n\n".join(self._list_paragraphs())
+
+    def _list_paragraphs(self) -> list[str]:
+        """Return the sentences and the table, which ``poqi evaluate`` prints too."""
         rows = [["sample", "box", "agreed", "votes"]]
         for index, picture in enumerate(self.answers):
             for box, label, support in zip(
@@ -106,4 +110,4 @@ class AgreedBoxes:
             f"{len(self.vote.predictions)} nodes agree on {counted(boxes, 'box')} in "
             f"{counted(pictures, 'image')}."
         )
-        return "\n".join([summary, *map(str, self.vote.suspects), "", table(rows[: _SHOWN + 1])])
+        return ["\n".join([summary, *map(str, self.vote.suspects)]), table(rows[: _SHOWN + 1])]

@@ -31,6 +31,7 @@ from poqi_runner.reading.models import choose_nodes
 from poqi_runner.reading.names import true_columns
 from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.table import list_paragraphs
 
 
 @dataclass(frozen=True, eq=False, kw_only=True)
@@ -107,10 +108,10 @@ def compare(reading: LoadedAnswers, rules: Rules) -> TruthComparison[Agreement |
     result = vote(reading, rules)
     pixels = result.vote if isinstance(result, AgreedMasks) else result
     if pixels.truth is None:
-        return TruthComparison(result)
+        return TruthComparison(result, paragraphs=list_paragraphs(pixels))
     known = np.count_nonzero(pixels.truth >= 0)
     scope = f" of the {known:,} pixels with a true class" if known < pixels.truth.size else ""
-    return TruthComparison(result, accuracies(pixels, scope))
+    return TruthComparison(result, accuracies(pixels, scope), paragraphs=list_paragraphs(pixels))
 
 
 def write(comparison: TruthComparison[Agreement | AgreedMasks], reading: LoadedAnswers) -> Results:

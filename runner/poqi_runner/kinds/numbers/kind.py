@@ -112,12 +112,13 @@ def compare(reading: LoadedNumbers, rules: Rules) -> TruthComparison[AgreedNumbe
     """Vote, and compute the mean absolute errors."""
     result = vote(reading, rules)
     if reading.truth is None:
-        return TruthComparison(result)
+        return TruthComparison(result, paragraphs=result._list_paragraphs())
     true = true_like(result.answers, reading.truth.values)
     errors = [f"{np.nanmean(abs(own - true)):g}" for own in (result.answers, *result.predictions)]
     header = f"mean error{on_samples(~np.isnan(true))}"
     coverage = (~np.isnan(result.predictions))[:, ~np.isnan(true)].mean(axis=1)
-    return TruthComparison(result, figure_rows(header, reading.names, errors, coverage.tolist()))
+    rows = figure_rows(header, reading.names, errors, coverage.tolist())
+    return TruthComparison(result, rows, paragraphs=result._list_paragraphs())
 
 
 def write(comparison: TruthComparison[AgreedNumbers], reading: LoadedNumbers) -> Results:

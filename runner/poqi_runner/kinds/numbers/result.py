@@ -132,6 +132,10 @@ class AgreedNumbers:
         return self.nodes or tuple(f"node {node}" for node in range(len(self.predictions)))
 
     def __repr__(self) -> str:
+        return "\n\n".join(self._list_paragraphs())
+
+    def _list_paragraphs(self) -> list[str]:
+        """Return the sentences and the table, which ``poqi evaluate`` prints too."""
         decided = np.count_nonzero(~np.isnan(self.answers))
         liars = counted(self.faults, "liar")
         rows = [["sample", "agreed", f"with {liars}", *self._node_names[:_SHOWN]]]
@@ -159,11 +163,11 @@ class AgreedNumbers:
             safety.append(f"Undecided, as too few nodes answer: {len(self.undecided):,}.")
             if gate.min_support <= gate.faults_among(self._answered).max():
                 safety.append(f"With {setting('faults', 0)}, any answer counts, also a liar's.")
-        return (
+        summary = (
             f"{len(self.predictions)} nodes agree on {decided:,} of {self.answers.size:,} "
-            f"numbers, by their median. {' '.join(safety)}\n\n"
-            + _narrow_table(rows, len(self.predictions))
+            f"numbers, by their median. {' '.join(safety)}"
         )
+        return [summary, _narrow_table(rows, len(self.predictions))]
 
 
 def _narrow_table(rows: Sequence[Sequence[str]], models: int) -> str:

@@ -19,6 +19,7 @@ from poqi_runner.kinds.truth import TrueLabels
 from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.strays import without_strays
+from poqi_runner.voting.table import list_paragraphs
 
 
 def read(aligned: AlignedAnswers) -> LoadedAnswers:
@@ -74,9 +75,10 @@ def compare(reading: LoadedAnswers, rules: Rules) -> TruthComparison[Agreement]:
     """Vote, and compute the shares of right votes on the tags, without the strays."""
     result = vote(reading, rules)
     if result.truth is None:
-        return TruthComparison(result)
+        return TruthComparison(result, paragraphs=list_paragraphs(result))
     scope = on_samples(result.truth >= 0)
-    return TruthComparison(result, accuracies(without_strays(result)[0], scope))
+    rows = accuracies(without_strays(result)[0], scope)
+    return TruthComparison(result, rows, paragraphs=list_paragraphs(result))
 
 
 def write(comparison: TruthComparison[Agreement], reading: LoadedAnswers) -> Results:
