@@ -1,27 +1,33 @@
 """Functions :func:`poqi.check` and :func:`poqi.simulate`, and their results."""
 
-import argparse
-import warnings
 from base64 import b64encode
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from html import escape
 from pathlib import Path
-from typing import TypeAlias, cast
+from typing import TypeAlias
 
 import poqi_traces
-from poqi.arguments.calls import CommandCall
-from poqi.arguments.readings import GivenReadings
-from poqi.arguments.values import plain_value
+from poqi.arguments.calls import call_from_python, warn_at_call
+from poqi.arguments.nodes import list_members, list_nodes, split_items
+from poqi.arguments.readings import GivenReadings, list_readings
 from poqi.checking.paper_question import SAMPLES
-from poqi.checking.printing import CheckReport
-from poqi.checking.search import add_search_options, search
-from poqi.checking.simulation import add_simulation_options, try_random_runs
-from poqi_checker.budget import Resource
+from poqi.checking.plain_check import PlainReport
+from poqi.checking.report import VerdictReport
+from poqi.checking.requests import (
+    CheckRequest,
+    QuestionRequest,
+    RunSettings,
+    SearchSettings,
+    SimulationRequest,
+)
+from poqi.checking.search import search
+from poqi.checking.simulation import try_random_runs
+from poqi.checking.spelling import spell_command
 from poqi_checker.verdict import Verdict, in_one_line
 from poqi_common.fileio import write_file
 from poqi_common.png import png
-from poqi_core.properties import EVERY_PROPERTY, Property
+from poqi_core.properties import Property
 from poqi_core.readings import profile_named
 from poqi_traces import OwnTrace, Trace
 from poqi_traces.text.run import PLAIN
@@ -173,21 +179,25 @@ class CheckResult:
     def __repr__(self) -> str:
         verdicts: dict[str, Verdict] = {}
         words: dict[str, str] = {}
-        for result, suffix in (self.four_properties, f" ({SAMPLES} samples)"), (self, ""):
-            for name, verdict, wording in () if result is None else result._briefly():
+        parts = [(self, "")]
+        if self.four_properties is not None:
+            parts.insert(0, (self.four_properties, f" ({SAMPLES} samples)"))
+        for result, suffix in parts:
+            for name, verdict, wording in result._list_verdicts():
                 verdicts[name + suffix] = verdict
                 words[name + suffix] = wording
         return in_one_line(self, verdicts, words)
 
-    def _briefly(self) -> Iterator[tuple[str, Verdict, str]]:
+    def _list_verdicts(self) -> Iterator[tuple[str, Verdict, str]]:
         """Yield each property, its verdict, and its words; a ``holds`` keeps what limits it."""
-        for name, verdict in self.verdicts.items():
-            words = verdict
+        for name, stored in self.verdicts.items():
+            verdict = Verdict(stored)
             if name in self.vacuous:
-                words = "vacuous"
-            elif verdict == "holds" and self.descriptions:
-                words = self.descriptions[name]
-            yield name, Verdict(verdict), words
+                yield name, verdict, "vacuous"
+            elif verdict is Verdict.HOLDS and self.descriptions:
+                yield name, verdict, self.descriptions[name]
+            else:
+                yield name, verdict, stored
 
     def __str__(self) -> str:
         parts = [self] if self.four_properties is None else [self.four_properties, self]
@@ -298,21 +308,44 @@ def check(
         >>> result.counterexample
         <Counterexample: termination is violated after 3 steps; see show()>
     """
-    given = dict(locals())
     # The command refuses these two, but earlier releases of this function took them.
     if views is not None and not readings and profile_named(profile).agree_on != "label":
-        warnings.warn("views applies only to the published protocol; it is ignored", stacklevel=2)
-        given["views"] = None
+        warn_at_call("views applies only to the published protocol; it is ignored")
+        views = None
     if network == "lossy" and not losses and partition is None:
-        warnings.warn("without losses, no message is lost; add losses=1", stacklevel=2)
-        given["network"] = "rounds"
-    call = CommandCall("check", add_search_options)
-    with call.in_python():
-        report = search(_arguments(call, given), call.warn, keeps_runs=True)
-    parts = [report] if report.lead is None else [report, report.lead]
-    if any(part.fields.get("exhausted") == Resource.CTRL_C.value for part in parts):
+        warn_at_call("without losses, no message is lost; add losses=1")
+        network = "rounds"
+    with call_from_python():
+        question = QuestionRequest(
+            nodes=nodes,
+            faults=faults,
+            properties=_list_properties(properties),
+            profile=profile,
+            readings=list_readings(readings),
+            network=network,
+            predictions=_join_patterns(predictions),
+            labels=labels,
+            faulty_nodes=list_nodes("faulty_nodes", faulty_nodes),
+            fault=fault,
+            losses=losses,
+            partition=partition,
+            samples=samples,
+            views=views,
+            ballots=ballots,
+            adversary_labels=adversary_labels,
+            adversary_evidence=adversary_evidence,
+        )
+        settings = SearchSettings(first, max_seconds, max_states, max_memory, workers, engine)
+        request = CheckRequest(
+            question, settings, list_members(members), list_nodes("stolen", stolen)
+        )
+        report = search(request, warn_at_call, keeps_runs=True)
+    if report.is_interrupted:
         raise KeyboardInterrupt
-    return _result(report, call)
+    command = spell_command(request)
+    if isinstance(report, PlainReport):
+        return _build_plain_result(report, command)
+    return _build_result(report, command)
 
 
 def simulate(
@@ -358,70 +391,66 @@ def simulate(
         >>> poqi.simulate(4, 1, "termination", runs=20, seed=0)
         <CheckResult violated: termination>
     """
-    given = dict(locals())
-    call = CommandCall("simulate", add_simulation_options)
-    with call.in_python():
-        report = try_random_runs(_arguments(call, given), keeps_runs=True)
-    return _result(report, call)
+    with call_from_python():
+        question = QuestionRequest(
+            nodes=nodes,
+            faults=faults,
+            properties=_list_properties(properties),
+            profile=profile,
+            readings=list_readings(readings),
+            network=network,
+            predictions=_join_patterns(predictions),
+            labels=labels,
+            faulty_nodes=list_nodes("faulty_nodes", faulty_nodes),
+            fault=fault,
+            losses=losses,
+            partition=partition,
+            samples=samples,
+            views=views,
+            ballots=ballots,
+            adversary_labels=adversary_labels,
+            adversary_evidence=adversary_evidence,
+        )
+        series = RunSettings(runs, seed, first_run, max_seconds, workers)
+        request = SimulationRequest(question, series)
+        report = try_random_runs(request)
+    return replace(_build_result(report, spell_command(request)), seed=report.series.seed)
 
 
-def _arguments(call: CommandCall, given: Mapping[str, object]) -> argparse.Namespace:
-    """Return the options of the command for the arguments of its function."""
-    asked = _properties(given["properties"])
-    names = [one if isinstance(one, str) else one.name for one in asked]
-    # Unlike the command, the function has always taken a limit of no time at all.
-    seconds = plain_value(given["max_seconds"])
-    has_no_time = isinstance(seconds, int | float) and seconds <= 0
-    limit = {"max_seconds": None} if has_no_time else {}
-    arguments = call.parse({**given, "properties": names, **limit})
-    arguments.property = asked
-    arguments.names_network = given["network"] is not None
-    if any(isinstance(one, Property) and one not in EVERY_PROPERTY for one in asked):
-        call.command = ""  # No command can ask for a user's property.
-    if has_no_time:
-        arguments.max_seconds = 0.0
-    return arguments
+def _list_properties(given: GivenProperties) -> tuple[str | Property, ...]:
+    if isinstance(given, str | Property) or not isinstance(given, Iterable):
+        return (given,)
+    return tuple(given)
 
 
-def _properties(given: object) -> list[str | Property]:
-    """Return the argument ``properties`` as a list.
-
-    Raises:
-        ValueError: it has something else than names and properties.
-    """
-    is_several = isinstance(given, Iterable) and not isinstance(given, str | Property)
-    asked: list[str | Property] = []
-    for one in cast("Iterable[object]", given) if is_several else [given]:
-        if not isinstance(one, str | Property):
-            raise ValueError(
-                f"properties must be names or objects of poqi_core.properties.Property, not {one!r}"
-            )
-        asked.append(one)
-    return asked
+def _join_patterns(given: str | Iterable[str] | None) -> str | None:
+    return None if given is None else ",".join(split_items(given))
 
 
-def _result(report: CheckReport, call: CommandCall) -> CheckResult:
-    """Return what Python shows of the report of a command."""
-    rows = report.results
-    descriptions = report.verdicts
-    if report.lead is not None:  # It has checked what the other question leaves out.
-        descriptions = {**report.lead.verdicts, **descriptions}
+def _build_result(report: VerdictReport, command: str) -> CheckResult:
+    """Return what Python shows of a report; its traces name the ``command`` that asks the same."""
     counterexamples = {}
-    for name, trace in report.counterexamples.items():
+    for name, trace in report.collect_counterexamples().items():
         if isinstance(trace, OwnTrace):
-            counterexamples[name] = Counterexample(replace(trace, command=call.command))
+            counterexamples[name] = Counterexample(replace(trace, command=command))
         else:
-            origin = trace.origin._replace(command=call.command)
+            origin = trace.origin._replace(command=command)
             counterexamples[name] = Counterexample(replace(trace, origin=origin))
     return CheckResult(
-        verdicts={str(row["property"]): str(row["verdict"]) for row in rows},
+        verdicts={entry.name: entry.verdict.value for entry in report.verdicts},
         counterexamples=counterexamples,
-        vacuous=tuple(str(row["property"]) for row in rows if row.get("vacuous")),
-        scope=report.scope,
-        notes=tuple(cast("Iterable[str]", report.fields.get("notes", ()))),
-        scope_table=report.scope_table,
-        descriptions=descriptions,
-        seed=cast("int | None", report.fields.get("seed")),
-        four_properties=None if report.lead is None else _result(report.lead, call),
-        heading=report.heading,
+        vacuous=tuple(entry.name for entry in report.verdicts if entry.is_vacuous),
+        scope=report.describe_scope(),
+        notes=tuple(report.notes),
+        scope_table=report.tabulate_scope(),
+        descriptions=report.describe_verdicts(),
+    )
+
+
+def _build_plain_result(report: PlainReport, command: str) -> CheckResult:
+    return replace(
+        _build_result(report.usual, command),
+        descriptions=report.four.describe_verdicts() | report.describe_usual_verdicts(),
+        four_properties=replace(_build_result(report.four, command), heading=report.four_heading),
+        heading=report.usual_heading,
     )

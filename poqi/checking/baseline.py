@@ -1,15 +1,26 @@
-"""Fetch the old, unedited version of the protocol's rules for ``poqi compare``."""
+"""The two sides of ``poqi compare``: the user's rules, and the old, unedited ones.
+
+The old rules may be those of another release, so each side is checked by a process of its own.
+"""
 
 import io
+import json
+import os
 import subprocess
+import sys
 import tarfile
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import dataclass
+from itertools import pairwise
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import poqi_core
-from poqi_common.errors import CommandError
+from poqi.checking.comparison import JsonReport
+from poqi.checking.requests import RuleComparisonRequest
+from poqi_common.errors import CommandError, Exit
+from poqi_common.progress import environment_of_part
 
 _CORE = Path(poqi_core.__path__[0]).resolve()
 """Folder with the rules of the protocol."""
@@ -18,8 +29,79 @@ _PACKAGES = ("", "checker", "traces", "runner", "cluster")
 """Folders of the repository that contain Python packages."""
 
 
+@dataclass(frozen=True)
+class Rules:
+    """One side of the comparison.
+
+    Attributes:
+        options: those of its ``poqi check``.
+        core: folders to put first on the import path, which selects another version of
+            ``poqi_core``; empty for the current version.
+    """
+
+    options: Sequence[str]
+    core: Sequence[Path] = ()
+
+    def fetch_text(self) -> str:
+        """Return what ``poqi check`` prints with these rules."""
+        return self._run_check().stdout.decode().rstrip()
+
+    def fetch_report(self) -> JsonReport:
+        """Return the JSON of ``poqi check`` with these rules.
+
+        Raises:
+            CommandError: the check has failed, and has said why.
+        """
+        checked = self._run_check("--json")
+        if checked.returncode not in (Exit.OK, Exit.VIOLATED, Exit.UNDETERMINED):
+            raise CommandError("there is nothing to compare", Exit(checked.returncode))
+        report: JsonReport = json.loads(checked.stdout)
+        return report
+
+    def _run_check(self, *options: str) -> subprocess.CompletedProcess[bytes]:
+        path = [*map(str, self.core), *filter(None, sys.path)]
+        return subprocess.run(
+            [sys.executable, "-m", "poqi", "check", *self.options, *options],
+            env={**environment_of_part(), "PYTHONPATH": os.pathsep.join(path)},
+            cwd=self.core[0] if self.core else None,
+            stdout=subprocess.PIPE,
+        )
+
+
 @contextmanager
-def unchanged_rules(named: str | None) -> Iterator[Sequence[Path]]:
+def open_both_rules(request: RuleComparisonRequest, checks: int) -> Iterator[tuple[Rules, Rules]]:
+    """Yield the unchanged rules and the user's; so many ``checks`` share the time limit.
+
+    Raises:
+        CommandError: both are the same, or the unchanged rules cannot be found.
+    """
+    seconds = request.check.search.max_seconds
+    yours = drop_options(request.options, "--unchanged")
+    yours = [word for word in yours if word not in ("--json", "--verbose", "-v")]
+    if seconds is not None:
+        yours += ["--max-seconds", str(seconds / checks)]
+    unchanged = drop_options(yours, "--reading")
+    with _extract_unchanged_rules(request.unchanged) as core:
+        if not core and unchanged == yours:
+            raise CommandError(
+                "nothing is changed: name a --reading, edit poqi_core in a clone of the "
+                "repository, or name another one with --unchanged; for the published and the "
+                "repaired protocol, run poqi compare --paper"
+            )
+        yield Rules(unchanged, core), Rules(yours)
+
+
+def drop_options(words: Sequence[str], flag: str) -> list[str]:
+    """Return the words that the user has typed, without ``flag`` and its values."""
+    return [
+        word
+        for before, word in pairwise(["", *words])
+        if flag not in (before, word.partition("=")[0])
+    ]
+
+
+@contextmanager
+def _extract_unchanged_rules(named: str | None) -> Iterator[Sequence[Path]]:
     """Make the old, unedited version of the protocol's rules available in a ``with`` block.
 
     If the old rules are in a commit, all packages of that commit are extracted, because the current
@@ -39,11 +121,11 @@ def unchanged_rules(named: str | None) -> Iterator[Sequence[Path]]:
         yield (Path(named).resolve().parent,)
         return
     since = named or "HEAD"
-    known = _git("rev-parse", "--quiet", "--verify", f"{since}:./{_CORE.name}").returncode == 0
-    if not known and named is not None:
+    exists = _git("rev-parse", "--quiet", "--verify", f"{since}:./{_CORE.name}").returncode == 0
+    if not exists and named is not None:
         raise CommandError(f"--unchanged {named} is neither a commit nor a folder poqi_core")
     # Outside a repository, poqi_core is an installed copy and is assumed to be unedited.
-    if not known or _git("diff", "--quiet", since, "--", _CORE.name).returncode == 0:
+    if not exists or _git("diff", "--quiet", since, "--", _CORE.name).returncode == 0:
         yield ()
         return
     with TemporaryDirectory() as folder:

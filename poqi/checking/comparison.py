@@ -44,7 +44,7 @@ class Change(NamedTuple):
     options: Sequence[str] = ()
 
 
-def verdict_of(result: JsonResult) -> str:
+def read_verdict(result: JsonResult) -> str:
     """Return the verdict without its bounds; ``vacuous`` counts as one of its own."""
     return "vacuous" if result.get("vacuous") else str(result.get("verdict", "not asked"))
 
@@ -68,7 +68,7 @@ class Comparison:
 
     def _other_changes(self) -> Iterator[Change]:
         for name, before, after in _pairs(self.before, self.after):
-            if verdict_of(before) != verdict_of(after):
+            if read_verdict(before) != read_verdict(after):
                 yield Change(name, before, after, name)
 
     def _changes_of_the_four(self) -> Iterator[Change]:
@@ -77,9 +77,9 @@ class Comparison:
         if old is None or new is None:
             return
         for name, before, after in _pairs(old, new):
-            verdicts = {verdict_of(before), verdict_of(after)}
+            verdicts = {read_verdict(before), read_verdict(after)}
             if len(verdicts) == 2 and "undetermined" not in verdicts:
-                broken = new if verdict_of(after) == "violated" else old
+                broken = new if read_verdict(after) == "violated" else old
                 options = "--samples", str(broken["samples"]), "--network", broken["network"]
                 title = f"{name} with {counted(broken['samples'], 'sample')}"
                 yield Change(name, before, after, title, options)
@@ -155,12 +155,12 @@ def _summary(result: JsonResult) -> str:
     if "summary" in result:
         return str(result["summary"])
     steps = result.get("steps")
-    return verdict_of(result) + (f" in {steps} steps" if steps else "")
+    return read_verdict(result) + (f" in {steps} steps" if steps else "")
 
 
 def _says_nothing(name: str, before: JsonResult, after: JsonResult) -> bool:
     """Return whether a row only repeats one of the four properties, and holds on both sides."""
-    is_same = verdict_of(before) == verdict_of(after)
+    is_same = read_verdict(before) == read_verdict(after)
     return name in OF_THE_PAPER and is_same and after["verdict"] == "holds"
 
 
@@ -172,7 +172,8 @@ def _caveats(report: JsonReport) -> Iterator[str]:
     """Yield why a verdict is undetermined, or what a ``holds`` assumes, and the notes."""
     where = f" with {counted(report['samples'], 'sample')}" if "samples" in report else ""
     for name, result in _by_name(report).items():
-        has_more = result.get("description") != result.get("summary")
-        if has_more and verdict_of(result) in ("holds", "undetermined"):
+        verdict = read_verdict(result)
+        has_caveat = verdict == "undetermined" or (verdict == "holds" and result.get("reason"))
+        if has_caveat and "description" in result:
             yield f"{name}{where}: {result['description']}"
     yield from (f"note: {note}" for note in report.get("notes", ()))

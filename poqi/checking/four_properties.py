@@ -1,18 +1,24 @@
 """The paper's four properties for the published and the repaired protocol, side by side."""
 
-import argparse
-import json
-import shlex
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import replace
-from typing import NamedTuple
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from typing import TypeAlias
 
 import poqi_traces
+from poqi.checking.gaps import spell_check
 from poqi.checking.paper_question import SAMPLES, question_of_the_paper
-from poqi.checking.scope import limits_of_holds, proved_part, scope_of, searched, tested_part
+from poqi.checking.requests import PaperComparisonRequest
+from poqi.checking.scope import Scope
 from poqi.checking.scope_table import scope_table
-from poqi.checking.wording import wording_of
+from poqi.checking.scope_text import (
+    describe_proved_code,
+    describe_scope,
+    describe_search,
+    describe_tested_code,
+    list_premises,
+)
+from poqi.checking.verdicts import SearchVerdict, build_verdict
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError, parse_patterns
@@ -33,12 +39,6 @@ from poqi_core.readings import PROFILES
 from poqi_core.version import format_fields
 from poqi_traces.text.run import short_summary
 
-OPTIONS = ("paper", "nodes", "faulty", "json", "verbose", "max_seconds", "max_memory", "workers")
-"""The options of ``poqi compare`` that can go with ``--paper``."""
-
-_PROFILES = {"published": "paper", "repaired": "synchronous"}
-"""Heading of a column -> its profile.  Both are made for the network that the paper assumes."""
-
 _MEANINGS = {
     "validity": "honest nodes receive what an honest node broadcasts",
     "agreement": "honest nodes decide the same label for a sample",
@@ -47,9 +47,6 @@ _MEANINGS = {
     "participation": "honest nodes act on what an honest node broadcasts",
 }
 """The paper's properties and a stronger one, in words that fit both protocols."""
-
-_NODES, _FAULTS = 4, 1
-"""The smallest system with a liar for which the paper's quorum of 2f+1 is meant."""
 
 _STATES_FOR_A_SPLIT = 10_000
 """The work in which a check must find a violation in the predictions that split the nodes."""
@@ -62,114 +59,227 @@ _IF_NAMED = "If messages name their sample (--reading name_sample=yes)"
 _AUDIT = "how each verdict was reached"
 
 _VERBS = {
-    "holds": ("holds", "hold"),
-    "vacuous": ("holds vacuously", "hold vacuously"),
-    "violated": ("stays violated", "stay violated"),
-    "undetermined": ("is undetermined", "are undetermined"),
+    (Verdict.HOLDS, False): ("holds", "hold"),
+    (Verdict.UNDETERMINED, False): ("is undetermined", "are undetermined"),
+    (Verdict.HOLDS, True): ("holds vacuously", "hold vacuously"),
+    (Verdict.VIOLATED, False): ("stays violated", "stay violated"),
 }
-"""Verdict -> what is said of one property, and of several."""
+"""A verdict, and whether it is vacuous -> what is said of one property, and of several."""
+
+_Teller: TypeAlias = Callable[[Progress], None] | None
 
 
-class _Column(NamedTuple):
-    """The answer for one protocol."""
+@dataclass(frozen=True)
+class PaperComparison:
+    """The answers for both protocols, which are made for the network that the paper assumes.
 
-    profile: str
-    question: Question
-    answer: QuestionResult
+    Attributes:
+        if_named: the answers for the published protocol if its messages name their sample.
+    """
+
+    published: Scope
+    repaired: Scope
+    if_named: tuple[Scope, ...] = ()
+
+    @property
+    def status(self) -> Exit:
+        """The exit status.  A violation is an answer here, and so gives 0."""
+        scopes = self.published, self.repaired, *self.if_named
+        verdicts = {result.verdict for scope in scopes for result in scope.answer.results}
+        return Exit.UNDETERMINED if Verdict.UNDETERMINED in verdicts else Exit.OK
+
+    @property
+    def _columns(self) -> dict[str, Scope]:
+        return {"published": self.published, "repaired": self.repaired}
+
+    def as_json(self) -> dict[str, object]:
+        """Return what ``--json`` prints."""
+        return {
+            **format_fields(1, "schema"),
+            **{heading: _list_fields(scope) for heading, scope in self._columns.items()},
+            "if_named": [
+                {"nodes": scope.question.nodes, **_list_fields(scope)} for scope in self.if_named
+            ],
+        }
+
+    def as_text(self, *, is_verbose: bool) -> str:
+        """Return the table, a sentence and a command for each violation, and the scope."""
+        lines = [*self._tabulate_verdicts(), "", *self._explain_verdicts()]
+        if self.if_named:
+            lines.append(self._describe_named_samples())
+        for heading, scope in self._columns.items():
+            notes = failure_notes(scope.question, scope.answer)
+            lines += [f"note ({heading}): {note}" for note in notes]
+        lines += ["", self._tabulate_scope(is_verbose)]
+        if not is_verbose:
+            lines += self._offer_more()
+        return fitted("\n".join(lines))
+
+    def _tabulate_verdicts(self) -> list[str]:
+        question = self.published.question
+        title = (
+            f"The paper's four properties, with {counted(question.faults, 'liar')} among "
+            f"{counted(question.nodes, 'node')}, in the lock-step rounds that it assumes:"
+        )
+        rows = [["", *self._columns, ""]]
+        rows.append(["--profile", self.published.profile, self.repaired.profile, ""])
+        pairs = zip(_list_verdicts(self.published), _list_verdicts(self.repaired), strict=True)
+        for published, repaired in pairs:
+            name = published.name
+            rows.append([_spell_out(name), published.summary, repaired.summary, _MEANINGS[name]])
+        *of_the_paper, stronger = table(rows).splitlines()
+        heading = "Stronger than validity, and not in the paper:"
+        return [title, "", *of_the_paper, "", heading, stronger]
+
+    def _explain_verdicts(self) -> Iterator[str]:
+        for heading, scope in self._columns.items():
+            for entry in _list_verdicts(scope):
+                name = _spell_out(entry.name)
+                if scope is self.repaired:
+                    name += f" ({heading})"
+                if entry.result.predictions is not None:
+                    yield f"{name}: {_describe_violation(entry.result)}."
+                    yield f"  {_spell_command(scope, entry.result)}"
+                elif entry.detail:
+                    yield f"{name}: {entry.describe()}."
+
+    def _describe_named_samples(self) -> str:
+        """Say which violations end if messages name their sample, and which remain."""
+        sentences: list[str] = []
+        for scope in self.if_named:
+            parts = []
+            for verdict, verbs in _VERBS.items():
+                names = [
+                    _spell_out(result.name)
+                    for result in scope.answer.results
+                    if (result.verdict, result.vacuous) == verdict
+                ]
+                if names:
+                    parts.append(f"{joined(names)} {verbs[len(names) > 1]}")
+            case = f"With {scope.question.nodes} nodes" if sentences else _IF_NAMED
+            sentences.append(f"{case}, {'; '.join(parts)}.")
+        return " ".join(sentences)
+
+    def _tabulate_scope(self, is_verbose: bool) -> str:
+        """Say which runs are covered, and what limits a ``holds`` or how it was reached."""
+        labels = f"any predictions of {self.published.question.labels} labels"
+        rows = [("bounds", f"{SAMPLES} samples, {labels}, any lies, also with a third label")]
+        if not is_verbose:
+            return scope_table([*rows, *list_premises([self.repaired, self.published])])
+        for heading, scope in self._columns.items():
+            rows.append((heading, describe_search(scope, "every run, up to each violation")))
+            rows.append(("proved", describe_proved_code(scope)))
+            rows.append(("tested", describe_tested_code(scope)))
+        played = sum(scope.answer.random_runs for scope in self._columns.values())
+        tests = f"random events and {counted(played, 'random run')}"
+        rows.append(("trusted", f"symmetry and other reductions, tested on {tests}"))
+        return scope_table(rows)
+
+    def _offer_more(self) -> list[str]:
+        question = self.published.question
+        if not _select_for_named_samples(self.published):
+            return [f"--verbose adds {_AUDIT}."]
+        is_usual = (question.nodes, question.faults) == PaperComparisonRequest().size
+        size = "" if is_usual else f" -n {question.nodes} -f {question.faults}"
+        return [
+            f"To see {_AUDIT}, and which violations end if messages name their sample "
+            "(--reading name_sample=yes):",
+            f"  poqi compare --paper{size} --verbose",
+        ]
 
 
-def compare_with_repair(arguments: argparse.Namespace, limits: Limits) -> int:
-    """Run ``poqi compare --paper``.  A violation is an answer here, so it exits with status 0."""
-    started, limits = time.monotonic(), replace(limits, shortest_work=0)
-    questions = {profile: _question(arguments, profile) for profile in _PROFILES.values()}
+def _spell_out(name: str) -> str:
+    return name.replace("-", " ")
 
-    def column(profile: str, workers: int, report: Callable[[Progress], None] | None) -> _Column:
-        question, own = questions[profile], replace(limits, workers=workers)
+
+def _list_verdicts(scope: Scope) -> list[SearchVerdict]:
+    """Return the verdicts; each run has a command, which tells its length."""
+    return [
+        replace(build_verdict(scope.question, scope.answer, result), tells_steps=False)
+        for result in scope.answer.results
+    ]
+
+
+def _describe_violation(result: PropertyResult) -> str:
+    """Say in one sentence who lies in the violating run, and what goes wrong."""
+    if result.run is None:
+        return "a run violates it"
+    sentence = short_summary(poqi_traces.record(result.run, result.name))
+    return sentence[0].lower() + sentence[1:].removesuffix(".")
+
+
+def _spell_command(scope: Scope, result: PropertyResult) -> str | None:
+    """Return the command that prints a run in which a property is violated."""
+    if result.predictions is None:
+        return None
+    question = scope.question
+    options = ["-n", str(question.nodes), "-f", str(question.faults)]
+    if scope.profile != "paper":
+        options += ["--profile", scope.profile]
+    if question.config.names_samples:
+        options += ["--reading", "name_sample=yes"]
+    options += ["--network", "rounds", "--predictions", ",".join(result.predictions)]
+    return f"{spell_check(options, result.name)} --first"
+
+
+def _list_fields(scope: Scope) -> dict[str, object]:
+    results = {
+        result.name: {
+            "verdict": result.verdict.value,
+            "vacuous": result.vacuous,
+            "reason": result.reason if result.predictions is None else _describe_violation(result),
+            "command": _spell_command(scope, result),
+        }
+        for result in scope.answer.results
+    }
+    return {
+        "profile": scope.profile,
+        "results": results,
+        "notes": list(failure_notes(scope.question, scope.answer)),
+        "scope": describe_scope(scope),
+    }
+
+
+def compare_with_repair(request: PaperComparisonRequest) -> PaperComparison:
+    """Check the published protocol and the repaired one.
+
+    Raises:
+        CommandError: there is no such protocol, or the question is too large.
+    """
+    started = time.monotonic()
+    nodes, faults = request.size
+    limits = replace(request.search.build_limits(nodes), shortest_work=0, shows_runs=False)
+    questions = {name: _build_question(nodes, faults, name) for name in ("paper", "synchronous")}
+
+    def check_profile(profile: str, workers: int, tell: _Teller) -> Scope:
+        question = questions[profile]
+        shared = replace(limits, workers=workers)
         try:
             # Of these runs only the predictions are shown.
-            found = answer(question, replace(own, shrinks=False).since(started), report)
+            answered = answer(question, replace(shared, shrinks=False).since(started), tell)
         except QuestionError as error:
             raise CommandError(str(error)) from error
-        found = _with_runs_of_commands(question, found, own.since(started), report)
-        return _Column(profile, question, found)
+        answered = _find_runs_of_commands(question, answered, shared.since(started), tell)
+        return Scope(profile, question, answered)
 
-    def published_columns() -> tuple[_Column, list[_Column]]:
-        plain = column(_PROFILES["published"], 1, None)
-        if not (arguments.verbose or arguments.json):
-            return plain, []
-        return plain, _with_named_samples(plain, limits.since(started))
+    def check_published() -> tuple[Scope, tuple[Scope, ...]]:
+        published = check_profile("paper", 1, None)
+        if not request.is_full:
+            return published, ()
+        return published, _check_named_samples(published, limits.since(started))
 
     # Random runs soon violate the published protocol.  It gets one core, or else the first turn.
     with (
         ctrl_c_ends_searches(),
-        in_background(published_columns, limits.workers) as published,
+        in_background(check_published, limits.workers) as wait_for_published,
         SearchProgress() as progress,
     ):
-        repaired = column(_PROFILES["repaired"], limits.workers, progress.report)
-        plain, named = published()
-    columns = {"published": plain, "repaired": repaired}
-    if arguments.json:
-        print(json.dumps(_as_json(columns, named), indent=1))
-    else:
-        print(fitted("\n".join(_as_text(columns, named, arguments.verbose))))
-    verdicts = {
-        result.verdict for one in (*columns.values(), *named) for result in one.answer.results
-    }
-    return Exit.UNDETERMINED if Verdict.UNDETERMINED in verdicts else Exit.OK
+        repaired = check_profile("synchronous", limits.workers, progress.report)
+        published, if_named = wait_for_published()
+    return PaperComparison(published, repaired, if_named)
 
 
-def _with_named_samples(published: _Column, limits: Limits) -> list[_Column]:
-    """Check the violated properties again with ``name_sample=yes``.
-
-    With N = 3f+1, quorums of 2f+1 share an honest node, so one node more is checked too.
-    """
-    started, question = time.monotonic(), published.question
-    violated = _to_check_with_names(published)
-    readings = replace(question.readings, name_sample="yes")
-
-    def column(nodes: int) -> _Column:
-        asked = replace(question, nodes=nodes, readings=readings, properties=violated)
-        found = answer(asked, replace(limits, workers=1, shrinks=False).since(started))
-        return _Column(published.profile, asked, found)
-
-    if not violated:
-        return []
-    if question.nodes != 3 * question.faults + 1:
-        return [column(question.nodes)]
-    return [column(question.nodes), column(question.nodes + 1)]
-
-
-def _to_check_with_names(published: _Column) -> tuple[Property, ...]:
-    """Return the paper's properties that are violated; none if there are too many nodes."""
-    if published.question.nodes > _MOST_NAMED:
-        return ()
-    results = zip(published.question.properties, published.answer.results, strict=True)
-    return tuple(
-        entry
-        for entry, result in results
-        if result.verdict is Verdict.VIOLATED and entry.name in OF_THE_PAPER
-    )
-
-
-def _named_in_words(named: Sequence[_Column]) -> str:
-    """Say which violations end if messages name their sample, and which remain."""
-    sentences: list[str] = []
-    for _, question, found in named:
-        by_verdict: dict[str, list[str]] = {}
-        for result in found.results:
-            by_verdict.setdefault(_verdict(result), []).append(result.name.replace("-", " "))
-        parts = [
-            f"{joined(names)} {_VERBS[verdict][len(names) > 1]}"
-            for verdict, names in sorted(by_verdict.items())
-        ]
-        case = f"With {question.nodes} nodes" if sentences else _IF_NAMED
-        sentences.append(f"{case}, {'; '.join(parts)}.")
-    return " ".join(sentences)
-
-
-def _question(arguments: argparse.Namespace, profile: str) -> Question:
-    faults = _FAULTS if arguments.faulty is None else arguments.faulty
-    nodes: int = max(_NODES, 3 * faults + 1) if arguments.nodes is None else arguments.nodes
+def _build_question(nodes: int, faults: int, profile: str) -> Question:
     try:
         return question_of_the_paper(nodes, faults, PROFILES[profile], _MEANINGS)
     except (QuestionError, ConfigError) as error:
@@ -185,159 +295,64 @@ def _question(arguments: argparse.Namespace, profile: str) -> Question:
     )
 
 
-def _with_runs_of_commands(
-    question: Question,
-    found: QuestionResult,
-    limits: Limits,
-    report: Callable[[Progress], None] | None,
+def _check_named_samples(published: Scope, limits: Limits) -> tuple[Scope, ...]:
+    """Check the violated properties again with ``name_sample=yes``.
+
+    With N = 3f+1, quorums of 2f+1 share an honest node, so one node more is checked too.
+    """
+    started = time.monotonic()
+    question = published.question
+    violated = _select_for_named_samples(published)
+    if not violated:
+        return ()
+    readings = replace(question.readings, name_sample="yes")
+    sizes = [question.nodes]
+    if question.nodes == 3 * question.faults + 1:
+        sizes.append(question.nodes + 1)
+    scopes = []
+    for nodes in sizes:
+        asked = replace(question, nodes=nodes, readings=readings, properties=violated)
+        answered = answer(asked, replace(limits, workers=1, shrinks=False).since(started))
+        scopes.append(Scope(published.profile, asked, answered))
+    return tuple(scopes)
+
+
+def _select_for_named_samples(published: Scope) -> tuple[Property, ...]:
+    """Return the paper's properties that are violated; none if there are too many nodes."""
+    if published.question.nodes > _MOST_NAMED:
+        return ()
+    results = zip(published.question.properties, published.answer.results, strict=True)
+    return tuple(
+        entry
+        for entry, result in results
+        if result.verdict is Verdict.VIOLATED and entry.name in OF_THE_PAPER
+    )
+
+
+def _find_runs_of_commands(
+    question: Question, answered: QuestionResult, limits: Limits, tell: _Teller
 ) -> QuestionResult:
-    """Return ``found`` with the runs that the printed commands show.
+    """Return ``answered`` with the runs that the printed commands show.
 
     A command checks one property in one instance, and so may find another run.  If a limit ends
     that search, the result has no run.  The predictions on which timely liars leave a node behind
     are tried first, since that run rests on no reading that the authors could deny.
     """
-    started, results = time.monotonic(), []
+    started = time.monotonic()
+    results = []
     splitting = predictions_that_split(question.config)
     brief = replace(limits, states=_STATES_FOR_A_SPLIT)
-    for entry, result in zip(question.properties, found.results, strict=True):
+    for entry, result in zip(question.properties, answered.results, strict=True):
         if result.predictions is not None and splitting and entry.name in OF_THE_PAPER:
             asked = replace(question, predictions=splitting, properties=(entry,))
-            (shown,) = answer(asked, brief.since(started), report).results
+            (shown,) = answer(asked, brief.since(started), tell).results
             if shown.run is not None:
                 results.append(replace(result, run=shown.run, predictions=shown.predictions))
                 continue
         if result.predictions is not None:
             predictions = parse_patterns(",".join(result.predictions))
             asked = replace(question, predictions=predictions, properties=(entry,))
-            (shown,) = answer(asked, limits.since(started), report).results
+            (shown,) = answer(asked, limits.since(started), tell).results
             result = replace(result, run=shown.run)
         results.append(result)
-    return replace(found, results=tuple(results))
-
-
-def _as_text(
-    columns: Mapping[str, _Column], named: Sequence[_Column], is_verbose: bool
-) -> Iterator[str]:
-    question = columns["published"].question
-    yield (
-        f"The paper's four properties, with {counted(question.faults, 'liar')} among "
-        f"{counted(question.nodes, 'node')}, in the lock-step rounds that it assumes:"
-    )
-    rows = [["", *columns, ""], ["--profile", *_PROFILES.values(), ""]]
-    for place, name in enumerate(_MEANINGS):
-        verdicts = [
-            wording_of(asked, found, replace(found.results[place], run=None)).summary
-            for _, asked, found in columns.values()
-        ]
-        rows.append([name.replace("-", " "), *verdicts, _MEANINGS[name]])
-    *of_the_paper, stronger = table(rows).splitlines()
-    yield from (
-        "",
-        *of_the_paper,
-        "",
-        "Stronger than validity, and not in the paper:",
-        stronger,
-        "",
-    )
-    for heading, column in columns.items():
-        for result in column.answer.results:
-            name = result.name.replace("-", " ")
-            name += "" if heading == "published" else f" ({heading})"
-            wording = wording_of(column.question, column.answer, result)
-            if result.predictions is not None:
-                yield f"{name}: {_violation(result)}."
-                yield f"  {_command(column, result)}"
-            elif wording.detail:
-                yield f"{name}: {wording.description}."
-    yield from filter(None, [_named_in_words(named)])
-    for heading, column in columns.items():
-        yield from (f"note ({heading}): {note}" for note in _notes(column))
-    yield ""
-    yield _scope(columns, is_verbose)
-    if is_verbose:
-        return
-    if not _to_check_with_names(columns["published"]):
-        yield f"--verbose adds {_AUDIT}."
-        return
-    yield (
-        f"To see {_AUDIT}, and which violations end if messages name their sample "
-        "(--reading name_sample=yes):"
-    )
-    is_usual = (question.nodes, question.faults) == (_NODES, _FAULTS)
-    size = "" if is_usual else f" -n {question.nodes} -f {question.faults}"
-    yield f"  poqi compare --paper{size} --verbose"
-
-
-def _notes(column: _Column) -> list[str]:
-    return list(failure_notes(column.question, column.answer))
-
-
-def _verdict(result: PropertyResult) -> str:
-    return "vacuous" if result.vacuous else result.verdict.value
-
-
-def _violation(result: PropertyResult) -> str:
-    """Say in one sentence who lies in the violating run, and what goes wrong."""
-    if result.run is None:
-        return "a run violates it"
-    sentence = short_summary(poqi_traces.record(result.run, result.name))
-    return sentence[0].lower() + sentence[1:].removesuffix(".")
-
-
-def _command(column: _Column, result: PropertyResult) -> str | None:
-    """Return the command that prints a run in which a property is violated."""
-    if result.predictions is None:
-        return None
-    question = column.question
-    words = ["poqi", "check", "-n", str(question.nodes), "-f", str(question.faults)]
-    words += ["--profile", column.profile] if column.profile != "paper" else []
-    words += ["--reading", "name_sample=yes"] if question.config.names_samples else []
-    words += ["--network", "rounds", "--predictions", ",".join(result.predictions)]
-    return shlex.join([*words, "--property", result.name, "--first"])
-
-
-def _scope(columns: Mapping[str, _Column], is_verbose: bool) -> str:
-    """Say which runs the verdicts are about, and what limits a ``holds`` or how it was reached."""
-    question = columns["published"].question
-    labels = f"any predictions of {question.labels} labels"
-    bounds = f"{SAMPLES} samples, {labels}, any lies, also with a third label"
-    rows = [("bounds", bounds)]
-    if not is_verbose:
-        # The repaired protocol has every limit that the published one has, if anything holds.
-        published, repaired = (dict(limits_of_holds(*column[1:])) for column in columns.values())
-        rows += [(name, repaired[name] or published[name]) for name in repaired]
-        return scope_table(rows)
-    for heading, (_, asked, found) in columns.items():
-        extent = searched(asked, found, "every run, up to each violation")
-        rows += [(heading, extent), ("proved", proved := proved_part(asked, found))]
-        rows.append(("tested", tested_part(asked, found) if proved else ""))
-    runs = counted(sum(column.answer.random_runs for column in columns.values()), "random run")
-    rows.append(("trusted", f"symmetry and other reductions, tested on random events and {runs}"))
-    return scope_table(rows)
-
-
-def _as_json(columns: Mapping[str, _Column], named: Sequence[_Column]) -> dict[str, object]:
-    return {
-        **format_fields(1, "schema"),
-        **{heading: _fields(column) for heading, column in columns.items()},
-        "if_named": [{"nodes": column.question.nodes, **_fields(column)} for column in named],
-    }
-
-
-def _fields(column: _Column) -> dict[str, object]:
-    results = {
-        result.name: {
-            "verdict": result.verdict.value,
-            "vacuous": result.vacuous,
-            "reason": result.reason if result.predictions is None else _violation(result),
-            "command": _command(column, result),
-        }
-        for result in column.answer.results
-    }
-    return {
-        "profile": column.profile,
-        "results": results,
-        "notes": _notes(column),
-        "scope": scope_of(*column),
-    }
+    return replace(answered, results=tuple(results))

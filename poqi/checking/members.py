@@ -1,10 +1,14 @@
-"""The options of ``poqi check --members``, from the command line or from a trace."""
+"""A change of the members of ``hardened``: from a request, or from the trace of its run."""
 
-import argparse
+import re
 from contextlib import suppress
-from typing import NoReturn
+from dataclasses import dataclass
 
+from poqi.arguments.nodes import list_members, list_nodes
+from poqi.arguments.values import check_integer, check_optional_integer
 from poqi.checking.loading import Own
+from poqi.checking.requests import CheckRequest
+from poqi.checking.spelling import spell_nodes
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.analyses.membership import (
     MembersChange,
@@ -19,65 +23,105 @@ from poqi_traces import OwnTrace
 CHANGE_OF_MEMBERS = "poqi check --members"
 """How a trace of a membership change begins the name of its protocol; the options follow."""
 
-_OPTIONS = {"nodes": int, "faulty": int, "byzantine": str, "stolen": str, "ballots": int}
-"""The options that describe a change besides ``--members``, and their types."""
+_STORED_OPTION = re.compile(r"(?<!\S)(?:--([a-z-]+)[ =]|-([nf])[ =]?)([^\s-]\S*|-\d\S*)")
+"""An option with its value, as a trace stores it: ``--nodes 4``, ``--nodes=4`` or ``-n 4``."""
 
 _MOST_NODES = 16
 """The most nodes that a trace may name; a search is out of reach long before."""
 
 
-def changes_of(arguments: argparse.Namespace) -> tuple[MembersChange, ...]:
-    """Return the membership change that the options describe, with every choice of faulty nodes.
+@dataclass(frozen=True)
+class MembershipChange:
+    """The nodes before a change and after it; the fields are those of a request."""
+
+    nodes: int
+    faults: int
+    members: tuple[int | None, ...]
+    faulty_nodes: tuple[int, ...] | None
+    stolen: tuple[int, ...] | None
+    ballots: int | None
+
+    @property
+    def name(self) -> str:
+        """What a trace of the change stores in place of a file name."""
+        words = [CHANGE_OF_MEMBERS, spell_nodes(self.members)]
+        words.append(f"--nodes {self.nodes} --faulty {self.faults}")
+        for flag, nodes in ("--byzantine", self.faulty_nodes), ("--stolen", self.stolen):
+            if nodes is not None:
+                words += [flag, spell_nodes(nodes)]
+        if self.ballots is not None:
+            words.append(f"--ballots {self.ballots}")
+        return " ".join(words)
+
+    def list_cases(self) -> tuple[MembersChange, ...]:
+        """Return the change with every choice of faulty nodes.
+
+        Raises:
+            CommandError: the nodes contradict each other.
+        """
+        faulty_nodes = self.faulty_nodes and tuple(sorted(set(self.faulty_nodes)))
+        try:
+            return member_changes(
+                self.nodes,
+                self.faults,
+                self.members,
+                byzantine=faulty_nodes,
+                stolen=tuple(sorted(set(self.stolen or ()))),
+                ballots=1 if self.ballots is None else self.ballots,
+            )
+        except (QuestionError, ConfigError) as error:
+            raise CommandError(str(error)) from None
+
+
+def build_membership_change(request: CheckRequest) -> MembershipChange:
+    """Return the change in a request that names ``members``."""
+    question = request.question
+    return MembershipChange(
+        question.nodes,
+        question.faults,
+        request.members or (),
+        question.faulty_nodes,
+        request.stolen,
+        question.ballots,
+    )
+
+
+def read_membership_change(stored: str) -> MembershipChange:
+    """Return the change that the text in a trace describes.
 
     Raises:
-        CommandError: an option is invalid.
+        CommandError: a value is missing or invalid.
     """
-    try:
-        return member_changes(
-            arguments.nodes,
-            arguments.faulty,
-            tuple(None if one == "new" else _number(one) for one in arguments.members.split(",")),
-            byzantine=_numbers(arguments.byzantine),
-            stolen=_numbers(arguments.stolen) or (),
-            ballots=1 if arguments.ballots is None else arguments.ballots,
-        )
-    except (QuestionError, ConfigError) as error:
-        raise CommandError(str(error)) from None
+    values = {
+        name or {"n": "nodes", "f": "faulty"}[letter]: value
+        for name, letter, value in _STORED_OPTION.findall(stored)
+    }
+    for name in ("members", "nodes", "faulty"):
+        if name not in values:
+            raise CommandError(f"it lacks --{name}")
+    change = MembershipChange(
+        check_integer("nodes", values["nodes"]),
+        check_integer("faults", values["faulty"]),
+        list_members(values["members"]) or (),
+        list_nodes("faulty_nodes", values.get("byzantine")),
+        list_nodes("stolen", values.get("stolen")),
+        check_optional_integer("ballots", values.get("ballots")),
+    )
+    if max(change.nodes, len(change.members)) > _MOST_NODES:
+        raise CommandError(f"it has more than {_MOST_NODES} nodes")
+    return change
 
 
-def protocol_name(arguments: argparse.Namespace) -> str:
-    """Return what a trace of the change stores in place of a file name."""
-    given = [name for name in _OPTIONS if getattr(arguments, name) is not None]
-    options = [f"--{name} {getattr(arguments, name)}" for name in given]
-    return " ".join([CHANGE_OF_MEMBERS, arguments.members, *options])
-
-
-class _Parser(argparse.ArgumentParser):
-    """A parser that raises its errors instead of ending the program."""
-
-    def error(self, message: str) -> NoReturn:
-        raise CommandError(message)
-
-
-def model_of_trace(name: str, trace: OwnTrace) -> Own:
+def find_model(name: str, trace: OwnTrace) -> Own:
     """Return the membership change in which the run of the trace file ``name`` takes place.
 
     Raises:
         CommandError: the trace does not describe a change.
     """
-    parser = _Parser(add_help=False)
-    parser.add_argument("--members", required=True)
-    for option, kind in _OPTIONS.items():
-        is_needed = option in ("nodes", "faulty")
-        short = [f"-{option[0]}"] if is_needed else []
-        parser.add_argument(*short, f"--{option}", type=kind, required=is_needed)
     # Earlier releases stored the options only as part of the command.
-    text = trace.command if trace.protocol == CHANGE_OF_MEMBERS else trace.protocol
+    stored = trace.command if trace.protocol == CHANGE_OF_MEMBERS else trace.protocol
     try:
-        arguments, _ = parser.parse_known_args(text.split())
-        if max(arguments.nodes, arguments.members.count(",") + 1) > _MOST_NODES:
-            raise CommandError(f"it has more than {_MOST_NODES} nodes")
-        models = [model_of_change(change) for change in changes_of(arguments)]
+        models = [model_of_change(case) for case in read_membership_change(stored).list_cases()]
     except CommandError as error:
         raise CommandError(f"{name} describes no membership change: {error}") from None
     for model in models:
@@ -85,24 +129,3 @@ def model_of_trace(name: str, trace: OwnTrace) -> Own:
             model.replay(trace.run)
             return model
     return models[0]
-
-
-def _number(text: str) -> int:
-    """Parse a node number.
-
-    Raises:
-        CommandError: the text is not a number.
-    """
-    if not text.isdecimal():
-        raise CommandError(
-            f"{text!r} is not the number of a node; write --members 0,1,2,new for nodes 0 to 2 and "
-            "a new one"
-        )
-    return int(text)
-
-
-def _numbers(text: str | None) -> tuple[int, ...] | None:
-    """Parse a list of nodes such as "0,2" or "none"; return None if the option was omitted."""
-    if text in (None, "none"):
-        return None if text is None else ()
-    return tuple(sorted(set(map(_number, text.split(",")))))

@@ -5,7 +5,6 @@ working folder or beside the trace, or the user has run it before, and if its so
 defines a protocol.
 """
 
-import argparse
 import ast
 import re
 import sys
@@ -30,22 +29,13 @@ _MAKER = re.compile(r"(poqi|poqi_checker|checker)(\.\w+)*\.(Protocol|Model|examp
 """The full names of what creates a protocol when it is called."""
 
 
-def add_protocol_file_option(parser: argparse.ArgumentParser) -> None:
-    """Declare the option that names the protocol of a trace."""
-    parser.add_argument(
-        "--protocol",
-        metavar="FILE.py",
-        help="run this custom protocol, not the one that the trace names",
-    )
-
-
-def refuse_protocol_file(arguments: argparse.Namespace) -> None:
+def refuse_protocol_file(protocol: str | None) -> None:
     """Reject ``--protocol``, for anything but a trace of a custom protocol.
 
     Raises:
         CommandError: the option was given.
     """
-    if arguments.protocol is not None:
+    if protocol is not None:
         raise CommandError("--protocol applies only to a trace of a custom protocol; leave it out")
 
 
@@ -227,10 +217,10 @@ class RecordedOwnRun(RecordedRun):
         Raises:
             CommandError: there is no such protocol, or its file may not be run without being named.
         """
-        from poqi.checking.members import CHANGE_OF_MEMBERS, model_of_trace  # Slow to import.
+        from poqi.checking.members import CHANGE_OF_MEMBERS, find_model  # Slow to import.
 
         if self._chosen is None and self.protocol.startswith(CHANGE_OF_MEMBERS):
-            return model_of_trace(self.name, self.trace)
+            return find_model(self.name, self.trace)
         self.protocol = self._chosen or _named_by(self.name, self.trace)
         print(f"running the protocol in {self.protocol}", file=sys.stderr)
         return loading.load_protocol(self.protocol)
@@ -246,17 +236,17 @@ class RecordedOwnRun(RecordedRun):
         return len(self.trace.run.steps), len(run.steps), poqi_traces.write_own(shrunk)
 
 
-def recorded_run(arguments: argparse.Namespace) -> RecordedPoqiRun | RecordedOwnRun:
-    """Read the trace file that a command was given.
+def read_run(file: str, protocol: str | None) -> RecordedPoqiRun | RecordedOwnRun:
+    """Read a trace file; ``protocol`` is a custom protocol to use in place of the recorded one.
 
     Raises:
         CommandError: the file is not a trace, or ``--protocol`` does not apply to it.
     """
-    trace = loading.load_any(arguments.file)
+    trace = loading.load_any(file)
     if isinstance(trace, OwnTrace):
-        return RecordedOwnRun(arguments.file, trace, arguments.protocol)
-    refuse_protocol_file(arguments)
-    return RecordedPoqiRun(arguments.file, trace)
+        return RecordedOwnRun(file, trace, protocol)
+    refuse_protocol_file(protocol)
+    return RecordedPoqiRun(file, trace)
 
 
 def _named_by(name: str, trace: OwnTrace) -> str:

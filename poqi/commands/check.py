@@ -11,9 +11,10 @@ Exit status: 0 holds, 1 violated, 2 wrong options, 3 undetermined.
 import argparse
 import sys
 
-from poqi.checking.printing import AUDIT, print_report
-from poqi.checking.search import add_search_options, search
+from poqi.checking.report import AUDIT, print_report
+from poqi.checking.search import search
 from poqi.options.common import add_verbose_option
+from poqi.options.search import add_search_options, read_check
 from poqi_common.terminal import fitted
 
 
@@ -26,8 +27,9 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Search for violations, and print which properties hold."""
-    report = search(arguments, _print_warning)
-    return print_report(report, arguments, is_verbose=arguments.verbose)
+    request = read_check(arguments)
+    report = search(request, _print_warning)
+    return print_report(report, request.trace, as_json=arguments.json, is_verbose=arguments.verbose)
 
 
 def _print_warning(warning: str) -> None:

@@ -17,22 +17,18 @@ import argparse
 import re
 
 from poqi.checking.loading import load_protocol
-from poqi.checking.options import (
-    add_instance_options,
-    add_protocol_options,
-    other_options,
-    question_of,
-)
-from poqi.checking.recorded import (
-    RecordedOwnRun,
-    add_protocol_file_option,
-    recorded_run,
-    refuse_protocol_file,
-)
+from poqi.checking.recorded import RecordedOwnRun, read_run, refuse_protocol_file
 from poqi.explorer.custom import own_pages, pages_from
 from poqi.explorer.pages import Pages
 from poqi.explorer.poqi_protocol import Scenario, scenario_of_question, scenario_of_trace
 from poqi.explorer.server import PORT, ExplorerServer
+from poqi.options.question import (
+    add_instance_options,
+    add_protocol_options,
+    find_other_options,
+    read_question,
+)
+from poqi.options.recorded import add_protocol_file_option
 from poqi_checker.instance import QuestionError
 from poqi_checker.model import ModelError
 from poqi_common.errors import CommandError, Exit
@@ -58,7 +54,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         metavar="P",
         help="port of the page (default: any free one)",
     )
-    parser.set_defaults(engine="auto", property=None, drawn=False, labels=None)
+    parser.set_defaults(property=None, labels=None)
     parser.set_defaults(fault="byzantine", losses=0, partition=None)
 
 
@@ -88,23 +84,24 @@ def _pages(arguments: argparse.Namespace) -> Pages:
     """
     name: str | None = arguments.file
     if name is None:
-        refuse_protocol_file(arguments)
+        refuse_protocol_file(arguments.protocol)
         for option in ("nodes", "faulty"):
             if getattr(arguments, option) is None:
                 raise CommandError(f"name a trace file, or say with --{option} what to explore")
+        request = read_question(arguments, "explore")
         try:
-            return _pages_for(scenario_of_question(question_of(arguments), arguments.profile))
+            return _pages_for(scenario_of_question(request.build_question(), request.profile))
         except QuestionError as error:
             raise CommandError(str(error)) from None
-    for option in other_options(arguments, configure, {"file", "port", "protocol"}):
+    for option in find_other_options(arguments, configure, {"file", "port", "protocol"}):
         raise CommandError(f"{name} already says what to explore; leave out {option}")
     if re.search(r"\.py(:\w+)?$", name):
-        refuse_protocol_file(arguments)
+        refuse_protocol_file(arguments.protocol)
         try:
             return own_pages(load_protocol(name), name)
         except ModelError as error:
             raise CommandError(f"{name}: {error}") from None
-    recorded = recorded_run(arguments)
+    recorded = read_run(name, arguments.protocol)
     with recorded.explained():
         if isinstance(recorded, RecordedOwnRun):
             return pages_from(recorded.trace, recorded.own, recorded.protocol)

@@ -15,7 +15,7 @@ import argparse
 import json
 from pathlib import Path
 
-from poqi.checking.recorded import RecordedRun, recorded_run
+from poqi.checking.recorded import RecordedRun, read_run
 from poqi_common.errors import CommandError, Exit
 from poqi_common.output import STANDARD_STREAM, check_all_writable, print_answer, write_result
 from poqi_common.progress import TaskProgress
@@ -26,7 +26,6 @@ from poqi_core.version import format_fields
 def configure(parser: argparse.ArgumentParser) -> None:
     """Declare the options."""
     parser.usage = "%(prog)s [options] FILE"
-    parser.set_defaults(protocol=None)
     parser.add_argument(
         "file", metavar="FILE", nargs="?", help="trace file, or - for standard input"
     )
@@ -55,7 +54,7 @@ def run(arguments: argparse.Namespace) -> int:
     drawings = {way: path for way, path in given.items() if path is not None}
     paths = [*drawings.values()]
     check_all_writable(paths, prints=arguments.json)
-    recorded = recorded_run(arguments)
+    recorded = read_run(arguments.file, None)
     for way, path in drawings.items():
         with TaskProgress("drawing the run"):
             drawn = _drawn(way, recorded, everything=arguments.everything)

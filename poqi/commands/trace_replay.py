@@ -25,10 +25,10 @@ from poqi.arguments.readings import parse_changes
 from poqi.checking.recorded import (
     RecordedPoqiRun,
     RecordedRun,
-    add_protocol_file_option,
-    recorded_run,
+    read_run,
 )
 from poqi.options.common import add_readings_options
+from poqi.options.recorded import add_protocol_file_option
 from poqi_common.errors import CommandError, Exit
 from poqi_common.terminal import fitted
 from poqi_common.words import counted, joined
@@ -50,7 +50,8 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Replay the run, and print whether the result is the same."""
-    recorded, departure = recorded_run(arguments), None
+    recorded = read_run(arguments.file, arguments.protocol)
+    departure = None
     if arguments.profile or arguments.reading or arguments.property is not None:
         return _ask_again(recorded, arguments)
     with recorded.explained():

@@ -18,7 +18,8 @@ Exit status: 0 done, 1 the run no longer replays as recorded, 2 it breaks no pro
 import argparse
 from pathlib import Path
 
-from poqi.checking.recorded import add_protocol_file_option, recorded_run
+from poqi.checking.recorded import read_run
+from poqi.options.recorded import add_protocol_file_option
 from poqi_common.errors import CommandError, Exit
 from poqi_common.output import STANDARD_STREAM, check_writable, print_answer, write_result
 from poqi_common.progress import TaskProgress
@@ -45,7 +46,7 @@ def run(arguments: argparse.Namespace) -> int:
     """Shorten the run, write it, and print how many steps are left."""
     output: Path = arguments.output
     check_writable(output)
-    recorded = recorded_run(arguments)
+    recorded = read_run(arguments.file, arguments.protocol)
     try:
         if recorded.violated is None and recorded.reached is None:
             raise TraceError("the trace shows no violation")

@@ -4,14 +4,12 @@ import pickle
 import warnings
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 import poqi
 from poqi.checking import api
-from poqi.checking.printing import CheckReport
-from poqi_checker.budget import Resource
-from poqi_checker.verdict import Verdict
 from poqi_core.properties import property_named
 from poqi_traces import own_html, own_svg, write_own
 from poqi_traces.custom.trace import own_from_text
@@ -25,34 +23,28 @@ RESULT = poqi.CheckResult({"termination": "holds", "order": "holds"}, {}, ("orde
         ({"views": 1}, {"views": 1}, ""),
         ({"views": 1, "profile": "hardened"}, {"views": None}, "views applies only"),
         ({"network": "lossy"}, {"network": "rounds"}, "without losses"),
-        ({"network": "lossy", "partition": "0/1@rounds=1-2"}, {"network": "lossy"}, ""),
-        ({"max_seconds": 0}, {"max_seconds": 0}, ""),
+        ({"network": "lossy", "partition": "0,1/2,3@rounds=1-2"}, {"network": "lossy"}, ""),
+        ({"max_seconds": -1}, {"max_seconds": 0}, ""),
         ({"max_seconds": 0.5}, {"max_seconds": 0.5}, ""),
-        (
-            {"properties": property_named("agreement")},
-            {"property": [property_named("agreement")]},
-            "",
-        ),
+        ({"properties": property_named("agreement")}, {"properties": ("agreement",)}, ""),
     ],
 )
 def test_only_an_argument_without_effect_is_changed(named, options, warning, monkeypatch) -> None:
-    def search(arguments, *_, **__):
-        assert {name: getattr(arguments, name) for name in options} == options
-        return CheckReport(Verdict.HOLDS, "", fields={"results": []})
+    def search(request, *_, **__):
+        values = vars(request.question) | vars(request.search)
+        assert {name: values[name] for name in options} == options
+        return SimpleNamespace(is_interrupted=True)
 
     monkeypatch.setattr(api, "search", search)
-    with warnings.catch_warnings(record=True, action="always") as caught:
+    with (
+        warnings.catch_warnings(record=True, action="always") as caught,
+        pytest.raises(KeyboardInterrupt),
+    ):
         poqi.check(4, 1, **named)
     assert [warning in str(said.message) for said in caught] == [True] * bool(warning)
 
 
-def test_ctrl_c_in_either_question_interrupts_and_a_wrong_property_is_refused(monkeypatch) -> None:
-    lead = CheckReport(
-        Verdict.UNDETERMINED, "", fields={"results": [], "exhausted": Resource.CTRL_C.value}
-    )
-    monkeypatch.setattr(api, "search", lambda *_, **__: replace(lead, fields={}, lead=lead))
-    with pytest.raises(KeyboardInterrupt):
-        poqi.check(4, 1)
+def test_a_wrong_property_is_refused() -> None:
     with pytest.raises(ValueError, match=r"properties must be names or objects .* not 7"):
         poqi.check(4, 1, ["agreement", 7])
 

@@ -14,7 +14,6 @@ from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi
 import poqi_traces
-from poqi.arguments.calls import option_of
 from poqi.commands import module_of
 from poqi.evaluating.source import AnswerOptions
 from poqi.main import main
@@ -24,6 +23,7 @@ from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
+from poqi_common.arguments import spell_flag
 from poqi_core.history import Facet
 from poqi_core.properties import Property, Violation
 
@@ -48,7 +48,7 @@ def test_a_function_has_every_option_of_its_question(command):
     module_of(command).configure(parser)
     arguments = [*inspect.signature(getattr(poqi, command)).parameters]
     arguments += AnswerOptions.__optional_keys__ if "options" in arguments else ()
-    known = {*map(option_of, arguments), *NOT_OF_THE_QUESTION[command]}
+    known = {*map(spell_flag, arguments), *NOT_OF_THE_QUESTION[command]}
     options = [action.option_strings for action in parser._actions if action.option_strings]
     assert [names for names in options if not known & {*names}] == []
 

@@ -7,7 +7,8 @@ import pytest
 from edited_functions import edit
 from soaking import in_soak
 
-from poqi.checking.scope import table_of_scope
+from poqi.checking.scope import Scope
+from poqi.checking.scope_text import tabulate_scope
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.poqi_protocol.conformance.check import forbidden_step, wrong_outcome
@@ -437,7 +438,7 @@ def test_above_ten_nodes_the_scope_draws_no_conclusion() -> None:
         question = Question(nodes, 3, SYNCHRONOUS, "rounds", properties=asked)
         holds = PropertyResult("evidence-agreement", Verdict.HOLDS, method=CheckMethod.PROOF)
         found = replace(unanswered(question, None), results=(holds,))
-        return " ".join(table_of_scope("synchronous", question, found).split())
+        return " ".join(tabulate_scope(Scope("synchronous", question, found)).split())
 
     assert "; so it is the broadcast of Dolev and Strong" in scope(7)
     assert "; so " not in scope(11)

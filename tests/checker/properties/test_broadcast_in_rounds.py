@@ -13,7 +13,8 @@ from soaking import in_soak, scaled
 from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi_traces
-from poqi.checking.scope import table_of_scope
+from poqi.checking.scope import Scope
+from poqi.checking.scope_text import tabulate_scope
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.instance import parse_patterns
@@ -76,7 +77,7 @@ def test_a_proof_answers_for_seven_nodes_of_which_three_are_faulty() -> None:
     assert {(result.verdict.value, result.engine) for result in found.results} == {
         ("holds", "proof")
     }
-    scope = " ".join(table_of_scope("synchronous", question, found).split())
+    scope = " ".join(tabulate_scope(Scope("synchronous", question, found)).split())
     assert "; so it is the broadcast of Dolev and Strong" in scope
 
 

@@ -11,7 +11,7 @@ from typing import TypedDict
 import pytest
 from unedited_core import one_digest_of_the_core  # noqa: F401
 
-from poqi.checking import search
+from poqi.checking import requests, search
 from poqi.main import main
 from poqi_checker.instance import QuestionError
 from poqi_checker.progress import Progress
@@ -132,7 +132,7 @@ def test_the_output_says_if_a_run_may_not_be_a_shortest_one(
     command = "check -n 6 -f 1 --views 1 --predictions ?AAABB --property termination --workers 1"
     assert main(command.split()) == 1
     assert "not necessarily" not in capsys.readouterr().out
-    monkeypatch.setattr(search, "work_for_shortest", lambda nodes: 1)
+    monkeypatch.setattr(requests, "work_for_shortest", lambda nodes: 1)
     assert main([*command.split(), "--property", "agreement"]) == 1
     out = " ".join(capsys.readouterr().out.split())
     assert re.search(r"agreement violated in \d+ steps \(not necessarily a shortest run\)", out)

@@ -5,7 +5,7 @@ import json
 import pytest
 
 import poqi
-from poqi.checking import simulation
+from poqi.checking import requests, simulation
 from poqi.main import main
 from poqi_checker.poqi_protocol.adversary.simulation import Simulated, SimulatedProperty
 
@@ -25,7 +25,7 @@ def test_the_options_set_the_series(options, series, vacuous, finding, monkeypat
         return Simulated((SimulatedProperty("agreement", 0, vacuous),), 3, 30, 3, 2.0)
 
     monkeypatch.setattr(simulation, "simulate", three_runs)
-    monkeypatch.setattr(simulation, "cores", lambda: 6)
+    monkeypatch.setattr(requests, "cores", lambda: 6)
     assert main(f"simulate -n 4 -f 1 --seed 7 {options}".split()) == 3
     text, first = capsys.readouterr().out, series[-1]
     assert text.startswith(f"agreement  undetermined: {finding}\n")

@@ -12,8 +12,10 @@ import poqi
 import poqi_traces
 from poqi.checking import plain_check, search
 from poqi.checking.paper_question import question_of_the_paper
+from poqi.checking.requests import CheckRequest
 from poqi.help import arguments_of
 from poqi.main import main
+from poqi.options.search import read_check
 from poqi_checker.answer import answer
 from poqi_checker.budget import Resource
 from poqi_checker.instance import parse_patterns
@@ -36,9 +38,10 @@ def no_hurry(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture
 def only_termination(monkeypatch: pytest.MonkeyPatch) -> None:
     """Ask only termination beside the four properties, so that nothing else is violated."""
-    question_of, asked = search.question_of, properties_named(["termination"])
+    build = CheckRequest.build_question
+    asked = properties_named(["termination"])
     monkeypatch.setattr(
-        search, "question_of", lambda options: replace(question_of(options), properties=asked)
+        CheckRequest, "build_question", lambda request: replace(build(request), properties=asked)
     )
 
 
@@ -72,7 +75,7 @@ def verdict_lines(text: str) -> list[tuple[str, str]]:
 )
 def test_a_check_is_plain_if_it_names_only_a_protocol(options: str, is_plain: bool) -> None:
     arguments = arguments_of("check", f"-n 4 -f 1 {options}".split())
-    assert plain_check.is_plain(arguments, search.add_search_options) == is_plain
+    assert read_check(arguments).is_plain == is_plain
 
 
 @pytest.mark.parametrize("profile", PROFILES)
@@ -228,7 +231,7 @@ def test_ctrl_c_in_one_part_of_the_four_outranks_a_limit_in_another(profile, par
 
     monkeypatch.setattr(plain_check, "answer", stopped)
     monkeypatch.setattr(search, "answer", lambda question, *_: unanswered(question, None))
-    monkeypatch.setattr("poqi.checking.report.failure_notes", lambda *_: ())
+    monkeypatch.setattr("poqi.checking.question_report.failure_notes", lambda *_: ())
     with pytest.raises(KeyboardInterrupt):
         poqi.check(4, 1, profile=profile)
     assert len(asked) == parts

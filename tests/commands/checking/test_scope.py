@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from poqi.checking import scope
+from poqi.checking import scope, scope_text
+from poqi.checking.scope import Assumed, BallotBound, OnlyTested, Scope
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, unanswered
 from poqi_checker.question import Question, properties_named
@@ -16,12 +17,12 @@ from poqi_core.readings import HARDENED
 def proved_with_four_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make up what is proved of the code, as finding that out takes a proof."""
     monkeypatch.setattr(scope, "is_proved_at_its_size", lambda config: config.nodes <= 4)
-    monkeypatch.setattr(scope, "proved_of_the_code", lambda config: "every step")
-    monkeypatch.setattr(scope, "only_tested_of_the_code", lambda config: "the rest")
+    monkeypatch.setattr(scope_text, "proved_of_the_code", lambda config: "every step")
+    monkeypatch.setattr(scope_text, "only_tested_of_the_code", lambda config: "the rest")
 
 
 def answered(*methods: str, nodes: int = 4, **fields):
-    """Return a question about agreement and termination, and its answer by these ``methods``."""
+    """Return the scope of an answer on agreement and termination by these ``methods``."""
     names = ["agreement", "termination"][: len(methods)]
     network = "partially-synchronous" if methods[1:] else "asynchronous"
     question = Question(nodes, 1, HARDENED, network, properties=properties_named(names))
@@ -32,7 +33,9 @@ def answered(*methods: str, nodes: int = 4, **fields):
         )
         for name, how in zip(names, methods, strict=True)
     )
-    return question, replace(unanswered(question, None), results=results, **fields)
+    return Scope(
+        "hardened", question, replace(unanswered(question, None), results=results, **fields)
+    )
 
 
 @pytest.mark.parametrize(
@@ -43,9 +46,12 @@ def test_agreement_is_only_assumed_beyond_the_size_of_the_proof(
     method, nodes, is_assumed, is_agreed
 ) -> None:
     asked = answered(method, nodes=nodes)
-    assert ("keeps to the proof at N=" in scope.table_of_scope("hardened", *asked)) == is_assumed
-    assert ("it is assumed that" in scope.scope_of("hardened", *asked)) == is_assumed
-    assert ("so nodes agree" in scope.proved_part(*asked)) == is_agreed
+    assert ("keeps to the proof at N=" in scope_text.tabulate_scope(asked)) == is_assumed
+    assert ("it is assumed that" in scope_text.describe_scope(asked)) == is_assumed
+    assert ("so nodes agree" in scope_text.describe_proved_code(asked)) == is_agreed
+    assert asked.assumed == [Assumed.PROOF_AT_THIS_SIZE] * is_assumed
+    code = OnlyTested.CODE_AT_THIS_SIZE if nodes > 4 else OnlyTested.CODE_OUTSIDE_THE_PROOF
+    assert asked.only_tested == [code, OnlyTested.REDUCTIONS]
 
 
 @pytest.mark.parametrize(
@@ -57,10 +63,10 @@ def test_agreement_is_only_assumed_beyond_the_size_of_the_proof(
     ],
 )
 def test_each_holds_brings_its_own_limits(methods, has_shortcuts, is_timely) -> None:
-    limits = dict(scope.limits_of_holds(*answered(*methods)))
+    limits = dict(scope_text.list_limits(answered(*methods)))
     assert ("the search's shortcuts" in limits["only tested"]) == has_shortcuts
     assert ("partial synchrony" in limits["assumed"]) == is_timely
-    sentence = scope.scope_of("hardened", *answered(*methods))
+    sentence = scope_text.describe_scope(answered(*methods))
     assert ("each step does its duties" in sentence) == is_timely
     assert ("only random runs were tried" in sentence) == ("" in methods)
 
@@ -74,14 +80,48 @@ def test_each_holds_brings_its_own_limits(methods, has_shortcuts, is_timely) -> 
     ],
 )
 def test_only_a_search_bounds_the_ballots(methods, fields, ballots) -> None:
-    rows = dict(scope.rows_of_subject("hardened", *answered(*methods, **fields)))
+    rows = dict(scope_text.list_runs(answered(*methods, **fields)))
     assert rows["bounds"] == f"1 sample, {ballots}"
 
 
 def test_termination_alone_has_no_bound_on_the_ballots() -> None:
-    question, _ = answered("FULL", "DUTIES")
+    question = answered("FULL", "DUTIES").question
     alone = replace(question, properties=question.properties[1:])
-    assert scope.subject_of("hardened", alone).endswith(", any number of ballots")
+    bounds = [Scope("hardened", asked).ballot_bound for asked in (question, alone)]
+    assert bounds == [BallotBound.ALL, BallotBound.NONE]
+
+
+def test_two_scopes_merge_into_one_table_that_says_each_thing_once() -> None:
+    first = answered("FULL")
+    second = answered("PROOF")
+    second = replace(second, question=replace(second.question, samples=2))
+    assert scope_text.merge_limits(first, second) == [
+        *scope_text.merge_limits(first, None)[:3],
+        ("bounds", "2 ballots per sample; with 2 samples, any number of ballots"),
+        ("assumed", ""),
+        (
+            "only tested",
+            "that the rules allow the search's shortcuts, such as swapping labels; the parts of "
+            "the code that its proof leaves out",
+        ),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("methods", "runs", "tested"),
+    [
+        (["FULL"], 3, "3 random runs found no violation"),
+        (["RANDOM_RUN", "DUTIES"], 3, "3 random runs found no violation of what holds"),
+        (["PROOF"], 3, "the rest; 3 random runs, with up to 6 ballots, found no violation"),
+        (["RANDOM_RUN"], 3, ""),
+        (["FULL"], 0, ""),
+    ],
+)
+def test_random_runs_are_a_test_only_of_a_holds(methods, runs, tested, monkeypatch) -> None:
+    monkeypatch.setenv("COLUMNS", "1000")
+    lines = scope_text.tabulate_scope(answered(*methods, random_runs=runs)).splitlines()
+    rows = [line.split(None, 1)[1] for line in lines if line.startswith("  tested ")]
+    assert rows == [tested] * bool(tested)
 
 
 @pytest.mark.parametrize(
@@ -93,5 +133,5 @@ def test_termination_alone_has_no_bound_on_the_ballots() -> None:
     ],
 )
 def test_the_scope_begins_with_how_far_the_search_got(method, stop, extent) -> None:
-    sentence = scope.scope_of("hardened", *answered(method, exhausted=stop))
+    sentence = scope_text.describe_scope(answered(method, exhausted=stop))
     assert sentence.startswith(f"Scope: {extent} ")

@@ -1,4 +1,4 @@
-"""What ``wording`` and ``scope`` say of a verdict, and how ``comparison`` sets two side by side.
+"""What ``verdicts`` and ``scope`` say of a verdict, and how ``comparison`` sets two side by side.
 
 These are tests of words, so their answers are made up.
 """
@@ -9,8 +9,9 @@ import pytest
 
 from poqi.checking import scope
 from poqi.checking.comparison import Comparison
-from poqi.checking.scope import limits_of_holds, rows_of_subject
-from poqi.checking.wording import wording_of
+from poqi.checking.scope import Scope
+from poqi.checking.scope_text import list_premises, list_runs
+from poqi.checking.verdicts import build_verdict
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.results.deciding_bounds import with_deciding_bounds
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, unanswered
@@ -27,8 +28,12 @@ def holding(nodes: int, methods: dict[str, CheckMethod], network: str = "asynchr
     return question, with_deciding_bounds(question, answer)
 
 
+def limits_of_holds(question, answer) -> list[tuple[str, str]]:
+    return list_premises([Scope("hardened", question, answer)])
+
+
 def summaries(question, answer) -> list[str]:
-    return [wording_of(question, answer, result).summary for result in answer.results]
+    return [build_verdict(question, answer, result).summary for result in answer.results]
 
 
 def test_only_a_search_is_bounded_by_its_ballots() -> None:
@@ -36,7 +41,7 @@ def test_only_a_search_is_bounded_by_its_ballots() -> None:
     searched = {"blame-soundness": CheckMethod.REDUCED}
     assert summaries(*holding(4, proved | searched)) == ["holds", "holds for 2 ballots per sample"]
     bounds = [
-        dict(rows_of_subject("hardened", *holding(4, methods)))["bounds"]
+        dict(list_runs(Scope("hardened", *holding(4, methods))))["bounds"]
         for methods in (proved, searched, proved | searched)
     ]
     assert bounds == [
@@ -60,8 +65,8 @@ def test_only_a_search_is_bounded_by_its_ballots() -> None:
 def test_undetermined_says_why(stop, fields, why: str) -> None:
     question = Question(4, 1)
     result = PropertyResult("agreement", Verdict.UNDETERMINED, **fields)
-    wording = wording_of(question, unanswered(question, stop), result)
-    assert wording.description.startswith(f"undetermined ({why}")
+    wording = build_verdict(question, unanswered(question, stop), result)
+    assert wording.describe().startswith(f"undetermined ({why}")
 
 
 def test_an_assumption_needs_no_bound_but_another_reason_keeps_it() -> None:
@@ -71,7 +76,7 @@ def test_an_assumption_needs_no_bound_but_another_reason_keeps_it() -> None:
         PropertyResult("agreement", Verdict.HOLDS, reason="perhaps vacuously"),
     )
     answer = with_deciding_bounds(question, replace(unanswered(question, None), results=results))
-    assert [wording_of(question, answer, result).description for result in answer.results] == [
+    assert [build_verdict(question, answer, result).describe() for result in answer.results] == [
         "holds (assumed)",
         "holds for one sample (perhaps vacuously)",
     ]
@@ -182,3 +187,11 @@ def test_a_single_question_has_its_changes_caveats_and_notes() -> None:
 def test_a_violation_on_both_sides_keeps_its_row_for_one_sample() -> None:
     same = Comparison(plain("violated", "holds"), plain("violated", "holds"))
     assert "\nOne:\nagreement  violated" in same.as_text(is_verbose=False)
+
+
+def test_a_holds_is_a_caveat_only_with_a_reason() -> None:
+    assumed = row("holds") | {"reason": "assumed", "description": "holds (assumed)"}
+    of_a_custom_protocol = {"property": "safe", "verdict": "undetermined"}
+    report = {"results": [assumed, row("holds", "integrity"), of_a_custom_protocol], "scope": ""}
+    text = Comparison(report, report).as_text(is_verbose=False)
+    assert text.partition("0 verdicts changed\n")[2] == "agreement: holds (assumed)"

@@ -1,0 +1,374 @@
+"""A scope in words: a sentence for JSON and traces, a short table, and the whole table."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from poqi.checking.scope import Assumed, BallotBound, OnlyTested, Scope
+from poqi.checking.scope_table import scope_table
+from poqi_checker.budget import STOP_REASONS, Resource
+from poqi_checker.instance import pattern_text
+from poqi_checker.poqi_protocol.conformance.duties import timeouts_needed
+from poqi_checker.poqi_protocol.conformance.explanation import (
+    only_tested_of_the_code,
+    proved_of_the_code,
+)
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
+from poqi_checker.question import Question
+from poqi_checker.verdict import Verdict
+from poqi_common.words import counted, joined
+from poqi_core.readings import PROFILES
+from poqi_traces.text.words import node_names
+
+_PREMISES: dict[Assumed | OnlyTested, str] = {
+    Assumed.PROOF_AT_THIS_SIZE: "that the code follows its proof with {nodes} nodes too",
+    Assumed.PARTIAL_SYNCHRONY: (
+        "for termination, that all nodes get the same inputs, that timers run, and that from "
+        "some point on honest messages arrive within a bound (partial synchrony)"
+    ),
+    Assumed.CHAIN_OF_LEMMAS: "that the prose argument which joins its proved lemmas is right",
+    OnlyTested.CODE_OUTSIDE_THE_PROOF: "the parts of the code that its proof leaves out",
+    OnlyTested.CODE_AT_THIS_SIZE: "the code with {nodes} nodes, as it is proved with fewer",
+    OnlyTested.REDUCTIONS: "that the rules allow the search's shortcuts, such as swapping labels",
+}
+"""The plain words of the short table.  The whole table says the same exactly, with the methods."""
+
+_SEARCHED = {
+    CheckMethod.ASSUMED: "nothing, as the network's assumption settles it",
+    **dict.fromkeys(
+        (CheckMethod.PROOF, CheckMethod.DUTIES),
+        "the outcome of every set of predictions on which nodes can agree, on one node",
+    ),
+    CheckMethod.BROADCAST: (
+        "exhaustively: all nodes' broadcast, by sample and author; then every outcome"
+    ),
+    CheckMethod.ONE_NODE: "one node alone",
+    CheckMethod.SINGLE_VIEWS: "single views, for any order of the primaries",
+    **dict.fromkeys((CheckMethod.RANDOM_RUN, CheckMethod.RUN_AFTER_SEARCH), "at random"),
+}
+"""Method -> what it has searched; the other methods go through the runs of each case."""
+
+
+# The sentence
+
+
+def describe_scope(scope: Scope) -> str:
+    """Return a sentence that says which runs a search has covered."""
+    parts = [f"Scope: {_describe_extent(scope.answer)} {describe_runs(scope)}"]
+    if scope.answer.rests_on_proof:
+        parts.append(_describe_proof(scope))
+    parts += [words for _, words in _list_termination(scope)]
+    if scope.has_holds:
+        parts.append(
+            "what the search assumes of the rules, such as symmetry, was tested on random events"
+        )
+    return f"{'; '.join(parts)}."
+
+
+def describe_runs(scope: Scope) -> str:
+    """Describe the runs that a question covers: protocol, network, predictions and faults."""
+    question = scope.question
+    network = _describe_network(question)
+    if question.network == "rounds":
+        network = f"network of {network}"
+    predictions = _describe_predictions(scope)
+    if question.predictions is not None:
+        predictions = f"predictions {predictions}"
+    return (
+        f"profile {_name_protocol(scope)}, N={question.nodes} with quorums for "
+        f"f={question.faults}, {network}, {predictions}, {_describe_faults(question)}, "
+        f"{counted(question.samples, 'sample')} from view 0, {_describe_length(scope, 'a sample')}"
+    )
+
+
+def _describe_extent(answer: QuestionResult) -> str:
+    """Return the opening words of the sentence, which say how far the search got."""
+    if answer.forbidden_step is not None or answer.exhausted is Resource.PROPERTIES:
+        return "some runs of"
+    if answer.exhausted is not None:
+        return f"{_describe_progress(answer, answer.exhausted)}, of"
+    return "some runs of" if answer.methods == {CheckMethod.RANDOM_RUN} else "every run of"
+
+
+def _describe_proof(scope: Scope) -> str:
+    config = scope.question.config
+    how = "which is proved of a model for every N and f (Dolev and Strong, 1983)"
+    if config.has_ballots:
+        how = "which is proved of a model for every N and f (poqi prove)"
+    elif CheckMethod.BROADCAST in scope.answer.methods:
+        how = "which was searched with all nodes together, by sample and author"
+    agree = "honest nodes agree"
+    if scope.assumes_agreement:
+        agree = "it is assumed that honest nodes agree"
+    return (
+        f"{agree} on a set of predictions, {how}, and the search covers what follows from each "
+        f"set; proved of the code: {proved_of_the_code(config)}; only tested: "
+        f"{describe_tested_code(scope)}"
+    )
+
+
+# The short table
+
+
+def list_limits(scope: Scope) -> list[tuple[str, str]]:
+    """Return the rows of the first screen: the runs, and what a ``holds`` rests on."""
+    return [*list_runs(scope), *list_premises([scope])]
+
+
+def merge_limits(scope: Scope, second: Scope | None) -> list[tuple[str, str]]:
+    """Return the rows of the first screen for two questions about one protocol.
+
+    Their headings name network and samples, so the rows do not.
+    """
+    rows = _list_shared_rows(scope)
+    if second is None:
+        return [*rows.items(), *list_premises([scope])]
+    for name, text in _list_shared_rows(second).items():
+        if text != rows[name]:
+            rows[name] += f"; with {counted(second.question.samples, 'sample')}, {text}"
+    return [*rows.items(), *list_premises([scope, second])]
+
+
+def list_premises(scopes: Sequence[Scope]) -> list[tuple[str, str]]:
+    """Return the rows that say what the answers for one number of nodes assume, or only test."""
+    nodes = scopes[0].question.nodes
+    rows: dict[str, list[Assumed | OnlyTested]] = {
+        "assumed": [premise for scope in scopes for premise in scope.assumed],
+        "only tested": [premise for scope in scopes for premise in scope.only_tested],
+    }
+    return [
+        (name, "; ".join(_PREMISES[premise].format(nodes=nodes) for premise in dict.fromkeys(row)))
+        for name, row in rows.items()
+    ]
+
+
+def list_runs(scope: Scope) -> list[tuple[str, str]]:
+    """Return what :func:`describe_runs` says, as rows of a table."""
+    rows = _list_shared_rows(scope)
+    return [
+        ("protocol", rows["protocol"]),
+        ("network", _describe_network(scope.question)),
+        ("faults", rows["faults"]),
+        ("predictions", rows["predictions"]),
+        ("bounds", f"{counted(scope.question.samples, 'sample')}, {rows['bounds']}"),
+    ]
+
+
+def _list_shared_rows(scope: Scope) -> dict[str, str]:
+    question = scope.question
+    return {
+        "protocol": f"{_name_protocol(scope)}, N={question.nodes}, f={question.faults}",
+        "faults": _describe_faults(question),
+        "predictions": _describe_predictions(scope),
+        "bounds": _describe_length(scope, "per sample"),
+    }
+
+
+# The whole table
+
+
+def tabulate_scope(scope: Scope) -> str:
+    """Return what :func:`describe_scope` says, as a table."""
+    trusted = []
+    if scope.assumes_agreement:
+        trusted.append(f"that the code keeps to the proof at N={scope.question.nodes} too")
+    if scope.has_holds:
+        trusted.append(
+            "symmetry and other reductions, whose conditions were tested on random events"
+        )
+    rows = [
+        ("searched", describe_search(scope)),
+        ("proved", describe_proved_code(scope)),
+        ("tested", _describe_tests(scope)),
+        ("trusted", "; ".join(trusted)),
+    ]
+    return scope_table([*list_runs(scope), *rows, *_list_termination(scope)])
+
+
+def describe_search(scope: Scope, extent: str = "every run within these bounds") -> str:
+    """Say what was searched; "exhaustively" means that all nodes ran together, to ``extent``."""
+    answer = scope.answer
+    if answer.forbidden_step is not None:
+        return "in part: only for a violation, at random"
+    if answer.exhausted not in (None, Resource.PROPERTIES):
+        return f"in part: {_describe_progress(answer, answer.exhausted)}"
+    by_method: dict[str, list[str]] = {}
+    for result in answer.results:
+        by_method.setdefault(_describe_method(answer, result, extent), []).append(result.name)
+    if len(by_method) == 1:
+        return next(iter(by_method))
+    return "; ".join(f"{method} ({', '.join(names)})" for method, names in by_method.items())
+
+
+def _describe_method(answer: QuestionResult, result: PropertyResult, extent: str) -> str:
+    if result.method in _SEARCHED:
+        return _SEARCHED[result.method]
+    if result.verdict is Verdict.VIOLATED and answer.instances > 1:
+        return "case by case, up to each violation"
+    return f"exhaustively: {extent}"
+
+
+def describe_proved_code(scope: Scope) -> str:
+    """Say what is proved of the code, and which proof of a model that lets the answer use."""
+    config = scope.question.config
+    if not scope.answer.rests_on_proof:
+        return ""
+    proved = f"of the code: {proved_of_the_code(config)}"
+    if CheckMethod.PROOF not in scope.answer.methods or scope.assumes_agreement:
+        return proved
+    if config.has_ballots:
+        return f"{proved}; so nodes agree on the predictions, by poqi prove"
+    return f"{proved}; so it is the broadcast of Dolev and Strong (1983)"
+
+
+def describe_tested_code(scope: Scope) -> str:
+    """Say what the conformance check has only tested; empty if nothing."""
+    return only_tested_of_the_code(scope.question.config) if scope.answer.rests_on_proof else ""
+
+
+def _describe_tests(scope: Scope) -> str:
+    """Say what was only tried on the code: beyond the conformance check, and in random runs."""
+    answer = scope.answer
+    if not (answer.random_runs and scope.has_holds):
+        return ""
+    runs = counted(answer.random_runs, "random run")
+    if answer.rests_on_proof and scope.question.config.has_ballots:
+        runs += f", with up to {replace(scope.question, drawn=True).ballots_a_sample} ballots,"
+    runs += " found no violation"
+    if answer.verdict is Verdict.VIOLATED:
+        runs += " of what holds"
+    return "; ".join(filter(None, [describe_tested_code(scope), runs]))
+
+
+def _list_termination(scope: Scope) -> list[tuple[str, str]]:
+    """Return the rows that say what a verdict under partial synchrony assumes, and rests on."""
+    question = scope.question
+    if not scope.timely_results:
+        return []
+    assumed = (
+        "termination assumes partial synchrony: from some point on, honest messages arrive within "
+        "a bound, all nodes get the same inputs, and callers run timers as poqi_core/step.py says"
+    )
+    if CheckMethod.DUTIES not in scope.answer.methods:
+        return [("assumed", f"{assumed}; only random runs were tried")]
+    proved = (
+        f"z3 proved of the code at N={question.nodes} that each step does its duties, in ballots "
+        "below 2^31-1, and with any buffer"
+    )
+    if not scope.answer.rests_on_proof:
+        proved += ", and keeps to the proof of agreement"
+    modelled = (
+        "z3 proves of a model, for every N and f, the lemmas that lead from the duties to a "
+        f"decision (poqi prove); that they chain to {timeouts_needed(question.faults)} timeouts "
+        "a sample is argued in docs/design/proofs.md"
+    )
+    return [("assumed", assumed), ("duties", proved), ("lemmas", modelled)]
+
+
+# The parts of all three
+
+
+def _name_protocol(scope: Scope) -> str:
+    """Name the profile, and the readings that differ from it."""
+    usual = PROFILES[scope.profile]
+    readings = scope.question.readings.items()
+    changes = [f"{name}={value}" for name, value in readings if value != usual.value(name)]
+    return ", ".join([scope.profile, *changes])
+
+
+def _describe_length(scope: Scope, each: str) -> str:
+    """Describe the bound on the views or ballots of a sample; ``each`` says "per sample"."""
+    question = scope.question
+    if not question.config.has_ballots:
+        views = question.views_a_sample
+        conflict = " (up to a conflict)" if views == question.config.conflict_after else ""
+        return f"{counted(views, 'view')} {each}{conflict}"
+    bound = f"{counted(question.ballots_a_sample, 'ballot')} {each}"
+    return {
+        BallotBound.ALL: bound,
+        BallotBound.SEARCHED: f"{bound} in the search, and any number in the proof",
+        BallotBound.NONE: "any number of ballots",
+    }[scope.ballot_bound]
+
+
+def _describe_network(question: Question) -> str:
+    match question.network:
+        case "asynchronous":
+            return "asynchronous network (the paper assumes synchrony)"
+        case "partially-synchronous":
+            return "partially synchronous network, in which nodes keep early messages"
+        case "rounds":
+            return "lock-step rounds (the synchrony that the paper assumes)"
+    partition = question.partition
+    besides = "" if partition is None else f" besides the partition {partition.text()}"
+    return f"lock-step rounds with at most {counted(question.losses, 'message')} lost{besides}"
+
+
+def _describe_progress(answer: QuestionResult, limit: Resource) -> str:
+    """Say how far a search got that has stopped at ``limit``."""
+    reached = f", every run of fewer than {answer.covered} steps was checked"
+    progress = (
+        f"{answer.finished} of {answer.instances} cases were finished when "
+        f"{STOP_REASONS[limit]}{reached if answer.covered else ''}"
+    )
+    holding = [result.name for result in answer.results if result.verdict is Verdict.HOLDS]
+    if not holding:
+        return progress
+    return f"all cases were settled for {joined(holding)}; for the other properties, {progress}"
+
+
+def _describe_predictions(scope: Scope) -> str:
+    question = scope.question
+    if question.predictions is not None:
+        return ", ".join(map(pattern_text, question.predictions))
+    every = "random" if question.drawn else "all"
+    labels = f"up to {question.labels} labels"
+    if question.limits_lies:
+        labels = _describe_lowest_labels(question.labels)
+    return f"{every} predictions of {labels}{_describe_abstentions(scope)}"
+
+
+def _describe_abstentions(scope: Scope) -> str:
+    """Say whether honest nodes abstain, if the protocol allows that."""
+    if not scope.question.allows_abstentions:
+        return ""
+    results = scope.answer.results
+    without = [result.name for result in results if result.omits_abstentions]
+    if not without:
+        return ", and abstentions"
+    some = "" if len(without) == len(results) else f" for {joined(without)}"
+    return f" (no honest node abstains in the search{some})"
+
+
+def _describe_faults(question: Question) -> str:
+    adjective = question.fault.adjective
+    if question.sweeps_placements:
+        every = "random choices" if question.drawn else "every choice"
+        nodes = f"{every} of {counted(question.faults, f'{adjective} node')}"
+    elif question.placements == ((),):
+        return "no faulty node"
+    else:
+        nodes = f"{node_names(question.placements[0])} {adjective}"
+    if not question.fault.forges:
+        return f"{nodes} ({question.fault.meaning})"
+    return f"{nodes}, any lies, with {_describe_lies(question)}"
+
+
+def _describe_lies(question: Question) -> str:
+    labels = question.adversary_labels
+    are_numbers = question.config.decides_numbers
+    if question.predictions is not None and labels is None:
+        predicted = {label for row in question.predictions for label in row if label is not None}
+        if len(predicted) <= max(predicted) or are_numbers:
+            # Liars can also use unpredicted labels, such as B between A and C.
+            labels = next(question.instances()).labels
+    if labels is None:
+        bound = f"{'two labels' if are_numbers else 'one label'} more than honest nodes use"
+    else:
+        bound = _describe_lowest_labels(labels)
+    if question.adversary_evidence is not None:
+        bound += f" and {counted(question.adversary_evidence, 'set')} of predictions"
+    return bound
+
+
+def _describe_lowest_labels(count: int) -> str:
+    return "the lowest label" if count == 1 else f"the {count} lowest labels"

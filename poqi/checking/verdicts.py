@@ -1,0 +1,139 @@
+"""The verdict on one property, from which its line, its JSON and its result in Python are made."""
+
+from abc import ABC, abstractmethod
+from dataclasses import dataclass
+from pathlib import Path
+
+from poqi_checker.budget import STOP_REASONS, Resource
+from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
+from poqi_checker.question import Question
+from poqi_checker.verdict import Verdict
+from poqi_common.words import counted
+from poqi_core.runs.faults_and_networks import Fault
+from poqi_traces import Trace
+from poqi_traces.text.words import node_names
+
+
+@dataclass(frozen=True, kw_only=True)
+class PropertyVerdict(ABC):
+    """What any search, or any series of random runs, says of one property."""
+
+    name: str
+    verdict: Verdict
+    is_vacuous: bool = False
+
+    @abstractmethod
+    def describe(self) -> str:
+        """Return the words that follow the name on its line."""
+
+    @abstractmethod
+    def as_json(self, trace_file: Path | None) -> dict[str, object]:
+        """Return the JSON fields; ``trace_file`` gets the run of this property, if any does."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class SearchVerdict(PropertyVerdict):
+    """A verdict of the checker on PoQI's protocol.
+
+    Attributes:
+        result: the checker's result, with its bounds, its reason and its run.
+        fault: what the faulty nodes of that run do.
+        obstacle: why the verdict is undetermined; None if it is not.
+        tells_steps: False if the command that shows the run would show a shorter one.
+        trace: the run, once it is recorded.
+        command: tests the property, if it is vacuous for lack of samples.
+    """
+
+    result: PropertyResult
+    fault: Fault
+    obstacle: str | None = None
+    tells_steps: bool = True
+    trace: Trace | None = None
+    command: str | None = None
+
+    @property
+    def summary(self) -> str:
+        """The verdict with its bounds, such as ``holds for one sample``; it fits a table."""
+        if self._steps is None:
+            return self.result.summary
+        return f"violated in {counted(self._steps, 'step')}"
+
+    @property
+    def detail(self) -> str:
+        """What follows the summary on a whole line, such as the case of a violation."""
+        if self.is_vacuous:
+            return f": {self.result.reason}"
+        if self.verdict is Verdict.VIOLATED:
+            return self._describe_run()
+        reason = self.obstacle or self.result.reason
+        return "" if reason is None else f" ({reason})"
+
+    @property
+    def _steps(self) -> int | None:
+        return self.result.steps if self.tells_steps else None
+
+    def _describe_run(self) -> str:
+        result = self.result
+        detail = ""
+        if self._steps is not None and not result.shortest:
+            detail = " (not necessarily a shortest run)"
+        if result.predictions is None:
+            return detail
+        faulty = "no fault"
+        if result.byzantine:
+            faulty = f"{node_names(result.byzantine)} {self.fault.adjective}"
+        return f"{detail}, predictions {', '.join(result.predictions)}, {faulty}"
+
+    def describe(self) -> str:
+        """Return the summary and the detail."""
+        return self.summary + self.detail
+
+    def as_json(self, trace_file: Path | None) -> dict[str, object]:
+        """Return the fields of an entry of ``results``."""
+        result = self.result
+        return {
+            "property": self.name,
+            "verdict": self.verdict.value,
+            "vacuous": self.is_vacuous,
+            "reason": result.reason,
+            "summary": self.summary,
+            "description": self.describe(),
+            "command": self.command,
+            "engine": result.engine,
+            "steps": result.steps,
+            "shortest": None if self.trace is None else result.shortest,
+            "predictions": result.predictions and ",".join(result.predictions),
+            "byzantine": result.byzantine,
+            "conjunct": None if self.trace is None else self.trace.violation.conjunct,
+            "trace": None if trace_file is None else str(trace_file),
+        }
+
+
+def build_verdict(
+    question: Question, answer: QuestionResult, result: PropertyResult
+) -> SearchVerdict:
+    """Return the verdict for one ``result`` of the checker's ``answer``."""
+    is_open = result.verdict is Verdict.UNDETERMINED
+    return SearchVerdict(
+        name=result.name,
+        verdict=result.verdict,
+        is_vacuous=result.vacuous,
+        result=result,
+        fault=question.fault,
+        obstacle=_explain_undetermined(answer, result) if is_open else None,
+    )
+
+
+def _explain_undetermined(answer: QuestionResult, result: PropertyResult) -> str:
+    if result.reason is not None:
+        return result.reason
+    if answer.forbidden_step is not None:
+        runs = counted(answer.random_runs, "random run")
+        return f"the proof does not cover these rules; no violation in {runs}"
+    if result.beyond:
+        return "some runs continue past the last view or ballot that was searched"
+    if answer.exhausted is None or answer.exhausted is Resource.PROPERTIES:
+        return "violated if messages can be late; no such run in rounds was found"
+    if answer.exhausted is Resource.TURN:
+        return "no method has settled it"
+    return STOP_REASONS[answer.exhausted]

@@ -1,0 +1,182 @@
+"""The options that ``check``, ``simulate`` and ``explore`` share: which runs are meant."""
+
+import argparse
+from collections.abc import Callable, Collection, Iterator
+from pathlib import Path
+
+from poqi.arguments.nodes import list_nodes
+from poqi.checking.requests import QuestionRequest
+from poqi.options.common import add_readings_options
+from poqi_checker.question import Question
+from poqi_common.errors import CommandError
+from poqi_core.runs.faults_and_networks import FAULTS, NETWORKS
+
+_SPELLINGS = {"faulty": "-f", "byzantine": "--faulty-nodes"}
+"""Name of an argument -> its option, where that is spelled differently."""
+
+
+class _NamedNetwork(argparse.Action):
+    """Store ``--network``, and note in ``names_network`` that the user has chosen it."""
+
+    def __call__(
+        self,
+        parser: argparse.ArgumentParser,
+        namespace: argparse.Namespace,
+        values: object,
+        option_string: str | None = None,
+    ) -> None:
+        namespace.network = values
+        namespace.names_network = True
+
+
+def add_question_options(parser: argparse.ArgumentParser) -> None:
+    """Declare the options that select the runs to search and the properties to check."""
+    add_protocol_options(parser)
+    parser.add_argument(
+        "--property",
+        action="append",
+        metavar="NAME",
+        help="properties to check, such as agreement,integrity (default: the usual)",
+    )
+    add_instance_options(parser, NETWORKS)
+    parser.add_argument(
+        "--labels",
+        type=int,
+        metavar="K",
+        help=f"number of labels, without --predictions (default: {Question.labels})",
+    )
+    faults = parser.add_argument_group("faults")
+    faults.add_argument(
+        "--fault",
+        choices=list(FAULTS),
+        default=Question.fault.name,
+        metavar="NAME",
+        help=f"what faulty nodes do: {', '.join(FAULTS)} (default: {Question.fault.name})",
+    )
+    faults.add_argument(
+        "--losses",
+        type=int,
+        default=0,
+        metavar="K",
+        help="how many messages get lost, in --network lossy",
+    )
+    faults.add_argument(
+        "--partition",
+        metavar="GROUPS",
+        help="nodes cut off from others for some rounds: 0,1/2,3@rounds=2-4",
+    )
+
+
+def add_protocol_options(parser: argparse.ArgumentParser) -> None:
+    """Declare the options for the number of nodes and of faults, and for the protocol's rules."""
+    parser.add_argument("-n", "--nodes", type=int, metavar="N", help="number of nodes")
+    parser.add_argument(
+        "-f",
+        "--faulty",
+        type=int,
+        metavar="F",
+        help="number of faulty nodes that the protocol must tolerate",
+    )
+    add_readings_options(parser)
+
+
+def add_instance_options(parser: argparse.ArgumentParser, networks: Collection[str]) -> None:
+    """Declare the options for predictions, faulty nodes, the network, and limits."""
+    parser.add_argument(
+        "--predictions",
+        metavar="PATTERN",
+        help="label for each node, ? if it is faulty: '?AAB'; commas between samples",
+    )
+    parser.add_argument(
+        "--faulty-nodes",
+        "--byzantine",
+        dest="byzantine",
+        metavar="LIST",
+        help="which nodes are faulty: such as 0,2, or none (default: all choices)",
+    )
+    parser.add_argument(
+        "--network",
+        action=_NamedNetwork,
+        choices=list(networks),
+        default=Question.network,
+        metavar="NAME",
+        help=f"how messages arrive: {', '.join(networks)} (default: {Question.network})",
+    )
+    parser.set_defaults(names_network=False)
+    bounds = parser.add_argument_group("limits")
+    for name, what in (
+        ("samples", f"number of samples (default: {Question.samples})"),
+        ("views", "maximum number of views per sample (default: until a conflict)"),
+        ("ballots", "ballots per sample, with --profile hardened (default: F+1 or more)"),
+        ("adversary-labels", "number of labels that faulty nodes send"),
+        ("adversary-evidence", "sets of predictions that faulty nodes propose (default: all)"),
+    ):
+        bounds.add_argument(f"--{name}", type=int, metavar="K", help=what)
+
+
+def add_output_options(parser: argparse.ArgumentParser) -> None:
+    """Declare ``--trace`` and ``--json``."""
+    parser.add_argument(
+        "--trace", type=Path, metavar="FILE", help="write a run that breaks a property"
+    )
+    parser.add_argument("--json", action="store_true", help="print one JSON object")
+
+
+def read_question(arguments: argparse.Namespace, command: str) -> QuestionRequest:
+    """Return what the options of ``poqi COMMAND`` ask about PoQI's protocol.
+
+    Raises:
+        CommandError: an option is missing or invalid.
+    """
+    required = {"-n/--nodes": arguments.nodes, "-f/--faulty": arguments.faulty}
+    missing = ", ".join(option for option, value in required.items() if value is None)
+    if missing:
+        raise CommandError(
+            f"the following arguments are required: {missing}; see poqi {command} --help"
+        )
+    return QuestionRequest(
+        nodes=arguments.nodes,
+        faults=arguments.faulty,
+        properties=tuple(arguments.property or ()),
+        profile=arguments.profile,
+        readings=tuple(arguments.reading),
+        network=arguments.network if arguments.names_network else None,
+        predictions=arguments.predictions,
+        labels=arguments.labels,
+        faulty_nodes=list_nodes("faulty_nodes", arguments.byzantine),
+        fault=arguments.fault,
+        losses=arguments.losses,
+        partition=arguments.partition,
+        samples=arguments.samples,
+        views=arguments.views,
+        ballots=arguments.ballots,
+        adversary_labels=arguments.adversary_labels,
+        adversary_evidence=arguments.adversary_evidence,
+    )
+
+
+def refuse_for_custom_protocol(
+    arguments: argparse.Namespace,
+    configure: Callable[[argparse.ArgumentParser], None],
+    allowed: Collection[str],
+) -> None:
+    """Reject the options of ``configure`` that apply only to PoQI's own protocol.
+
+    Raises:
+        CommandError: the user gave an option that is not ``allowed``.
+    """
+    for option in find_other_options(arguments, configure, allowed):
+        raise CommandError(f"{option} applies only to PoQI's own protocol, not to {arguments.file}")
+
+
+def find_other_options(
+    arguments: argparse.Namespace,
+    configure: Callable[[argparse.ArgumentParser], None],
+    allowed: Collection[str],
+) -> Iterator[str]:
+    """Yield the options that differ from their defaults, except those that are ``allowed``."""
+    alone = argparse.ArgumentParser()
+    configure(alone)
+    for option, usual in vars(alone.parse_args([])).items():
+        if option not in (*allowed, "names_network") and getattr(arguments, option) != usual:
+            yield _SPELLINGS.get(option, f"--{option.replace('_', '-')}")

@@ -1,0 +1,112 @@
+"""The options of ``poqi check``, which ``poqi compare`` has too."""
+
+import argparse
+from pathlib import Path
+
+from poqi.arguments.nodes import list_members, list_nodes
+from poqi.checking.requests import CheckRequest, CustomCheckRequest, SearchSettings
+from poqi.options.common import seconds, whole_number_from
+from poqi.options.question import (
+    add_output_options,
+    add_question_options,
+    read_question,
+    refuse_for_custom_protocol,
+)
+from poqi_checker.question import ENGINES, Question
+from poqi_common.errors import CommandError
+
+_FOR_CUSTOM_PROTOCOLS = (
+    *("file", "property", "json", "engine", "trace", "first", "save"),
+    *("workers", "max_seconds", "max_states", "max_memory"),
+)
+
+
+def add_search_options(parser: argparse.ArgumentParser) -> None:
+    """Declare the options of ``poqi check``."""
+    parser.add_argument("file", metavar="FILE.py", nargs="?", help=argparse.SUPPRESS)
+    add_question_options(parser)
+    add_output_options(parser)
+    parser.add_argument("--members", metavar="NODES", help="new list of members, such as 0,1,2,new")
+    parser.add_argument("--stolen", metavar="NODES", help=argparse.SUPPRESS)
+    search = parser.add_argument_group("search")
+    search.add_argument(
+        "--first",
+        action="store_true",
+        help="stop at the first violation (for PoQI: of each property)",
+    )
+    search.add_argument("--max-seconds", type=seconds, metavar="S", help="stop after S seconds")
+    search.add_argument(
+        "--max-states", type=whole_number_from(1), metavar="K", help="stop after K distinct states"
+    )
+    search.add_argument(
+        "--max-memory",
+        type=whole_number_from(1),
+        metavar="MIB",
+        help="memory limit of the search (default: 3/4 of the free memory)",
+    )
+    search.add_argument(
+        "--workers",
+        type=whole_number_from(1),
+        metavar="K",
+        help="number of processes (default: one for each core)",
+    )
+    search.add_argument(
+        "--engine",
+        choices=ENGINES,
+        default=Question.engine,
+        metavar="NAME",
+        help=f"search algorithm: {', '.join(ENGINES)} (default: {Question.engine})",
+    )
+    search.add_argument(
+        "--save",
+        type=Path,
+        metavar="FOLDER",
+        help="save a long search here, or resume it (only for FILE.py)",
+    )
+    search.add_argument(
+        "--ray",
+        nargs="?",
+        const="local",
+        metavar="ADDRESS",
+        help="search on all machines that Ray connects",
+    )
+
+
+def read_search_settings(arguments: argparse.Namespace) -> SearchSettings:
+    """Return how the options want a protocol to be searched."""
+    return SearchSettings(
+        first=arguments.first,
+        max_seconds=arguments.max_seconds,
+        max_states=arguments.max_states,
+        max_memory=arguments.max_memory,
+        workers=arguments.workers,
+        engine=arguments.engine,
+    )
+
+
+def read_check(arguments: argparse.Namespace) -> CheckRequest | CustomCheckRequest:
+    """Return the check that the options ask for.
+
+    Raises:
+        CommandError: options are missing or invalid, or contradict each other.
+    """
+    settings = read_search_settings(arguments)
+    if arguments.file is not None:
+        refuse_for_custom_protocol(arguments, add_search_options, _FOR_CUSTOM_PROTOCOLS)
+        properties = tuple(arguments.property or ())
+        return CustomCheckRequest(
+            arguments.file, properties, settings, arguments.save, arguments.trace
+        )
+    question = read_question(arguments, "check")
+    if arguments.save is not None:
+        raise CommandError(
+            "--save applies only to a custom protocol: poqi check FILE.py --save FOLDER"
+        )
+    return CheckRequest(
+        question,
+        settings,
+        members=list_members(arguments.members),
+        stolen=list_nodes("stolen", arguments.stolen),
+        ray=arguments.ray,
+        trace=arguments.trace,
+    )
