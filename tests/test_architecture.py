@@ -61,7 +61,7 @@ ORDER = {
     "poqi_runner.models": "tabular names model estimators images data_sets inputs options cache "
     "servers networks functions load answers asking result trial ask",
     "poqi_cluster": "monitoring network storage membership models client history node server admin",
-    "poqi": "arguments options command_line checking evaluating experimenting explorer commands "
+    "poqi": "arguments checking evaluating experimenting explorer options command_line commands "
     "completion help main",
 }
 """The folders of each package, and some modules beside them.  Each imports only earlier ones."""
@@ -250,6 +250,12 @@ def test_files_named_traces_or_runner_in_the_current_folder_do_no_harm(tmp_path:
         assert ran.stdout
 
 
+def test_only_the_command_line_knows_argparse() -> None:
+    """Everything else gets a request, which a function in Python can build as well."""
+    users = {found.path.parts[1] for found in imports_of("poqi") if found.top == "argparse"}
+    assert users == {"options", "command_line", "commands", "help.py", "completion.py"}
+
+
 def test_a_forbidden_import_would_be_noticed() -> None:
     tree = ast.parse("def later() -> None:\n    import random\n    from poqi.main import main\n")
     found = [found.module for found in imports(Path("x.py"), tree)]
@@ -331,5 +337,6 @@ def test_each_kind_of_answers_is_a_folder_with_the_same_functions() -> None:
 @pytest.mark.parametrize("public", ["poqi", "poqi.client", "poqi.sklearn"])
 def test_the_library_does_not_import_the_command_line(public: str) -> None:
     reached = networkx.descendants(import_graph(), public)
+    command_line = "poqi.options", "poqi.command", "poqi.main"
     assert reached
-    assert [one for one in reached if one.startswith(("poqi.command", "poqi.main"))] == []
+    assert [one for one in reached if one.startswith(command_line)] == []
