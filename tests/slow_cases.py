@@ -1,9 +1,13 @@
-"""The mark ``slow``, which each case of a test gets by its measured time.
+"""The mark ``slow``, which a case gets by its measured time, and the mark ``default``.
 
 ``slow_cases.txt`` lists the slow cases.  Each run notes its times in pytest's cache, and
 ``python -m pytest --rewrite-slow-cases`` brings the list up to date with the latest of them.
+
+Without ``-m``, pytest runs the cases marked ``default``: all those of a file or test that the
+command names, and of the rest those that are neither ``slow`` nor ``torch``.
 """
 
+import os
 from collections import defaultdict
 from collections.abc import Collection, Iterable
 from pathlib import Path
@@ -93,6 +97,12 @@ def rewritten(cases: Collection[str], listed: set[str], seconds: dict[str, float
     return {case if function_of(case) in partly_quick else function_of(case) for case in slow}
 
 
+def list_named_paths(config: pytest.Config) -> list[Path]:
+    """Return the files and folders that the command names; ``tests`` if it names none."""
+    folder = config.invocation_params.dir
+    return [Path(os.path.normpath(folder / file_of(word))) for word in config.args]
+
+
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the options that list and correct wrong marks."""
     parser.addoption(
@@ -109,7 +119,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.hookimpl(tryfirst=True)  # Before ``-m`` selects by the marks.
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Mark the listed cases, and put them last, so that a quick test that fails is seen early."""
+    """Mark the cases, and put slow ones last, so that a quick test that fails is seen early."""
     listed = parse(LIST.read_text(encoding="utf-8"))
     if config.getoption("rewrite_slow_cases"):
         if config.args_source is not pytest.Config.ArgsSource.TESTPATHS:
@@ -118,15 +128,25 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         listed = rewritten(cases, listed, config.cache.get(SECONDS, {}))
         LIST.write_text(as_text(listed), encoding="utf-8")
         pytest.exit(f"wrote {LIST}", returncode=0)
+    named_files = {path for path in list_named_paths(config) if path.is_file()}
     for item in items:
         if is_listed(item.nodeid, listed):
             item.add_marker(pytest.mark.slow)
+        is_costly = item.get_closest_marker("slow") or item.get_closest_marker("torch")
+        if item.path in named_files or not is_costly:
+            item.add_marker(pytest.mark.default)
     items.sort(key=lambda item: is_listed(item.nodeid, listed))
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """Note the time of each test that has passed, with that of its fixtures."""
+    """Say what was left out, and note the time of each passed test with that of its fixtures."""
     config = terminalreporter.config
+    if config.getoption("markexpr") == "default" and any(
+        map(Path.is_dir, list_named_paths(config))
+    ):
+        terminalreporter.write_line(
+            "tests marked slow or torch were left out; to run them, name their file or add -m ''"
+        )
     if not hasattr(config, "cache") or hasattr(config, "workerinput"):
         return
     passed = terminalreporter.stats.get("passed", [])

@@ -1,8 +1,10 @@
 """The list of slow cases names tests that exist, and follows their measured times."""
 
 import os
+import re
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -46,27 +48,63 @@ def test_a_function_stands_for_its_cases_only_if_all_are_slow(monkeypatch) -> No
     assert parse(as_text(listed)) == listed
 
 
-def test_a_case_that_was_measured_as_slow_leaves_the_default_run(tmp_path: Path) -> None:
-    tests = tmp_path / "tests"
+def write_project(folder: Path, source: str, listed: str = "") -> None:
+    """Write a project with one file of tests, and with this project's way to select them."""
+    tests = folder / "tests"
     tests.mkdir()
-    (tmp_path / "pytest.ini").write_text("[pytest]\ntestpaths = tests\nmarkers = slow\n")
+    settings = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["tool"]["pytest"]
+    (folder / "pytest.ini").write_text(
+        f"[pytest]\ntestpaths = tests\naddopts = {settings['ini_options']['addopts']}\n"
+        "markers =\n default\n slow\n torch\n"
+    )
     (tests / "conftest.py").write_text("pytest_plugins = 'slow_cases'\n")
     (tests / "slow_cases.py").write_text(Path(slow_cases.__file__).read_text("utf-8"), "utf-8")
-    (tests / "slow_cases.txt").touch()
-    (tests / "test_a.py").write_text(
+    (tests / "slow_cases.txt").write_text(listed)
+    (tests / "test_a.py").write_text(source)
+
+
+def run_pytest(folder: Path, *options: str) -> str:
+    alone = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_ADDOPTS": ""}
+    command = [sys.executable, "-m", "pytest", *options]
+    return subprocess.check_output(command, cwd=folder, env=alone, text=True)
+
+
+def test_a_case_that_was_measured_as_slow_leaves_the_default_run(tmp_path: Path) -> None:
+    write_project(
+        tmp_path,
         "import time, pytest\n"
         "@pytest.fixture\n"
         "def waiting(): time.sleep(0.6)\n"
         "def test_waits(waiting): pass\n"
-        "def test_does_nothing(): pass\n"
+        "def test_does_nothing(): pass\n",
     )
+    wrong_marks = run_pytest(tmp_path, "--list-wrong-marks")
+    assert "but marked not slow: tests/test_a.py::test_waits" in wrong_marks
+    run_pytest(tmp_path, "--rewrite-slow-cases")
+    assert "tests/test_a.py::test_waits" in parse((tmp_path / "tests/slow_cases.txt").read_text())
+    assert "test_waits" not in run_pytest(tmp_path, "-v")
 
-    def run(*options: str) -> str:
-        command = [sys.executable, "-m", "pytest", "-m", "not slow", *options]
-        alone = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_ADDOPTS": ""}
-        return subprocess.check_output(command, cwd=tmp_path, env=alone, text=True)
 
-    assert "but marked not slow: tests/test_a.py::test_waits" in run("--list-wrong-marks")
-    run("--rewrite-slow-cases")
-    assert "tests/test_a.py::test_waits" in parse((tests / "slow_cases.txt").read_text())
-    assert "test_waits" not in run("-v")
+@pytest.mark.parametrize(
+    ("folder", "words", "expected"),
+    [
+        (".", [], {"quick"}),
+        (".", ["tests"], {"quick"}),
+        (".", ["tests/test_a.py"], {"quick", "long", "network"}),
+        ("tests", ["../tests/test_a.py::test_long"], {"long"}),
+        (".", ["tests/test_a.py", "-m", "not torch"], {"quick", "long"}),
+    ],
+)
+def test_a_named_file_or_test_runs_in_full(tmp_path: Path, folder, words, expected) -> None:
+    write_project(
+        tmp_path,
+        "import pytest\n"
+        "def test_quick(): pass\n"
+        "def test_long(): pass\n"
+        "@pytest.mark.torch\n"
+        "def test_network(): pass\n",
+        listed="tests/test_a.py\n  test_long\n",
+    )
+    printed = run_pytest(tmp_path / folder, "-v", *words)
+    assert set(re.findall(r"::test_(\w+) PASSED", printed)) == expected
+    assert ("were left out" in printed) == (expected == {"quick"})
