@@ -37,7 +37,7 @@ def state_of(*layers) -> duties.StateSummary:
         held = [look_up(layers, name, node) for name in names]
         known.append(duties.PeerKnowledge(node, *held, *look_up(layers, "answered")))
     fields = [look_up(layers, name) for name in duties.StateSummary._fields[1:-3]]
-    return duties.StateSummary(0, *fields, own=known[0], known=tuple(known), faults=1)
+    return duties.StateSummary(0, *fields, own=known[0], known=tuple(known), faults=1, quorum=3)
 
 
 def message_of(values: dict, role: str) -> duties.MessageSummary:

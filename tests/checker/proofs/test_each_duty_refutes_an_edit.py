@@ -196,6 +196,9 @@ OF_THE_MODEL = {
 """A duty of the rules -> a size, a kind of event, and an edit that misses the duty there."""
 
 BESIDE_THE_MODEL = {
+    "hold only locks of a quorum": rule(
+        Prepare, "_count_prepare", "evidence, prepares)", "evidence, prepares & 1)"
+    ),
     "note answers only about samples that exist": repeating("answered=(Answered(0, -1, 0),)"),
     "drop the ballot changes that are over": rule(
         TimeOut, "_change_ballot", "known.ballot >= ballot", "True"

@@ -80,6 +80,7 @@ class StateSummary(NamedTuple):
         evidence: what the node has prepared in its ballot, if it has ``prepared``.
         lock: the ballot of the node's lock.
         known: what the node holds of each node, in order.
+        quorum: the size of a quorum: more than (N+f)/2, and at most N-f.
     """
 
     node: int
@@ -95,6 +96,7 @@ class StateSummary(NamedTuple):
     own: PeerKnowledge
     known: tuple[PeerKnowledge, ...]
     faults: int
+    quorum: int
 
 
 class MessageSummary(NamedTuple):
@@ -214,8 +216,8 @@ Test = Callable[[PeerKnowledge], bool]
 
 
 def quorum(summary: StateSummary, test: Test) -> bool:
-    """Return whether ``test`` is true of more than (N+f)/2 nodes."""
-    return _count(summary, test) >= (len(summary.known) + summary.faults) // 2 + 1
+    """Return whether ``test`` is true of a quorum of nodes."""
+    return _count(summary, test) >= summary.quorum
 
 
 def more_than_f(summary: StateSummary, test: Test) -> bool:

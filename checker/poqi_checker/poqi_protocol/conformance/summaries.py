@@ -69,6 +69,17 @@ def is_signed(statement: object) -> bool:
     return True
 
 
+def _quorum(config: Config) -> int:
+    """Return the code's own quorum, if the lemmas allow it, or else the nearest that they do."""
+    return min(
+        max(config.quorum, (config.nodes + config.faults) // 2 + 1), config.nodes - config.faults
+    )
+
+
+def _has_quorum(config: Config, signers: int) -> bool:
+    return len(members(config, signers)) >= _quorum(config)
+
+
 def _fits(config: Config, sample: int, answer: LabelOrBatch) -> bool:
     """Return whether the inputs of ``answer`` are among the samples of the run."""
     inputs = max(inputs_of(answer)[1], 1)
@@ -86,6 +97,7 @@ def _is_lock(config: Config, lock: PreparedCertificate | None, sample: int, ball
     if lock is None:
         return True
     is_true = Signatures(config, is_signed, True).is_lock(lock, sample, ballot - 1)
+    is_true = is_true and _has_quorum(config, lock.signers)
     return is_true and _fits(config, sample, lock.evidence[0].label)
 
 
@@ -113,7 +125,7 @@ def message_summary(config: Config, sender: int, message: Message) -> MessageSum
         return _about_ballot(duties.PROPOSAL, message, ballot_of(lock), evidence, is_good)
     is_good = is_good and message.node == sender
     if isinstance(message, DecisionProof):
-        is_quorum = 2 * len(members(config, message.signers)) > config.nodes + config.faults
+        is_quorum = _has_quorum(config, message.signers)
         is_good = is_good and is_quorum and message.signers >> config.nodes == 0
         return _about_ballot(duties.PROOF, message, NONE, evidence, is_good)
     kind = duties.PREPARE if isinstance(message, EvidencePrepare) else duties.COMMIT
@@ -177,6 +189,7 @@ def state_summary(config: Config, state: NodeState) -> StateSummary:
         own=known[state.node],
         known=known,
         faults=config.faults,
+        quorum=_quorum(config),
     )
 
 
@@ -201,6 +214,8 @@ def _of_details(config: Config, state: NodeState) -> Duties:
         yield Duty("drop the ballot changes that are over", log.ballot <= change.ballot < BALLOTS)
     # What a node holds, it may send, and that must be valid.
     locks = [log.lock, *[change.lock for change in log.changes]]
+    for lock in locks:
+        yield Duty("hold only locks of a quorum", lock is None or _has_quorum(config, lock.signers))
     held = [lock.evidence for lock in locks if lock is not None]
     if log.candidate is not None:
         held.append(log.candidate.evidence)

@@ -511,13 +511,18 @@ def _turns(dropped: str | None) -> QuantifiedLemma:
 
 def _thresholds() -> Query:
     """Return the lemma behind what :class:`.DutyFormulas` says of thresholds."""
-    nodes, faults, liars = z3.Ints("N f liars")
-    quorum = (nodes + faults) / 2 + 1
+    nodes, faults, liars, quorum = z3.Ints("N f liars quorum")
+    smallest = (nodes + faults) / 2 + 1
+    is_quorum = And(smallest <= quorum, quorum <= nodes - faults)
     # The honest nodes alone meet each threshold, and a quorum has more than f honest members.
     return Query(
         "thresholds",
         (nodes > 3 * faults, liars >= 0, liars <= faults),
-        And(nodes - liars >= nodes - faults, nodes - faults >= quorum, quorum - liars > faults),
+        And(
+            nodes - liars >= nodes - faults,
+            nodes - faults >= smallest,
+            Implies(is_quorum, quorum - liars > faults),
+        ),
     )
 
 
