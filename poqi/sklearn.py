@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from functools import cache
 from importlib import import_module
 from typing import Self
+from warnings import warn
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -16,6 +17,7 @@ from sklearn.ensemble import VotingClassifier
 from sklearn.model_selection import KFold, cross_val_predict
 from sklearn.utils.validation import check_is_fitted
 
+from poqi_common.core_edits import describe_edits
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.agreement.vote import vote_on
@@ -126,7 +128,10 @@ class RobustVotingClassifier(VotingClassifier):
         return vote_on(answers, Rules(faults=self.faults, independent=True, weights=weights))
 
     def _labels(self, answers: NodeAnswers) -> Integers:
-        labels = self._vote(answers).labels
+        vote = self._vote(answers)
+        if vote.edited_rules:  # An array of classes has no other place to say so.
+            warn(describe_edits(vote.edited_rules), stacklevel=3)
+        labels = vote.labels
         if labels.min() >= 0:
             return labels
         # Without f, weights would let one heavy model decide alone.

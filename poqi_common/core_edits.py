@@ -16,7 +16,7 @@ import dataclasses
 import gc
 import json
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 from hashlib import sha256
 from importlib import import_module
@@ -29,11 +29,23 @@ from typing import TypedDict
 
 from poqi_common import source
 from poqi_common.fingerprint import Fingerprint, name_of
+from poqi_common.words import first_of
 
 DIGESTS_FILE = "shipped_core.json"
 """The file in this package that has the digests of the shipped core."""
 
 _CORE = "poqi_core"
+_OUTCOME_FILES = (
+    "protocols/outcome_from_evidence.py",
+    "protocols/plurality.py",
+    "protocols/median.py",
+)
+_FILES_NOT_RUN: dict[str | None, tuple[str, ...]] = {
+    "label": ("protocols/hardened.py", "protocols/broadcast.py", *_OUTCOME_FILES),
+    "evidence": ("protocols/published.py", "protocols/broadcast.py"),
+    "broadcast": ("protocols/published.py", "protocols/hardened.py"),
+}
+"""Value of the reading ``agree_on`` -> the files that only other protocols run."""
 _OUTSIDE_FUNCTIONS = ""
 """The name of the part of a module that is no function's parameters or body."""
 _WITHOUT_EFFECT = "annotation", "ctx", "kind", "returns", "type_comment"
@@ -51,14 +63,21 @@ class _ModuleDigests(TypedDict):
     """Of the module's members in memory, without the code of functions."""
 
 
-def edited_rules() -> tuple[str, ...]:
+def edited_rules(agree_on: str | None = None) -> tuple[str, ...]:
     """Return the places at which the core differs from the shipped one, in alphabetical order.
 
-    The core is compared once, and again only after one of its objects was replaced.
+    With the reading ``agree_on`` of a protocol, the files that only others run are left out.  The
+    core is compared once, and again only after one of its objects was replaced.
     """
     if not _compare_core().is_current():
         _compare_core.cache_clear()
-    return _compare_core().edits
+    not_run = _FILES_NOT_RUN.get(agree_on, ())
+    return tuple(edit for edit in _compare_core().edits if edit.partition(":")[0] not in not_run)
+
+
+def describe_edits(edits: Sequence[str]) -> str:
+    """Say that the rules are edited, and name the first places."""
+    return f"the rules in poqi_core are edited ({first_of(edits, 3)})"
 
 
 def find_outdated_imports() -> set[str]:

@@ -28,6 +28,7 @@ from poqi_checker.poqi_protocol.analyses.worst_case import (
 )
 from poqi_checker.poqi_protocol.conformance.check import gap_in_certificate
 from poqi_checker.poqi_protocol.conformance.shipped import is_edited
+from poqi_common.core_edits import edited_rules
 from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress, TaskProgress
 from poqi_common.words import percent
@@ -38,8 +39,8 @@ from poqi_core.readings import Readings, profile_named
 from poqi_runner.errors import setting
 from poqi_runner.kinds.outputs import LabelledScores
 from poqi_runner.report.page import ShortAnswer
-from poqi_runner.voting.conformance import are_voting_rules_shipped, labels_of_core
 from poqi_runner.voting.decisions import Gate, decide
+from poqi_runner.voting.edited_vote import decide_by_nodes
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
 
@@ -118,10 +119,12 @@ class AttackScenario:
         def scores(rows: "Integers | slice[int | None, int | None, None]") -> NDArray[np.float64]:
             return outputs.vectors[:, rows]
 
-        if are_voting_rules_shipped():
-            labels = decide(outputs.votes, gate, scores=scores).labels
+        if edited_rules("evidence"):
+            labels = decide_by_nodes(outputs.votes, gate, Rules(), scores, independent=False)[
+                0
+            ].labels
         else:
-            labels = np.array([*labels_of_core(outputs.votes, gate, scores, independent=False)])
+            labels = decide(outputs.votes, gate, scores=scores).labels
         return np.asarray(labels == outputs.truth)
 
     @cached_property
@@ -193,10 +196,7 @@ def why_estimated(scenario: AttackScenario, readings: Readings) -> str | None:
     if not is_edited(config):
         return None
     with TaskProgress("proving the edited rules"):
-        gap = gap_in_certificate(config, scenario.workers)
-    if gap is None and not RepairedProtocol(config.nodes, config.faults, readings).takes_most_votes:
-        return "the outcomes of these edited rules are searched with only some rewards"
-    return gap
+        return gap_in_certificate(config, scenario.workers)
 
 
 def as_estimate(answer: ShortAnswer, reason: str | None) -> ShortAnswer:

@@ -77,6 +77,7 @@ def as_json(
         "bloc": vote.bloc,
         "bloc_evidence": vote.bloc_evidence and _about_bloc(vote.bloc_evidence),
         **known,
+        **({"edited_rules": vote.edited_rules} if vote.edited_rules else {}),
     }
 
 

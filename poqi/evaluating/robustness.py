@@ -18,6 +18,7 @@ from poqi.evaluating.certification import (
 from poqi.evaluating.harm import Placement
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.analyses.worst_case import RepairedProtocol
+from poqi_common.core_edits import edited_rules
 from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress
 from poqi_common.resources import cores
@@ -33,7 +34,6 @@ from poqi_runner.report.vote import vote_report
 from poqi_runner.simulation.attacks import ATTACKS, NOBODY
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import Simulation
-from poqi_runner.voting.conformance import are_voting_rules_shipped
 from poqi_runner.voting.decisions import Gate, decide
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.rules import Rules
@@ -212,7 +212,7 @@ def robustness(outputs: LabelledScores, readings: Readings = HARDENED) -> Robust
         voted[worst] = min(voted[pair] for pair in pairs)
     protocol = RepairedProtocol(nodes, faults, readings, scenario.workers)
     # An edited rule may take most votes and still break a tie otherwise, so it is simulated.
-    is_counted = protocol.takes_most_votes and are_voting_rules_shipped()
+    is_counted = protocol.takes_most_votes and not edited_rules(readings.agree_on)
     answers = outputs.votes
     classes = outputs.vectors.shape[2]
 

@@ -6,6 +6,7 @@ from pathlib import Path
 from statistics import fmean
 
 from poqi.evaluating.fields import partly_decided
+from poqi_common.core_edits import describe_edits
 from poqi_common.terminal import fitted, printable
 from poqi_common.words import counted, first_of, percent
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -62,6 +63,8 @@ def as_text(
 
 def _what_was_run(vote: VoteFindings, rules: Rules, reading: LoadedAnswers) -> Iterator[str]:
     nodes = len(reading.sources)
+    if vote.edited_rules:
+        yield describe_edits(vote.edited_rules)
     size = f"{reading.samples:,} samples of {reading.classes} classes, {nodes} nodes"
     if vote.run is None:
         is_weighted = vote.evidence and vote.evidence.is_weighted

@@ -1,11 +1,12 @@
 """A vote by the rules that the user chose: counted directly, or with simulated messages."""
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
 import numpy as np
 
+from poqi_common.core_edits import describe_edits, edited_rules
 from poqi_common.errors import IN_COMMAND
 from poqi_core.history import Entry
 from poqi_core.protocols.rules import most_faults
@@ -17,9 +18,9 @@ from poqi_runner.simulation.run import NodeRun, Simulation
 from poqi_runner.votes import NodeAnswers, VoteScores, scores_of_votes
 from poqi_runner.voting.blocs import choose_bloc, without_models
 from poqi_runner.voting.certainty import Evidence, evidence_of_nodes
-from poqi_runner.voting.conformance import are_voting_rules_shipped, difference_from_core
 from poqi_runner.voting.crowd import is_crowd
 from poqi_runner.voting.decisions import BY_KNOWN, UNDECIDED, Decisions, decide
+from poqi_runner.voting.edited_vote import decide_by_nodes
 from poqi_runner.voting.known import KnownLabels, KnownSamples
 from poqi_runner.voting.rules import Rules, RulesError
 from poqi_runner.voting.tally import Integers
@@ -57,12 +58,10 @@ def vote_on(answers: NodeAnswers, rules: Rules) -> Agreement:
     nodes = answers.votes.shape[0]
     rules.tolerated_faults(nodes)
     rules.check(nodes)
-    if not rules.exchanges_messages and (where := ignored_edit(answers, rules)):
-        raise ValueError(
-            "the plurality rule in poqi_core was edited, but its form for tables was not, and they "
-            f"differ on {where}; make the same edit in poqi_runner/voting/decisions.py, simulate "
-            "the nodes with poqi evaluate, or give your rule to poqi.experiment as a function"
-        )
+    if not rules.exchanges_messages and edited_rules(rules.readings.agree_on):
+        if rules.weights is None and rules.known is None:
+            return _vote_by_nodes(answers, rules)
+        _check_that_count_follows_edit(answers, rules)
     if rules.known is not None:
         return _with_known(answers, rules, rules.known)
     if rules.exchanges_messages:
@@ -93,13 +92,33 @@ def vote_on(answers: NodeAnswers, rules: Rules) -> Agreement:
     return _agreement(answers, rules, decisions, evidence)
 
 
-def ignored_edit(answers: NodeAnswers, rules: Rules) -> str | None:
-    """Say where counting these votes would ignore an edit of the core; None if nowhere."""
-    if are_voting_rules_shipped():
-        return None
+def _vote_by_nodes(answers: NodeAnswers, rules: Rules) -> Agreement:
+    """Let simulated nodes run the edited rules, in place of the count."""
     gate = rules.gate(answers.votes, may_be_crowd=answers.may_be_crowd)
     independent = _is_independent(answers, rules)
-    return difference_from_core(answers.votes, gate, answers.scores, independent=independent)
+    decisions, run = decide_by_nodes(
+        answers.votes, gate, rules, answers.scores, independent=independent
+    )
+    return replace(
+        _agreement(answers, rules, decisions, Evidence(answers.votes, gate)),
+        disagreements=np.flatnonzero(np.array(decisions.decided_by) == "disagreement"),
+        run=run,
+    )
+
+
+def _check_that_count_follows_edit(answers: NodeAnswers, rules: Rules) -> None:
+    """Refuse weights and known answers, which nodes do not have, if an edit changes this vote."""
+    by_nodes = _vote_by_nodes(answers, rules)
+    gate = rules.gate(answers.votes, may_be_crowd=answers.may_be_crowd)
+    independent = _is_independent(answers, rules)
+    counted = decide(answers.votes, gate, scores=answers.scores, independent=independent)
+    if differing := np.count_nonzero(by_nodes.labels.ravel() != counted.labels):
+        option = setting("weights" if rules.known is None else "known")
+        raise ValueError(
+            f"{describe_edits(by_nodes.edited_rules)}, which changes {differing:,} of these "
+            f"{len(counted.labels):,} answers, but {option} works only with the shipped way of "
+            "counting; leave it out"
+        )
 
 
 def _is_independent(answers: NodeAnswers, rules: Rules) -> bool:
@@ -140,6 +159,7 @@ def _agreement(
     answers: NodeAnswers, rules: Rules, decisions: Decisions, evidence: Evidence | None
 ) -> Agreement:
     nodes, history = answers.votes.shape[0], partial(_history_of_labels, decisions.labels)
+    edits = edited_rules()
     return Agreement(
         labels=decisions.labels.reshape(answers.votes.shape[1:]),
         votes=answers.votes,
@@ -155,7 +175,14 @@ def _agreement(
         guess=answers.guess,
         unreadable=answers.unreadable,
         key_columns=answers.key_columns,
+        caveats=(describe_edited_vote(edits),) if edits else (),
+        edited_rules=edits,
     )
+
+
+def describe_edited_vote(edits: Sequence[str]) -> str:
+    """Return the caveat of a vote by edited rules."""
+    return f"{describe_edits(edits)}, but what is said of liars is proved only for the shipped ones"
 
 
 def _history_of_labels(labels: Integers) -> tuple[Entry, ...]:

@@ -1,18 +1,18 @@
 """The simulation without caches and renumbering: the core takes every step, with the whole state.
 
 It follows the schedule of :mod:`.network`.  It checks the caches while they run, and replaces them
-if they give another result, as they can after a rule was edited.
+if they give another result, or if the rules are edited.
 """
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import count
 
 from poqi_core import Config, Label, NodeState, initial, step
 from poqi_core.messages.events import Event, NextSample, Received, Sample
 from poqi_core.node.step_outputs import Decided, Send
 from poqi_core.protocols.running_timers import collection_timer, round_end, time_out
+from poqi_runner.errors import DataError
 from poqi_runner.simulation.network import (
     NodeCopy,
     SendingOrder,
@@ -52,11 +52,18 @@ class PlainExchange:
         self.honest = [node for node in self._all if node.receiver is None]
         self.sent: SentCounts = Counter()
         self.interventions: list[int] = []
+        # With edited rules a sample may never end.  The shipped ones stay far below these limits.
+        self._most_timeouts = 4 * (config.nodes + config.conflict_after)
+        self._most_messages = 25 * self._most_timeouts * len(self._all) ** 2
 
     def simulate_sample(
         self, sample: int, labels: Sequence[Label], claimed: Mapping[int, Sequence[Label]]
     ) -> None:
-        """Do what :meth:`.MessageExchange.simulate_sample` does."""
+        """Do what :meth:`.MessageExchange.simulate_sample` does.
+
+        Raises:
+            DataError: the nodes answer each other without end.
+        """
         view = max(next_view(node.state) for node in self.honest)
         for node in self._all:
             if node.receiver is not None:
@@ -68,7 +75,9 @@ class PlainExchange:
             if node.receiver is not None:
                 self._handle(node, Sample(sample, claimed[node.state.node][node.receiver]))
         self._deliver(arriving)
-        while self._expire_timers(sample):
+        for _ in range(self._most_timeouts):
+            if not self._expire_timers(sample):
+                break
             self._deliver(len(self._network))
         if any(is_undecided(node.state, sample) for node in self.honest):
             self._give_up(sample)
@@ -87,13 +96,18 @@ class PlainExchange:
             self._handle(node, NextSample(sample + 1, view))
 
     def _deliver(self, arriving: int) -> None:
-        for _ in range(arriving) if self._config.has_broadcast else count():
+        for _ in range(arriving if self._config.has_broadcast else self._most_messages):
             delivery = self._network.deliver()
             if delivery is None:
                 return
             recipient, event = delivery
             for node in self._copies[recipient]:
                 self._handle(node, event)
+        if not self._config.has_broadcast:
+            raise DataError(
+                f"the nodes still answer each other after {self._most_messages:,} messages about "
+                "one sample; look for a loop in the edited rules"
+            )
 
     def _expire_timers(self, sample: int) -> bool:
         """Let the shortest timers expire that have an effect; return whether any had one."""

@@ -10,6 +10,7 @@ at once (:func:`poqi_core.protocols.outcome_from_evidence.compute_outcome`).
 
 Some samples are also simulated without any of these shortcuts
 (:mod:`poqi_runner.simulation.spot_checks`).  If a result differs, the run starts over without them.
+Edited rules never get the shortcuts, as an edit may concern a single sample.
 """
 
 from collections import Counter
@@ -22,6 +23,7 @@ from typing import NamedTuple, TypeAlias
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.core_edits import edited_rules
 from poqi_common.garbage import collector_paused
 from poqi_core import Config, Label
 from poqi_core.history import Entry
@@ -181,7 +183,7 @@ class Simulation:
             int64, shape (nodes, samples).
         signed: the label that honest nodes accept as each node's prediction, even if it is a lie;
             int64, shape (nodes, samples).
-        is_cached: False once the caches were found to differ from the plain simulation.
+        is_cached: False once the run does without the caches.
     """
 
     def __init__(
@@ -227,6 +229,8 @@ class Simulation:
             progress: called with the number of finished samples.
         """
         with collector_paused():
+            if edited_rules(self.config.readings.agree_on):
+                return self.run_plainly(watch, progress)
             try:
                 return self._run_with_caches(watch, progress)
             except CacheDiffersError:

@@ -1,8 +1,8 @@
 """Compare the caches with the plain simulation, on some samples of a run.
 
 The caches assume that rewards do not change which messages a node sends, and that nodes treat all
-samples, views and labels alike.  An edited rule can break these assumptions.  Such a rule may apply
-only to a rare vote or a rare reward, so the samples are chosen by these two.
+samples, views and labels alike.  Tests show that for some readings, but not for all.  A difference
+may show only with a rare vote or a rare reward, so the samples are chosen by these two.
 """
 
 from collections import Counter

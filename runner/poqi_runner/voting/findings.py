@@ -65,6 +65,7 @@ class VoteFindings:
         keeps_numbers: True if only the folders of the inputs name the ``classes``.  Reports show
             these names, but ``answers`` and tables have the numbers that the models give.
         answer_type: the dtype in which most of the asked estimators predict; empty without any.
+        edited_rules: the places at which ``poqi_core`` was edited; empty for the shipped rules.
     """
 
     labels: NDArray[np.int64]
@@ -91,6 +92,7 @@ class VoteFindings:
     counting: Counting | None = None
     keeps_numbers: bool = False
     answer_type: str = ""
+    edited_rules: tuple[str, ...] = ()
 
     def __setstate__(self, state: dict[str, object]) -> None:
         # Earlier releases stored the votes as predictions.

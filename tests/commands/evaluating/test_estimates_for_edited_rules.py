@@ -1,12 +1,13 @@
 """Edited rules get a certificate or a ``holds`` only with a proof at the size that is asked."""
 
+import inspect
 import json
 import subprocess
 import sys
 from dataclasses import replace
 
 import pytest
-from edited_functions import edit
+from edited_functions import edit, run_source
 
 import poqi
 from poqi.main import main
@@ -16,12 +17,14 @@ from poqi_checker.poqi_protocol.conformance.kinds import Proved, StepKind
 from poqi_checker.poqi_protocol.planner import conclusion
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.question import Question, properties_named
+from poqi_checker.symbolic.purity import function_in
 from poqi_core import Config
-from poqi_core.protocols import hardened, plurality, published
+from poqi_core.messages import quoted_signatures
+from poqi_core.protocols import hardened, outcome_from_evidence, plurality, published, rules
 from poqi_core.readings import HARDENED, PAPER, PROFILES, SYNCHRONOUS
 
 RENAMES = hardened, "_leader", "    return ", "    pass\n    return "
-EDITS_OUTCOME = plurality, "plurality", "-one)", "0 - one)"
+EDITS_OUTCOME = plurality, "plurality", "-one)", "one)"
 EDITS_PAPER = published, "on_prepare", "    valid = ", "    pass\n    valid = "
 
 
@@ -73,7 +76,7 @@ def test_an_edit_concerns_only_its_part(change, parts, monkeypatch):
     ("change", "models", "reason"),
     [
         (RENAMES, 10, None),
-        (RENAMES, 11, "these edited rules are proved only at N=4"),
+        (RENAMES, 11, "edited rules are proved only up to N=10"),
         (EDITS_OUTCOME, 8, None),
         (EDITS_OUTCOME, 9, "this edited outcome is proved only at N=7"),
     ],
@@ -96,7 +99,7 @@ def test_edited_rules_are_proved_with_as_many_proofs_as_they_keep(proved, monkey
 
 def test_an_outcome_without_a_proof_is_not_certified(monkeypatch):
     edited(monkeypatch, RENAMES)
-    assert "only tested" in check.gap_in_certificate(
+    assert "only with the readings of hardened" in check.gap_in_certificate(
         Config(4, 1, replace(HARDENED, outcome="vote"))
     )
 
@@ -105,8 +108,73 @@ def test_a_broadcast_needs_no_duties(proved, monkeypatch):
     edited(monkeypatch, EDITS_OUTCOME)
     monkeypatch.setattr(check, "missed_duty", None)
     assert check.gap_in_certificate(Config(4, 1, SYNCHRONOUS)) is None
-    monkeypatch.setattr("poqi_core.config.LARGEST_LABEL", 15)
-    assert "label above 15" in check.gap_in_certificate(Config(4, 1, SYNCHRONOUS))
+
+
+UNLISTED = {
+    "protocols/rules.py:Thresholds.support": lambda patch: edit_method(
+        patch,
+        rules.Thresholds.support,
+        "return self.faults + 1",
+        "return 1 if self.keep_early else self.faults + 1",
+    ),
+    "config.py:Config.__post_init__": lambda patch: edit_method(
+        patch, Config.__post_init__, "self._check_repair()", "vars(self).update(faults=1)"
+    ),
+    "messages/quoted_signatures.py:statements": lambda patch: edit(
+        patch, quoted_signatures, "statements", "isinstance(message, Statement)", "True"
+    ),
+    "protocols/outcome_from_evidence.py:_decide_by_plurality": lambda patch: edit(
+        patch,
+        outcome_from_evidence,
+        "_decide_by_plurality",
+        "labels, support,",
+        "labels, support * (len(facts) < 50),",
+    ),
+    "protocols/hardened.py:_leader": lambda patch: edit(
+        patch, hardened, "_leader", "return ", "return 0 if node.config.proofs > 2 else "
+    ),
+    "protocols/hardened.py:_log": lambda patch: edit(
+        patch, hardened, "_log", "=log", "=(lambda: getattr(node.state, 'proofs')[2:] or log)()"
+    ),
+    "protocols/hardened.py": lambda patch: patch.setattr(hardened, "LIMIT", 1, raising=False),
+    "config.py": lambda patch: patch.setattr("poqi_core.config.LARGEST_LABEL", 15),
+}
+
+
+def edit_method(monkeypatch, method, old, new):
+    names = dict(method.__globals__)
+    owner, _, name = method.__qualname__.partition(".")
+    run_source(f"class {owner}:\n{inspect.getsource(method).replace(old, new)}", names)
+    monkeypatch.setattr(method, "__code__", function_in(vars(names[owner])[name]).__code__)
+
+
+@pytest.mark.parametrize("place", UNLISTED)
+def test_an_edit_that_is_not_listed_gets_no_certificate_from_any_proof(place, proved, monkeypatch):
+    edited(monkeypatch, RENAMES if "_leader" not in place else EDITS_OUTCOME)
+    UNLISTED[place](monkeypatch)
+    gap = check.gap_in_certificate(Config(4, 1, HARDENED))
+    assert gap.startswith(f"the edit of {place} is not among those that can keep a certificate")
+    assert not proved
+
+
+def test_an_edit_that_is_not_listed_is_checked_only_at_the_smallest_size(monkeypatch):
+    sizes = []
+    monkeypatch.setattr(
+        check, "forbidden_step", lambda config, *_, **__: sizes.append(config.nodes)
+    )
+    edited(monkeypatch, RENAMES)
+    check.forbidden_step_if_edited(Config(7, 2, HARDENED))
+    UNLISTED["protocols/hardened.py"](monkeypatch)
+    check.forbidden_step_if_edited(Config(7, 2, HARDENED))
+    assert sizes == [7, 4]
+
+
+def test_a_listed_threshold_can_keep_the_certificate(proved, monkeypatch):
+    edit_method(
+        monkeypatch, rules.Thresholds.quorum.func, "(self.nodes + self.faults) // 2 + 1", "3"
+    )
+    assert shipped.is_edited(Config(4, 1, HARDENED))
+    assert check.gap_in_certificate(Config(4, 1, HARDENED)) is None
 
 
 def test_an_edited_profile_is_an_edit(monkeypatch):
@@ -126,15 +194,12 @@ def test_shipped_rules_without_timeouts_get_no_guarantee(table, capsys):
     assert main(["robustness", *table, "--reading", "timeout=none"]) == 2
     said = capsys.readouterr()
     assert "never takes the action change-free" in said.err
+    assert "does not cover these readings" in " ".join(said.err.split())
     assert "guaranteed" not in said.out
 
 
-def always_node_0(config, sample, ballot):
-    return 0
-
-
 def test_rules_that_may_not_decide_are_not_called_never_blocked(table, monkeypatch, capsys):
-    monkeypatch.setattr(Config, "leader", always_node_0)
+    edit_method(monkeypatch, rules.Turns.leader, "(sample + ballot) % self.nodes", "0")
     monkeypatch.setattr(check, "forbidden_step", lambda *_, **__: None)
     command = ["certify", "-f", "1", "--profile", "hardened", "--workers", "1", *table]
     assert main(command) == 3
@@ -151,7 +216,10 @@ def test_rules_that_may_not_decide_are_not_called_never_blocked(table, monkeypat
 
 def test_an_edited_paper_gets_estimates(monkeypatch):
     edited(monkeypatch, EDITS_PAPER)
-    assert "only tested" in poqi.certify(*votes(4), profile="paper", workers=1).undetermined
+    assert (
+        "only with the readings of hardened"
+        in poqi.certify(*votes(4), profile="paper", workers=1).undetermined
+    )
 
 
 @pytest.mark.parametrize(("most_nodes", "verdict"), [(4, "holds"), (3, "undetermined")])

@@ -1,22 +1,20 @@
 """An evaluation runs the rules as they are written, whatever the caches assume."""
 
-import json
 from collections.abc import Callable
 from dataclasses import replace
 from fractions import Fraction
 
 import numpy as np
 import pytest
+from edited_functions import edit
 from made_up_outputs import vectors_of
 from soaking import in_soak
 
-import poqi
-from poqi.main import main
 from poqi_core import HARDENED, PAPER, Config, Readings
 from poqi_core.node.node_in_step import Node
 from poqi_core.protocols import outcome_from_evidence, published
-from poqi_core.protocols.plurality import plurality
 from poqi_core.protocols.rules import penalised
+from poqi_runner.simulation import run
 from poqi_runner.simulation.attacks import ATTACKS, NOBODY
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import Simulation
@@ -85,11 +83,30 @@ def test_an_edited_rule_is_followed(name: str, seed: int, monkeypatch: pytest.Mo
     assert edited != unedited
 
 
-def test_another_penalty_needs_no_plain_run(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(*EDITS["floor"])
-    cached = simulation(PAPER, 1)
-    assert min(cached.run().honest[0].rewards) >= 1
-    assert cached.is_cached
+@pytest.mark.parametrize("name", ["floor", "label 2 is trusted"])
+def test_a_spot_check_finds_where_the_caches_are_wrong(name: str, monkeypatch) -> None:
+    """An edit that goes unnoticed stands in for readings that break what the caches assume."""
+    monkeypatch.setattr(run, "edited_rules", lambda agree_on: ())
+    monkeypatch.setattr(*EDITS[name])
+    checked = simulation(PAPER, 0)
+    assert checked.run() == simulation(PAPER, 0).run_plainly()
+    assert checked.is_cached == (name == "floor")
+
+
+def test_an_edit_for_one_sample_is_followed_but_keeps_other_protocols_cached(monkeypatch) -> None:
+    unedited = simulation(PAPER, 0).run().labels
+    edit(
+        monkeypatch,
+        published,
+        "on_sample",
+        '    """',
+        '    if event.index == 57: return None\n    """',
+    )
+    assert (unedited[:, 57] >= 0).all()
+    assert (simulation(PAPER, 0).run().labels[:, 57] == -1).all()
+    repaired = simulation(HARDENED, 0)
+    repaired.run()
+    assert repaired.is_cached
 
 
 @pytest.mark.parametrize("seed", [0, 1])
@@ -105,20 +122,3 @@ def test_skipped_samples_follow_an_edit_of_the_repaired_protocol(
 
     monkeypatch.setattr(outcome_from_evidence, "begin_sample", edited)
     assert simulation(HARDENED, seed).run().honest[0].rewards == (1, 1, 1, 1)
-
-
-@pytest.fixture
-def ties_stay_undecided(monkeypatch: pytest.MonkeyPatch) -> None:
-    def edited(*arguments):
-        winner = plurality(*arguments)
-        return None if winner is None or winner.is_tie else winner
-
-    monkeypatch.setattr(outcome_from_evidence, "plurality", edited)
-
-
-@pytest.mark.usefixtures("ties_stay_undecided")
-def test_an_edited_plurality_is_simulated_or_refused(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["evaluate", "--profile", "hardened", "--samples", "1000", "--json"]) == 0
-    assert json.loads(capsys.readouterr().out)["decided_by"]["tie_break"] == 0
-    with pytest.raises(ValueError, match="plurality rule in poqi_core was edited"):
-        poqi.agree([[0, 1], [0, 1], [1, 1], [1, 1]])

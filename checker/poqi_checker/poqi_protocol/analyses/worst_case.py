@@ -33,6 +33,7 @@ from poqi_checker.poqi_protocol.compositional.search import OneSampleSearch
 from poqi_checker.poqi_protocol.compositional.view import ExploredViews
 from poqi_checker.poqi_protocol.conformance.check import forbidden_step_if_edited
 from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
+from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.question import Question
 from poqi_core.config import Config
@@ -265,8 +266,9 @@ class RepairedProtocol:
         step = forbidden_step_if_edited(self._config, workers)
         if step is not None or not compares_labels(self._config):
             why = "" if step is None else f": {step_in_words(step)}"
+            rules = "the edited rules" if is_edited(self._config) else "these readings"
             raise QuestionError(
-                "the proof of agreement on evidence does not cover the edited rules, so samples "
+                f"the proof of agreement on evidence does not cover {rules}, so samples "
                 f"cannot be certified, and poqi check must be used instead{why}"
             )
         self._outcomes = lru_cache(maxsize=None)(partial(possible_outcomes, self._config))

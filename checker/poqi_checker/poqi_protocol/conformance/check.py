@@ -37,6 +37,7 @@ from poqi_checker.poqi_protocol.conformance.kinds import (
 from poqi_checker.poqi_protocol.conformance.layout import MOST_PROOFS
 from poqi_checker.poqi_protocol.conformance.obligations import RETRY, STEP_MODULE
 from poqi_checker.poqi_protocol.conformance.shipped import (
+    find_unlisted_edit,
     is_edited,
     is_outcome_edited,
     is_proved_as_shipped,
@@ -60,6 +61,7 @@ from poqi_core.messages.prediction import Batch
 from poqi_core.node.node_in_step import Node
 from poqi_core.node.state import NodeState, initial
 from poqi_core.protocols.outcome_from_evidence import SampleOutcome
+from poqi_core.readings import HARDENED, SYNCHRONOUS
 from poqi_core.step import step
 
 MOST_NODES = 10
@@ -168,7 +170,7 @@ def forbidden_step_if_edited(config: Config, workers: int = 1) -> ForbiddenStep 
     """
     if is_proved_as_shipped(config):
         return wrong_threshold(config)
-    if config.nodes > MOST_NODES and is_edited(config):  # No proof could certify these.
+    if is_edited(config) and _obstacle_to_certificate(config):  # A small size is enough to refuse.
         small = smallest_config(config)
         return wrong_threshold(config) or forbidden_step(small, workers, with_buffer=False)
     return forbidden_step(config, workers, with_buffer=False)
@@ -184,18 +186,28 @@ def gap_in_certificate(config: Config, workers: int = 1) -> str | None:
     """
     if not is_edited(config):
         return None
-    if not config.uses_evidence:
-        return "the premises of the search are only tested for these edited rules"
-    if not config.orders_labels:
-        return "outcome=vote is only tested for these edited rules"
-    if config.nodes > MOST_NODES:
-        return gap_in_size(config, smallest_config(config))
+    if (obstacle := _obstacle_to_certificate(config)) is not None:
+        return obstacle
     # A broadcast ends by its obligations.  Nodes in ballots meet theirs even if they never decide.
     buffered = replace(config, proofs=MOST_PROOFS if config.has_ballots else 0)
-    missed = missed_duty(buffered, workers) if config.has_ballots else refused_label(config)
+    missed = missed_duty(buffered, workers) if config.has_ballots else None
     if (step := missed or forbidden_step(buffered, workers)) is not None:
         return f"these edited rules are not proved to decide: node {step.start.node} {step.reason}"
     return gap_in_size(buffered, proved_config(buffered))
+
+
+def _obstacle_to_certificate(config: Config) -> str | None:
+    """Say why no proof can certify edited rules; None if one may."""
+    if config.readings not in (HARDENED, SYNCHRONOUS):
+        return "edited rules are certified only with the readings of hardened or synchronous"
+    if (edit := find_unlisted_edit(config)) is not None:
+        return (
+            f"the edit of {edit} is not among those that can keep a certificate "
+            "(docs/contributing/rules.md lists them)"
+        )
+    if config.nodes > MOST_NODES:
+        return f"edited rules are proved only up to N={MOST_NODES}"
+    return None
 
 
 def missed_duty(config: Config, workers: int = 1) -> ForbiddenStep | None:

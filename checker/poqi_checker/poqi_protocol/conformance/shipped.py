@@ -1,16 +1,20 @@
-"""Which edits of the core concern a protocol, and whether tests have proved its rules.
+"""Whether a protocol is edited, and which edits can keep a certificate.
 
 :mod:`poqi_common.core_edits` finds the edits, and says how they are named.  Without one, a
 certificate needs no proof of its own: ``tests/checker/proofs/test_shipped_rules.py`` makes that.
 """
 
 from dataclasses import replace
+from fnmatch import fnmatchcase
 from functools import cache
+from importlib import import_module
+from operator import attrgetter
+from types import FunctionType
 
 from poqi_checker.poqi_protocol.results.cache import until_edited
-from poqi_checker.symbolic.purity import code_behind
+from poqi_checker.symbolic.purity import code_behind, function_in
 from poqi_common.core_edits import edited_rules
-from poqi_common.source import UnsupportedError
+from poqi_common.source import UnsupportedError, nested_code
 from poqi_core.config import Config
 from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.messages.prediction import Batch
@@ -20,36 +24,55 @@ from poqi_core.readings import HARDENED, SYNCHRONOUS
 PROVED_READINGS = HARDENED, replace(HARDENED, outcome="vote"), SYNCHRONOUS
 """The readings with which the test proves the shipped rules."""
 
-_OUTCOME_FILES = (
-    "protocols/outcome_from_evidence.py",
-    "protocols/plurality.py",
-    "protocols/median.py",
+_PROVED_IN_FULL = (
+    "protocols/hardened.py:*",
+    "protocols/broadcast.py:*",
+    "protocols/plurality.py:plurality",
+    "protocols/rules.py:Thresholds.quorum",
+    "protocols/rules.py:Thresholds.evidence_size",
+    "protocols/rules.py:Thresholds.ballot_changes",
+    "protocols/rules.py:Thresholds.nodes_to_follow",
+    "protocols/rules.py:Thresholds.broadcast_rounds",
+    "protocols/rules.py:Turns.leader",
+    "messages/valid_evidence.py:is_valid_evidence",
+    "messages/valid_evidence.py:is_quorum",
 )
-_FILES_NOT_RUN = {
-    "label": ("protocols/hardened.py", "protocols/broadcast.py", *_OUTCOME_FILES),
-    "evidence": ("protocols/published.py", "protocols/broadcast.py"),
-    "broadcast": ("protocols/published.py", "protocols/hardened.py"),
-}
-"""Value of the reading ``agree_on`` -> the files that only other protocols run."""
+"""The functions whose edits can keep a certificate.
+
+The proofs execute them with all that a node can pass.  Any other code is trusted in some way: it
+says what N, f, the support or a signature is, or is executed only on short batches.  A new function
+is an edit of its file as well, so ``*`` admits none.
+"""
 
 
-def list_edits(config: Config) -> list[str]:
-    """Return all edits of the core, except those in files that only other protocols run."""
-    return _edits_outside(_FILES_NOT_RUN.get(config.readings.agree_on, ()))
+def find_unlisted_edit(config: Config) -> str | None:
+    """Return an edit after which the proofs make no certificate, even if they pass; or None."""
+    for edit in edited_rules(config.readings.agree_on):
+        if not any(fnmatchcase(edit, pattern) for pattern in _PROVED_IN_FULL) or _reads_proofs(
+            edit
+        ):
+            return edit
+    return None
 
 
-def _edits_outside(files: tuple[str, ...]) -> list[str]:
-    return [edit for edit in edited_rules() if edit.partition(":")[0] not in files]
+def _reads_proofs(edit: str) -> bool:
+    """Return whether a function mentions the kept decision proofs, of which z3 follows only two."""
+    file, _, name = edit.partition(":")
+    module = import_module(f"poqi_core.{file.removesuffix('.py').replace('/', '.')}")
+    function = function_in(attrgetter(name)(module))
+    assert isinstance(function, FunctionType)
+    code = function.__code__
+    return any("proofs" in (*part.co_names, *part.co_consts) for part in (code, *nested_code(code)))
 
 
 def is_edited(config: Config) -> bool:
     """Return whether the protocol of ``config`` may run other rules than the shipped ones."""
-    return bool(list_edits(config))
+    return bool(edited_rules(config.readings.agree_on))
 
 
 def are_rules_shipped() -> bool:
     """Return whether both repaired protocols are unedited."""
-    return not _edits_outside(("protocols/published.py",))
+    return not (edited_rules("evidence") or edited_rules("broadcast"))
 
 
 def is_proved_as_shipped(config: Config) -> bool:

@@ -110,4 +110,5 @@ class AgreedBoxes:
             f"{len(self.vote.predictions)} nodes agree on {counted(boxes, 'box')} in "
             f"{counted(pictures, 'image')}."
         )
+        summary += "".join(f" Warning: {caveat}." for caveat in self.vote.caveats)
         return ["\n".join([summary, *map(str, self.vote.suspects)]), table(rows[: _SHOWN + 1])]

@@ -8,7 +8,7 @@ import numpy as np
 
 from poqi_core.protocols.rules import most_faults
 from poqi_runner.agreement.result import Agreement
-from poqi_runner.agreement.vote import ignored_edit, simulate, vote_on
+from poqi_runner.agreement.vote import simulate, vote_on
 from poqi_runner.arrays import row_slices
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.simulation.attacks import ATTACKS
@@ -30,14 +30,6 @@ def needs_no_messages(rules: Rules, nodes: int) -> bool:
         and rules.network == Rules().network
         and (rules.faults or 0) <= most_faults(nodes)
     )
-
-
-def is_counted(answers: NodeAnswers, rules: Rules) -> bool:
-    """Return whether to count the votes, and not to simulate nodes, which follow any edit."""
-    if not needs_no_messages(rules, answers.votes.shape[0]):
-        return False
-    # Simulated nodes have neither weights nor known answers, so the count has to refuse the edit.
-    return rules.weights is not None or rules.known is not None or not ignored_edit(answers, rules)
 
 
 def evaluate_by_counting(reading: LoadedAnswers, rules: Rules) -> Agreement:

@@ -21,7 +21,7 @@ from poqi_runner.kinds.classes.encoding import Encoded, encoded
 from poqi_runner.kinds.classes.evaluation import (
     evaluate_by_counting,
     evaluate_by_simulation,
-    is_counted,
+    needs_no_messages,
 )
 from poqi_runner.kinds.comparison import TruthComparison
 from poqi_runner.kinds.encoding import Encoding
@@ -111,9 +111,10 @@ def compare(
 
     If messages are simulated, ``progress`` gets the number of finished samples.
     """
-    if is_counted(reading.answers, rules):
-        result = evaluate_by_counting(reading, rules)
-    else:
+    is_counted = needs_no_messages(rules, len(reading.sources))
+    result = evaluate_by_counting(reading, rules) if is_counted else None
+    # Edited rules can let honest nodes differ, and only a simulation has an accuracy for each.
+    if result is None or (result.run is not None and not result.run.has_one_history):
         result = evaluate_by_simulation(reading, rules, progress)
     warnings = warnings_about_models(reading)
     return TruthComparison(_completed(result, reading, rules), warnings=warnings)
@@ -157,7 +158,7 @@ def _completed(result: Agreement, reading: LoadedAnswers, rules: Rules) -> Agree
         truth=truth,
         previews=reading.previews,
         versions=reading.versions,
-        caveats=reading.caveats,
+        caveats=(*result.caveats, *reading.caveats),
         keeps_numbers=reading.answers.keeps_numbers,
         answer_type=reading.answers.answer_type,
         counting=_counting(result, rules),
@@ -167,6 +168,8 @@ def _completed(result: Agreement, reading: LoadedAnswers, rules: Rules) -> Agree
 def _counting(result: Agreement, rules: Rules) -> Counting | None:
     """Return how the votes were counted; None if they were simulated, or had gold labels."""
     if result.evidence is None or result.run is not None or result.known is not None:
+        return None
+    if result.edited_rules:  # A vote without a bloc would be counted by the shipped rules.
         return None
     counting = Counting(result.evidence.gate, None, bool(rules.independent))
     if rules.weights is None:

@@ -8,6 +8,7 @@ from typing import cast
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.core_edits import describe_edits, edited_rules
 from poqi_runner.agreement.export import Results
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import Indices, text_of
@@ -92,6 +93,7 @@ def vote(reading: LoadedNumbers, rules: Rules) -> AgreedNumbers:
     if rules.weights is not None or rules.known is not None:
         option = setting("weights" if rules.known is None else "known")
         raise ValueError(f"the median of numbers has no weights; leave out {option}")
+    _refuse_ignored_edits(rules)
     numbers, answers = reading.numbers, reading.answers
     gate = rules.gate(np.where(np.isnan(numbers), -1, 0), may_be_crowd=answers.may_be_crowd)
     medians, lowest, highest = medians_of(numbers, gate.faults, gate.min_support)
@@ -105,7 +107,22 @@ def vote(reading: LoadedNumbers, rules: Rules) -> AgreedNumbers:
         samples=answers.samples,
         gate=gate,
         key_columns=answers.key_columns,
+        edited_rules=edited_rules(),
     )
+
+
+def _refuse_ignored_edits(rules: Rules) -> None:
+    """Refuse an edit that could change the median of nodes, as none are simulated for numbers."""
+    edits = [
+        edit
+        for edit in edited_rules(rules.readings.agree_on)
+        if edit != "protocols/median.py:middle" and not edit.startswith("protocols/plurality.py")
+    ]
+    if edits:
+        raise ValueError(
+            f"{describe_edits(edits)}, but a vote on numbers runs only the function middle of "
+            "protocols/median.py; undo the other edits"
+        )
 
 
 def compare(reading: LoadedNumbers, rules: Rules) -> TruthComparison[AgreedNumbers]:

@@ -13,6 +13,7 @@ from poqi_common.terminal import columns as terminal_columns
 from poqi_common.terminal import table
 from poqi_common.words import counted
 from poqi_runner.agreement.export import PAGES, Columns, Results, keys_beside, save
+from poqi_runner.agreement.vote import describe_edited_vote
 from poqi_runner.errors import setting
 from poqi_runner.votes import KeyColumns
 from poqi_runner.voting.decisions import Gate
@@ -47,6 +48,7 @@ class AgreedNumbers:
         samples: the names of the samples; empty if they have none.
         gate: ``faults`` and ``min_support`` as the user chose them; None in older results.
         key_columns: name of each of the user's columns that name the samples -> its cells; or None.
+        edited_rules: the places at which ``poqi_core`` was edited; empty for the shipped rules.
     """
 
     answers: NDArray[np.float64]
@@ -58,6 +60,7 @@ class AgreedNumbers:
     samples: tuple[Hashable, ...] = ()
     gate: Gate | None = None
     key_columns: KeyColumns | None = None
+    edited_rules: tuple[str, ...] = ()
 
     @property
     def undecided(self) -> NDArray[np.int64]:
@@ -150,6 +153,8 @@ class AgreedNumbers:
             if self.faults
             else "No liar is tolerated, which takes four nodes."
         ]
+        if self.edited_rules:
+            safety.append(f"Warning: {describe_edited_vote(self.edited_rules)}.")
         gate = self.gate or Gate(self.faults)
         if gate.faults is None:
             fewer = np.count_nonzero(self.liars_withstood[~np.isnan(self.answers)] < self.faults)
