@@ -1,7 +1,7 @@
 """The way from a request for ``certify`` to its figures, for the command and the function."""
 
 from collections.abc import Callable, Mapping
-from typing import NamedTuple, TypeAlias
+from typing import Literal, NamedTuple, TypeAlias
 
 import numpy as np
 
@@ -32,6 +32,11 @@ from poqi_runner.reading.models import faulty_numbers
 Shares: TypeAlias = dict[str, float | None]
 """Column of the printed table, such as "certified" -> the share of samples to which it applies."""
 
+Attacks: TypeAlias = Literal["all", "first", "none"]
+"""Which attacks on the published protocol are played: "first" stops at one that does damage.
+
+Each takes seconds, and no bound depends on them."""
+
 COLUMNS = (*Harm._fields, "spoiled")
 """The columns of the printed table."""
 
@@ -42,10 +47,11 @@ class Certified(NamedTuple):
     Attributes:
         quorum: the number of identical messages that a node waits for; None without quorums.
         if_named: for the published protocol, the same if messages name their sample.
-        known_to_break: the samples that are certified only then, as ``run`` has shown.
+        known_to_break: the samples that are certified only then, and that an attack has broken.
         in_step: for how many samples from the first its nodes are sure to stay in step.
         run: the attack on it over all samples; None if there is none.
         undetermined: why the figures are only estimates; None if they are certified.
+        counts_one_run: True if ``known_to_break`` counts no other attack than ``run``.
     """
 
     harm: Harm
@@ -56,6 +62,7 @@ class Certified(NamedTuple):
     in_step: int | None = None
     run: WholeRun | None = None
     undetermined: str | None = None
+    counts_one_run: bool = False
 
 
 class Certificates(NamedTuple):
@@ -115,7 +122,10 @@ def load_scenario(
 
 
 def certify_methods(
-    scenario: AttackScenario, profile: str | None, warn: Callable[[str], object]
+    scenario: AttackScenario,
+    profile: str | None,
+    warn: Callable[[str], object],
+    attacks: Attacks = "all",
 ) -> Certificates:
     """Compute what liars can do to the baselines, and to a profile or to all.
 
@@ -124,7 +134,7 @@ def certify_methods(
     protocols: dict[str, Certified | str] = {}
     for name in PROFILES_TO_CERTIFY if profile is None else (profile,):
         try:
-            protocols[name] = certify_profile(scenario, name)
+            protocols[name] = certify_profile(scenario, name, attacks)
         except QuestionError as error:
             is_optional = profile is None and name == "paper"
             if is_optional and isinstance(error, SearchTooLargeError):
@@ -136,7 +146,7 @@ def certify_methods(
     return Certificates(scenario, protocols, baselines)
 
 
-def certify_profile(scenario: AttackScenario, profile: str) -> Certified:
+def certify_profile(scenario: AttackScenario, profile: str, attacks: Attacks = "all") -> Certified:
     """Compute what liars can do to the protocol that is called ``profile``.
 
     Raises:
@@ -155,9 +165,9 @@ def certify_profile(scenario: AttackScenario, profile: str) -> Certified:
     if_named = measure_harm(scenario, published.if_named)
     in_step = published.in_step(scenario.liars)
     runs: list[WholeRun] = []
-    if in_step < scenario.outputs.samples:
+    if attacks != "none" and in_step < scenario.outputs.samples:
         with TaskProgress("playing attacks on all samples"):
-            runs = AttackedSequence(scenario, config).whole_runs()
+            runs = AttackedSequence(scenario, config).whole_runs(until_damage=attacks == "first")
     only_if_named = if_named.harm.certified & ~as_read.harm.certified
     return as_read._replace(
         quorum=config.quorum,
@@ -166,6 +176,7 @@ def certify_profile(scenario: AttackScenario, profile: str) -> Certified:
         in_step=in_step,
         run=next((run for run in runs if run.broken.any()), None),
         undetermined=why_estimated(scenario, readings),
+        counts_one_run=attacks == "first",
     )
 
 

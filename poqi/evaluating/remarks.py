@@ -65,12 +65,15 @@ def _about_steps(
         f"From sample {first} on, the nodes may be out of step, and nothing is guaranteed, as the "
         "paper's messages name no sample."
     )
+    share = f"({percent(float(known.mean()), 2)} % of all)"
+    damage = f"{known.sum():,} are known to break {share}"
     if paper.run is not None and paper.run.broken.any():
         yield _about_run(scenario, paper.run)
+        if paper.counts_one_run:
+            damage = f"that run breaks {known.sum():,} {share}; --verbose counts all attacks"
     yield (
         "Of the samples that are certified only if messages name theirs (the reading "
-        f"name_sample=yes), {known.sum():,} are known to break "
-        f"({percent(float(known.mean()), 2)} % of all)."
+        f"name_sample=yes), {damage}."
     )
 
 

@@ -120,13 +120,18 @@ class AttackedSequence:
     def _can_split_in(self, stretch: range, liars: Placement, split: Split) -> bool:
         return any(liars in self._splits_at(sample, split) for sample in stretch[:-1])
 
-    def whole_runs(self) -> list[WholeRun]:
+    def whole_runs(self, *, until_damage: bool = False) -> list[WholeRun]:
         """Play each split with the liars who can do it first; return the runs that split nodes.
 
-        The run in which a node falls behind comes first.
+        The run in which a node falls behind comes first.  With ``until_damage``, no run follows
+        one that gives some sample a wrong label.
         """
-        runs = (self._whole_run(split) for split in Split)
-        return [run for run in runs if run is not None]
+        runs = []
+        for run in filter(None, map(self._whole_run, Split)):
+            runs.append(run)
+            if until_damage and run.broken.any():
+                break
+        return runs
 
     def _whole_run(self, split: Split) -> WholeRun | None:
         liars = self._first_liars(split)

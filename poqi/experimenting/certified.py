@@ -54,7 +54,7 @@ def _harm(request: AttackScenario, method: AnyMethod) -> Harm | None:
         return certify_aggregations(request)[_BASELINES[method.name]](request.liars)
     for profile in PROFILES_TO_CERTIFY:
         if isinstance(method, ProtocolMethod) and method.readings == profile_named(profile):
-            figures = certify_profile(request, profile)
+            figures = certify_profile(request, profile, attacks="none")
             if figures.undetermined is not None:
                 raise QuestionError(figures.undetermined)
             return figures.harm

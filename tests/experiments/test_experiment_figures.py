@@ -129,7 +129,7 @@ def test_a_sample_that_the_published_protocol_can_block_is_not_certified(experim
 
 
 def test_without_a_promise_the_column_is_empty_and_says_why(experiment, monkeypatch) -> None:
-    def refusing(*_):
+    def refusing(*_, attacks):
         raise QuestionError("the rules leave the proof")
 
     monkeypatch.setattr(certified, "certify_profile", refusing)

@@ -203,7 +203,7 @@ def test_a_certificate_for_fewer_faults_than_the_default_says_so() -> None:
 def estimates(monkeypatch: pytest.MonkeyPatch) -> None:
     """Give ``paper`` the figures of a majority as estimates, and the other profiles none."""
 
-    def certify_profile(scenario, profile: str):
+    def certify_profile(scenario, profile: str, attacks: str):
         if profile != "paper":
             raise QuestionError("it is too large")
         figures = certificates.measure_harm(scenario, scenario.margins.harm_of_majority)

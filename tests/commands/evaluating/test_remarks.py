@@ -56,3 +56,11 @@ def test_nodes_out_of_step_have_no_guarantee_and_a_run_is_told_if_it_harms(run, 
     for sentence in harm:
         assert sentence.startswith(where)
         assert sentence.endswith("ann lies, and eve gives 3 samples a wrong label")
+
+
+def test_the_count_of_one_run_is_not_called_all_that_is_known() -> None:
+    figures = FIGURES._replace(in_step=2, counts_one_run=True)
+    (paper,) = paragraphs(paper=figures._replace(run=WholeRun((0,), {1: LAST}, 1)))
+    assert paper.endswith("that run breaks 1 (25.00 % of all); --verbose counts all attacks.")
+    (harmless,) = paragraphs(paper=figures)
+    assert "that run" not in harmless

@@ -4,11 +4,15 @@ A row has the votes of four models and the true label, and model 0 lies.  The no
 ``abaaa`` in the views of nodes 2 and 3, and never on a sample on which they agree.
 """
 
+from pathlib import Path
+
 import numpy as np
 import pytest
 
+from poqi.evaluating.certificates import certify_profile
 from poqi.evaluating.certification import AttackScenario
 from poqi.evaluating.whole_run import AttackedSequence, Piece
+from poqi.main import main
 from poqi_checker.poqi_protocol.adversary.splitting import Split
 from poqi_core import Config
 from poqi_runner.kinds.outputs import LabelledScores
@@ -17,10 +21,14 @@ BEHIND, AHEAD = Split
 SIX = "abaaa" + " bbbbb" * 5
 
 
-def sequence(rows: str) -> AttackedSequence:
+def scenario(rows: str) -> AttackScenario:
     table = np.array([["abc".find(letter) for letter in row] for row in rows.split()]).T
     outputs = LabelledScores((*"wxyz",), np.eye(3)[table[:4]], table[4], table[:4])
-    return AttackedSequence(AttackScenario(outputs, 1, (0,), 1), Config(4, 1))
+    return AttackScenario(outputs, 1, (0,), 1)
+
+
+def sequence(rows: str) -> AttackedSequence:
+    return AttackedSequence(scenario(rows), Config(4, 1))
 
 
 @pytest.mark.parametrize("rows", ["aaaaa bbbbb", "aaaaa abaaa", "abaaa b-bbb ccccc"])
@@ -66,3 +74,42 @@ def test_a_piece_reaches_from_a_recent_split_to_its_target(target, split, ends) 
 def test_an_excerpt_has_the_split_and_the_target(target, split, most, excerpts) -> None:
     pieces = sequence(SIX).abridged(Piece((0,), range(6), 0, split), target, most)
     assert [*pieces] == [Piece((0,), kept, view, split) for kept in excerpts for view in (2, 3)]
+
+
+@pytest.mark.parametrize(
+    ("rows", "broken"),
+    [("aaaaa aaaaa abaaa bbbbb", [[2]]), ("aaaaa aaaaa abaaa aaaaa aaaaa", [[], []])],
+)
+def test_the_runs_can_end_with_the_first_that_does_damage(rows: str, broken: list) -> None:
+    runs = sequence(rows).whole_runs(until_damage=True)
+    assert [np.flatnonzero(run.broken).tolist() for run in runs] == broken
+    assert len(sequence(rows).whole_runs()) == 2
+
+
+@pytest.mark.parametrize(
+    ("options", "damage"),
+    [
+        ([], "that run breaks 2 (33.33 % of all)"),
+        (["--verbose"], "3 are known to break (50.00 % of all)"),
+        (["--html", "report.html"], "3 are known to break (50.00 % of all)"),
+        (["--json"], '"known_to_break": 0.5,'),
+    ],
+)
+def test_only_the_plain_output_stops_at_one_attack(
+    options, damage, tmp_path, monkeypatch, capsys
+) -> None:
+    """A node that falls behind breaks samples 2 to 4, and one that goes ahead 3 to 5."""
+    rows = ["aaaaa", "aaaaa", "abaaa", "bbbbb", "ccccc", "aaaaa"]
+    monkeypatch.chdir(tmp_path)
+    Path("votes.csv").write_text("\n".join(["w,x,y,z,label", *map(",".join, rows)]))
+    command = "certify -f 1 --outputs votes.csv --faulty-nodes w --profile paper --workers 1"
+    assert main([*command.split(), *options]) == 0
+    assert damage in " ".join(capsys.readouterr().out.split())
+
+
+def test_the_bounds_need_no_attack() -> None:
+    attacked = scenario("aaaaa aaaaa abaaa bbbbb")
+    played, unplayed = (certify_profile(attacked, "paper", which) for which in ("all", "none"))
+    assert np.array_equal(played.harm, unplayed.harm)
+    assert played.run is not None
+    assert unplayed.run is None
