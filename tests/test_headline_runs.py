@@ -9,7 +9,6 @@ import numpy as np
 import pytest
 from soaking import scaled
 from timely_lies import mistimed_lies
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi
 import poqi_traces

@@ -120,12 +120,10 @@ class AttackScenario:
             return outputs.vectors[:, rows]
 
         if edited_rules("evidence"):
-            labels = decide_by_nodes(outputs.votes, gate, Rules(), scores, independent=False)[
-                0
-            ].labels
+            decisions, _ = decide_by_nodes(outputs.votes, gate, Rules(), scores, independent=False)
         else:
-            labels = decide(outputs.votes, gate, scores=scores).labels
-        return np.asarray(labels == outputs.truth)
+            decisions = decide(outputs.votes, gate, scores=scores)
+        return np.asarray(decisions.labels == outputs.truth)
 
     @cached_property
     def margins(self) -> Margins:

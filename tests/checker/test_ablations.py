@@ -6,7 +6,6 @@ from pathlib import Path
 import pytest
 from ablations import ABLATIONS, FOLDER, Ablation
 from soaking import scaled
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi_traces
 from poqi_checker.answer import answer

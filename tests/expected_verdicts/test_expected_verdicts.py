@@ -13,7 +13,6 @@ from typing import TypeAlias
 
 import pytest
 from soaking import scaled
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi.main import main
 from poqi_core.readings import PROFILES

@@ -10,7 +10,6 @@ from typing import NamedTuple
 import numpy as np
 import pytest
 from soaking import in_soak
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi
 from poqi.evaluating.certification import AttackScenario, certify_aggregations

@@ -9,7 +9,6 @@ import numpy as np
 import pandas as pd
 import pytest
 from lies import CLASSES, anything, as_scores, honest_votes, pick, some_of, strongest_rivals
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi
 from poqi.main import main

@@ -36,7 +36,7 @@ def code(monkeypatch) -> SimpleNamespace:
         monkeypatch.setattr(module, "proved_config", proved_config)
         monkeypatch.setattr(module, "holding_by_counts", by_counts)
     monkeypatch.setattr(termination, "missed_duty", lambda *_: code.duty)
-    monkeypatch.setattr(proof, "are_rules_shipped", lambda: not code.is_edited)
+    monkeypatch.setattr(proof, "is_edited", lambda _: code.is_edited)
     monkeypatch.setattr(proof, "sweep", lambda _, left, method: code.swept.extend(left.properties))
     return code
 

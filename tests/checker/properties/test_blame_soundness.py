@@ -6,7 +6,6 @@ everything that honest nodes could send.
 
 import pytest
 from soaking import in_soak
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget

@@ -10,7 +10,6 @@ import pytest
 from check_command import refusal
 from single_methods import PROOF, covers
 from soaking import in_soak, scaled
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi_traces
 from poqi.checking.scope import Scope

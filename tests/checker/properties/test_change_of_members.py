@@ -5,7 +5,6 @@ One node may learn of the change late, and replaced members keep voting with the
 
 import pytest
 from soaking import in_soak
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi.main import main
 from poqi_checker.model import Model

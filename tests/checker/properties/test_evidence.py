@@ -7,7 +7,6 @@ from random import Random
 import pytest
 from single_methods import EVIDENCE, PROOF, covers
 from soaking import in_soak, scaled
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns

@@ -11,7 +11,6 @@ from itertools import combinations_with_replacement
 import pytest
 from check_command import refusal
 from soaking import in_soak
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns

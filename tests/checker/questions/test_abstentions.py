@@ -7,7 +7,6 @@ from random import Random
 import pytest
 from check_command import report
 from edited_functions import edit
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits

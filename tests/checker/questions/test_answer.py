@@ -5,7 +5,6 @@ from dataclasses import replace
 import pytest
 from check_command import report
 from core_runs import execute
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi_checker import budget
 from poqi_checker.answer import answer

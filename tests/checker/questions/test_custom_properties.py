@@ -7,7 +7,6 @@ from random import Random
 
 import pytest
 from soaking import seed_range
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits

@@ -12,7 +12,6 @@ import pytest
 from random_questions import random_question
 from replayed_counterexamples import assert_replays
 from soaking import scaled, seed_range
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits

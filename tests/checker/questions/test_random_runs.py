@@ -12,7 +12,6 @@ from typing import Any
 import pytest
 from random_questions import questions_about_faults, questions_in_small_rounds, random_question
 from soaking import in_soak, scaled
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi.main import main
 from poqi_checker.answer import answer

@@ -2,7 +2,6 @@
 
 import pytest
 from soaking import in_soak
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi
 import poqi_traces

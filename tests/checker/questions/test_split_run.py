@@ -175,7 +175,7 @@ def test_the_first_run_of_a_check_has_timely_liars(rules) -> None:
 def test_where_timely_liars_replace_a_run(
     options, is_shortest, is_shipped, is_replaced, monkeypatch
 ) -> None:
-    monkeypatch.setattr(timely_liars, "are_rules_shipped", lambda: is_shipped)
+    monkeypatch.setattr(timely_liars, "is_edited", lambda _: not is_shipped)
     question = asked(case="AAB?,BBB?", **{"network": "rounds"} | options)
     (case,) = question.instances()
     known = violated(

@@ -10,7 +10,6 @@ from random_questions import questions_in_small_rounds
 from random_questions_for_views import composable_questions
 from replayed_counterexamples import assert_replays
 from soaking import in_soak
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits

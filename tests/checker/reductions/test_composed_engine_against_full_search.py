@@ -16,7 +16,6 @@ import pytest
 from random_questions_for_views import composable_questions, composable_questions_of_two_samples
 from silent_observer import SilentObserver
 from soaking import in_soak, scaled, seed_range
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi_checker.budget import Budget
 from poqi_checker.composable import obstacle_in_property

@@ -9,7 +9,6 @@ from check_command import report
 from plain_rounds import OF_SIGNED, PlainRounds
 from random_questions import questions_about_faults, questions_in_small_rounds
 from soaking import scaled
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits

@@ -4,7 +4,6 @@ from dataclasses import replace
 
 import pytest
 from single_methods import holding_in_all_cases
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits

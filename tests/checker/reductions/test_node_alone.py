@@ -6,7 +6,6 @@ from fractions import Fraction
 import pytest
 from single_methods import holding_in_all_cases
 from soaking import in_soak
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns

@@ -8,7 +8,6 @@ from itertools import product
 
 import pytest
 from soaking import scaled
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits

@@ -9,7 +9,6 @@ from itertools import product
 
 import pytest
 from soaking import in_soak
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi.main import main
 from poqi_checker.actors.search import engines

@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import TypedDict
 
 import pytest
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi.checking import requests, search
 from poqi.main import main

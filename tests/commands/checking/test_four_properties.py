@@ -8,7 +8,6 @@ from dataclasses import replace
 
 import pytest
 from soaking import in_soak
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi.checking import four_properties
 from poqi.main import main

@@ -4,7 +4,6 @@ import shlex
 
 import pytest
 from check_command import refusal, report
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi.main import main
 

@@ -5,7 +5,6 @@ import shlex
 from random import Random
 
 import pytest
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi_traces
 from poqi.main import main

@@ -6,7 +6,6 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi
 from poqi.commands import certify

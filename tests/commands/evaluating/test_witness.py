@@ -10,7 +10,6 @@ import numpy as np
 import pytest
 from served_explorer import exploring
 from soaking import in_soak, scaled
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 import poqi
 import poqi_traces

@@ -7,7 +7,6 @@ from itertools import combinations
 import numpy as np
 import pytest
 from soaking import scaled
-from unedited_core import one_digest_of_the_core  # noqa: F401
 
 from poqi_checker.poqi_protocol.analyses.worst_case import PublishedProtocol, RepairedProtocol
 from poqi_core import Config

@@ -48,9 +48,8 @@ is an edit of its file as well, so ``*`` admits none.
 def find_unlisted_edit(config: Config) -> str | None:
     """Return an edit after which the proofs make no certificate, even if they pass; or None."""
     for edit in edited_rules(config.readings.agree_on):
-        if not any(fnmatchcase(edit, pattern) for pattern in _PROVED_IN_FULL) or _reads_proofs(
-            edit
-        ):
+        is_listed = any(fnmatchcase(edit, pattern) for pattern in _PROVED_IN_FULL)
+        if not is_listed or _reads_proofs(edit):
             return edit
     return None
 
@@ -68,11 +67,6 @@ def _reads_proofs(edit: str) -> bool:
 def is_edited(config: Config) -> bool:
     """Return whether the protocol of ``config`` may run other rules than the shipped ones."""
     return bool(edited_rules(config.readings.agree_on))
-
-
-def are_rules_shipped() -> bool:
-    """Return whether both repaired protocols are unedited."""
-    return not (edited_rules("evidence") or edited_rules("broadcast"))
 
 
 def is_proved_as_shipped(config: Config) -> bool:

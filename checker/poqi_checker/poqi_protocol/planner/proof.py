@@ -15,7 +15,7 @@ from poqi_checker.poqi_protocol.conformance.check import (
     smallest_config,
 )
 from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
-from poqi_checker.poqi_protocol.conformance.shipped import are_rules_shipped
+from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_checker.poqi_protocol.evidence.broadcast_search import (
     broadcast_holds,
     searches_broadcast,
@@ -68,7 +68,7 @@ def by_proof(answer: PartialAnswer, question: Question) -> str | None:
             if searches_broadcast(question) and not broadcast_holds(question, answer.budget):
                 return "the search of the broadcast has found a run that breaks its promises"
     proved = proved_config(question.config)
-    if not are_rules_shipped() and (reason := gap_in_size(question.config, proved)) is not None:
+    if is_edited(question.config) and (reason := gap_in_size(question.config, proved)) is not None:
         return _by_runs_alone(answer, question, runs, reason)
     method = CheckMethod.BROADCAST if searches_broadcast(question) else CheckMethod.PROOF
     _by_counts(answer, question, method)
@@ -84,7 +84,7 @@ def _step_outside_the_proof(
     answer: PartialAnswer, question: Question, runs: RandomRuns
 ) -> ForbiddenStep | None:
     """Return a step that the conformance check or the ``runs`` show; None if there is none."""
-    if not are_rules_shipped():
+    if is_edited(question.config):
         _tell_of_unproved_python(answer, question)
     # Most runs come after the check, since a step that it refutes can steer them.
     answer.play(question, runs, 1 + runs_for(question) // 3)

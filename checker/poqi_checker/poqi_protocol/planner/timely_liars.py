@@ -10,7 +10,7 @@ from poqi_checker.instance import Instance, Pattern
 from poqi_checker.poqi_protocol.adversary.player import Player, up_to_violation
 from poqi_checker.poqi_protocol.adversary.split_run import SplitRun
 from poqi_checker.poqi_protocol.adversary.splitting import Split, splitting_primaries
-from poqi_checker.poqi_protocol.conformance.shipped import are_rules_shipped
+from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.question import Question
 from poqi_core.config import Config
@@ -39,7 +39,7 @@ def with_timely_liars(question: Question, found: QuestionResult) -> QuestionResu
         return found
     instance = question.instance(question.predictions)
     splitting = splitting_primaries(instance.config, instance.predicted[0], Split.BEHIND)
-    if instance.config.primary(instance.start_view) not in splitting or not are_rules_shipped():
+    if instance.config.primary(instance.start_view) not in splitting or is_edited(question.config):
         return found
     results = []
     for entry, result in zip(question.properties, found.results, strict=True):
