@@ -58,6 +58,7 @@ class Books:
         All nodes share ``changes``, which is empty when the sample begins.
         """
         heard: dict[int, Label | None] = {}
+        self.settled = ()
         for entry in entries:
             if entry.ends_in_conflict or (entry.decided and self.conflicts):
                 self._take_again(entry, heard, numbers)

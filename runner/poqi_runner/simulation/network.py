@@ -24,9 +24,9 @@ from typing import NamedTuple, TypeAlias
 
 from poqi_core import Config, Label, NodeState, initial
 from poqi_core.messages.events import Event, NextSample
-from poqi_core.messages.prediction import labels_of
 from poqi_core.protocols.running_timers import collection_timer, round_end, time_out
 from poqi_runner.simulation.books import Books, RewardChanges
+from poqi_runner.simulation.evidence import SignedLabels, read_signed_labels
 from poqi_runner.simulation.step_cache import BookEntry, CachedState, Renumbering, StepCache
 
 MOST_CACHED = 200_000
@@ -248,14 +248,16 @@ class MessageExchange:
 
         Return None if an honest node has no evidence, or two honest nodes have different evidence.
         """
-        settled = {books.settled for books in self.books}
-        if len(settled) > 1 or () in settled:
-            return None
-        return {
-            signed.node: self._numbers.label(index)
-            for signed in settled.pop()
-            for index in labels_of(signed.label)
-        }
+        settled = set(self.evidence_by_node())
+        return None if len(settled) > 1 or () in settled else dict(settled.pop())
+
+    def evidence_by_node(self) -> list[SignedLabels]:
+        """Return the evidence on which each honest node has agreed for the latest sample."""
+        signed = (read_signed_labels(books.settled) for books in self.books)
+        return [
+            tuple((node, self._numbers.label(index)) for node, index in indices)
+            for indices in signed
+        ]
 
     def simulate_sample(
         self, sample: int, labels: Sequence[Label], claimed: Mapping[int, Sequence[Label]]

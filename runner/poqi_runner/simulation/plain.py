@@ -10,9 +10,10 @@ from dataclasses import dataclass, field
 
 from poqi_core import Config, Label, NodeState, initial, step
 from poqi_core.messages.events import Event, NextSample, Received, Sample
-from poqi_core.node.step_outputs import Decided, Send
+from poqi_core.node.step_outputs import Decided, Send, Settled
 from poqi_core.protocols.running_timers import collection_timer, round_end, time_out
 from poqi_runner.errors import DataError
+from poqi_runner.simulation.evidence import SignedLabels, read_signed_labels
 from poqi_runner.simulation.network import (
     NodeCopy,
     SendingOrder,
@@ -29,6 +30,8 @@ class PlainNode:
     state: NodeState
     receiver: int | None
     decided: list[Decided] = field(default_factory=list)
+    settled: SignedLabels = ()
+    """The evidence on which it has agreed for the latest sample."""
 
 
 class PlainExchange:
@@ -69,6 +72,7 @@ class PlainExchange:
             if node.receiver is not None:
                 self._catch_up(node, sample, view)
         for node in self.honest:
+            node.settled = ()
             self._network.send([node.state.node], Sample(sample, labels[node.state.node]))
         arriving = len(self._network)
         for node in self._all:
@@ -134,6 +138,8 @@ class PlainExchange:
         for output in outputs:
             if isinstance(output, Decided):
                 node.decided.append(output)
+            elif isinstance(output, Settled):
+                node.settled = read_signed_labels(output.evidence)
             elif isinstance(output, Send):
                 self._send(node, output)
         return True

@@ -34,6 +34,7 @@ from poqi_core.protocols.outcome_from_evidence import compute_outcome
 from poqi_runner.arrays import row_slices
 from poqi_runner.simulation.attacks import Attack, AttackView
 from poqi_runner.simulation.equivalence import SimilarSamples
+from poqi_runner.simulation.evidence import EvidenceLog
 from poqi_runner.simulation.network import MessageExchange, SendingOrder, SentCounts, initial_copies
 from poqi_runner.simulation.plain import PlainExchange
 from poqi_runner.simulation.spot_checks import CacheDiffersError, SampleChoice, SpotCheck
@@ -187,12 +188,17 @@ class Simulation:
     """
 
     def __init__(
-        self, config: Config, vectors: NDArray[np.float64], attack: Attack, network: SendingOrder
+        self,
+        config: Config,
+        vectors: NDArray[np.float64],
+        attack: Attack,
+        network: SendingOrder,
+        log: EvidenceLog | None = None,
     ) -> None:
         """Create the nodes.
 
         ``config.keep_early`` must be True, and ``network`` must be empty.  ``vectors`` contains the
-        softmax outputs, shape (nodes, samples, classes).
+        softmax outputs, shape (nodes, samples, classes).  The run fills ``log``, if there is one.
         """
         # Without a known last sample, nodes treat all samples alike, which the caches rely on.
         self.config = replace(config, samples=None)
@@ -202,6 +208,7 @@ class Simulation:
         self.attack = attack
         self.is_cached = True
         self._network = network
+        self._log = log
         self._at_the_start = deepcopy(attack), network.twin()
         """The attack and the network before they have drawn any random number."""
         self._choice = SampleChoice()
@@ -249,6 +256,8 @@ class Simulation:
 
         def decide(sample: int, claimed: Mapping[int, Sequence[Label]]) -> None:
             plain.simulate_sample(sample, self.predictions[:, sample].tolist(), claimed)
+            if self._log is not None:
+                self._log.record(sample, [node.settled for node in plain.honest])
 
         self._each_sample(decide, lambda: plain.honest[0].state.rewards, watch, progress)
         nodes = [(node.state.node, node.decided, node.state.rewards) for node in plain.honest]
@@ -343,6 +352,8 @@ class Simulation:
         if not self._is_known(sample, claimed):
             self._compute_skipped(sample)
             self._exchange.simulate_sample(sample, self.signed[:, sample].tolist(), claimed)
+            if self._log is not None:
+                self._log.record(sample, self._exchange.evidence_by_node())
             self._first_skipped = sample + 1
             self._can_skip = self._are_in_same_state()
 
