@@ -50,6 +50,7 @@ def test_names_stay_text_in_every_table(found: poqi.Experiment, tmp_path: Path) 
     assert r"\textbar{}-{}-" in latex
     assert re.search(r"^ \{\*\} x +& +1 & \\_majority", latex, re.M)
     assert latex.isascii()
+    assert re.findall(r"^\\(\w+)rule$", latex, re.M) == ["top", "mid", "bottom"]
     rows = [*csv.DictReader((tmp_path / "table.csv").read_text().splitlines())]
     assert [float(row["accuracy"]) for row in rows] == [row.accuracy for row in found.rows]
     assert (rows[1]["method"], rows[1]["certified"]) == (f"'{ODD}", "")
@@ -166,11 +167,11 @@ def test_ctrl_c_says_how_to_go_on(asked, capsys, monkeypatch) -> None:
     assert "the same command goes on" in capsys.readouterr().err
 
 
-@pytest.mark.filterwarnings("ignore:2 of 4 models are faulty")
+@pytest.mark.filterwarnings("ignore:the true labels of the first")
 def test_the_examples_of_the_guide_run(tmp_path: Path, monkeypatch) -> None:
     text = (ROOT / "docs" / "guide" / "experiments.md").read_text("utf-8")
     blocks = re.findall(r"^```python\n(.*?)^```$", text, re.M | re.S)
-    monkeypatch.setattr(poqi, "experiment", partial(poqi.experiment, samples=30, nodes="res*,vgg*"))
+    monkeypatch.setattr(poqi, "experiment", partial(poqi.experiment, samples=10))
     monkeypatch.chdir(tmp_path)
     exec("\n".join(blocks), {})
     assert {"table.tex", "figure.pdf"} <= {file.name for file in tmp_path.iterdir()}

@@ -1,17 +1,26 @@
 """The figure of an experiment shows each number of its rows, and says what they are."""
 
+from itertools import combinations
+
 import numpy as np
 import pytest
+from matplotlib.colors import to_rgb
 from numpy.testing import assert_allclose
 
-from poqi_runner.experiments.figure import draw, rendered
+from poqi_runner.experiments import figure as drawing
 from poqi_runner.experiments.rows import ExperimentRow
+
+BARS = "95 % CI over samples"
 
 
 def row(method="mean", attack="random", liars=(), accuracy=0.5, certified=None):
     low, high = accuracy - 0.1, accuracy + 0.2
     figures = accuracy, low, high, "samples", 0, certified, None, None, 1
     return ExperimentRow(method, attack, len(liars), *figures, ", ".join(liars))
+
+
+def draw(rows):
+    return drawing.draw(rows, samples=100)
 
 
 def texts_of(artists):
@@ -28,13 +37,14 @@ def test_a_panel_has_the_accuracies_intervals_and_bounds_side_by_side():
     )
     (axes,) = figure.axes
     mean, bound, median = axes.lines
-    assert_allclose(mean.get_xydata(), [[-0.03, 70], [1.97, 30]])
-    assert_allclose(median.get_xydata(), [[2.03, 40]])
+    assert_allclose(mean.get_xydata(), [[-0.035, 70], [1.965, 30]])
+    assert_allclose(median.get_xydata(), [[2.035, 40]])
     assert_allclose(bound.get_ydata(), [60, np.nan])
-    assert_allclose(axes.collections[1].get_segments(), [[[2.03, 30], [2.03, 60]]])
-    assert_allclose(axes.get_xlim(), [-0.3, 2.3])
+    # Wilson's interval for 40 of 100, whatever the row's own interval is over.
+    assert_allclose(axes.collections[1].get_segments(), [[[2.035, 30.94], [2.035, 49.80]]], 1e-3)
+    assert_allclose(axes.get_xlim(), [-0.4, 2.4])
     assert ([*axes.get_xticks()], texts_of(axes.get_xticklabels())) == ([0, 2], ["0", "2"])
-    assert texts_of(figure.legends[0].texts) == ["mean", "median", "certified bound"]
+    assert texts_of(figure.legends[0].texts) == ["mean", "median", "certified bound", BARS]
     assert (figure.get_figwidth(), axes.get_xlabel()) == (3.5, "liars")
     assert bound.get_zorder() < mean.get_zorder(), "a tight bound must not hide its method"
     assert not axes.yaxis.get_major_formatter().get_useOffset(), "ticks are whole accuracies"
@@ -52,18 +62,72 @@ def test_four_attacks_make_two_even_rows_across_the_page():
     figure = draw([row(attack=attack) for attack in "wxyz"])
     assert [axes.get_title() for axes in figure.axes] == [*"wxyz"]
     assert [axes.get_ylabel() for axes in figure.axes] == ["accuracy in %", ""] * 2
-    assert (figure.get_figwidth(), texts_of(figure.legends[0].texts)) == (7, ["mean"])
+    assert (figure.get_figwidth(), texts_of(figure.legends[0].texts)) == (7, ["mean", BARS])
 
 
 @pytest.mark.parametrize(
-    ("name", "columns"), [("median", 2), ("a method with a title that is very long", 1)]
+    ("name", "columns"), [("median", 3), ("a method with a title that is very long", 2)]
 )
 def test_the_legend_has_as_many_columns_as_fit(name, columns):
-    figure = draw([row("mean"), row(name)])
+    figure = draw([row("mean"), row(name, "flip")])
     figure.draw_without_rendering()
     edges = {round(text.get_window_extent().x0) for text in figure.legends[0].texts}
     assert len(edges) == columns
 
 
 def test_an_svg_has_its_words_as_text():
-    assert b">accuracy in %</text>" in rendered([row()], ".svg")
+    assert b">accuracy in %</text>" in drawing.rendered(draw([row()]), ".svg")
+
+
+@pytest.mark.parametrize(("certified", "is_shown"), [(0.72, True), (0.7, False), (0.0, False)])
+def test_a_bound_far_below_all_bars_becomes_an_arrow(certified, is_shown):
+    figure = draw([row(accuracy=0.9, certified=certified)])
+    (axes,) = figure.axes
+    bottom, top = axes.get_ylim()
+    low, high = axes.collections[0].get_segments()[0][:, 1]
+    assert bottom < low < high < top < bottom + 3.4 * (high - low)
+    assert (bottom < 100 * certified) == is_shown
+    assert ("bound below the axis" in texts_of(figure.legends[0].texts)) != is_shown
+    _, bound, *at_the_edge = axes.lines
+    assert np.isnan(bound.get_ydata()).all() != is_shown
+    assert len(at_the_edge) == (0 if is_shown else 2)
+    assert all(bottom < line.get_ydata()[0] < low for line in at_the_edge)
+
+
+def test_no_two_of_eight_methods_look_alike_in_grey():
+    lines = draw([row(method) for method in "abcdefgh"]).axes[0].lines
+    assert len({line.get_marker() for line in lines}) == len({x.get_color() for x in lines}) == 8
+    triangles = [line for line in lines if line.get_marker() in "^v"]
+    dark, light = (np.dot(to_rgb(line.get_color()), [0.3, 0.59, 0.11]) for line in triangles)
+    assert light - dark > 0.2
+
+
+LONG = "geometric median of the calibrated scores, as Weiszfeld's smoothed iteration finds it, "
+NAMES = ["microsoft/resnet-50", "google/vit-base-patch16-224", "vgg11", "vgg16", "convnext-tiny"]
+
+
+@pytest.mark.parametrize(
+    ("methods", "attacks", "choices"),
+    [
+        (8, 4, [(), *combinations(NAMES[:3], 1), NAMES[:2], NAMES[3:]]),
+        (2, 3, [["model"] * count for count in range(40)]),
+        (3, 1, [NAMES[2:4], NAMES[3:]]),
+    ],
+)
+def test_no_text_overlaps_another_or_leaves_the_figure(methods, attacks, choices):
+    figure = draw(
+        [
+            row(f"{LONG}{method}", f"{LONG}{attack}", liars, 0.9 - method / 50, certified=0.01)
+            for attack in range(attacks)
+            for liars in choices
+            for method in range(methods)
+        ]
+    )
+    figure.draw_without_rendering()
+    texts = list(figure.legends[0].texts)
+    for axes in figure.axes:
+        texts += [axes.title, axes.xaxis.label, axes.yaxis.label, *axes.get_xticklabels()]
+        assert axes.get_window_extent().height > 1.5 * figure.dpi
+    boxes = [text.get_window_extent() for text in texts if text.get_text()]
+    assert not any(box.overlaps(other) for box, other in combinations(boxes, 2))
+    assert all(figure.bbox.contains(*corner) for box in boxes for corner in box.corners())

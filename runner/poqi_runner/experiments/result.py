@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 from warnings import warn
 
+from poqi_common.errors import install_hint
 from poqi_common.fileio import write_file
 from poqi_common.terminal import fitted
 from poqi_common.words import counted
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
     from pandas import DataFrame
 
 _OPTIONAL_FIGURES = "certified", "difference", "p_value"
+
+_HOW_TO_INSTALL = {"pandas": install_hint("experiments"), "polars": "pip install polars"}
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -54,15 +57,19 @@ class Experiment:
 
         Raises:
             ValueError: the package is not supported.
+            ModuleNotFoundError: it is not installed.
         """
+        if package not in _HOW_TO_INSTALL:
+            raise ValueError(f"the package {package!r} is not supported; use 'pandas' or 'polars'")
+        if find_spec(package) is None:
+            advice = f"the frame needs {package}; {_HOW_TO_INSTALL[package]}"
+            raise ModuleNotFoundError(advice, name=package)
         columns = self._columns()
         if package == "polars":
             import polars
 
             floats = dict.fromkeys(_OPTIONAL_FIGURES, polars.Float64)
             return polars.DataFrame(columns, schema_overrides=floats)
-        if package != "pandas":
-            raise ValueError(f"the package {package!r} is not supported; use 'pandas' or 'polars'")
         from pandas import DataFrame
 
         for name in _OPTIONAL_FIGURES:
@@ -71,7 +78,7 @@ class Experiment:
 
     def figure(self) -> "Figure":
         """Return the figure as matplotlib's object, which you can change before you save it."""
-        return draw(self.rows)
+        return draw(self.rows, self.samples)
 
     def save(self, path: str | Path) -> None:
         """Write the table or the figure to a file, overwriting any existing file.
@@ -123,12 +130,12 @@ class Experiment:
     def _repr_html_(self) -> str:
         if find_spec("matplotlib") is None:
             return as_html(self.rows, [*self.notes, f"Note: {NEEDS_MATPLOTLIB}."])
-        picture = rendered(self.rows, ".svg").decode()
+        picture = rendered(self.figure(), ".svg").decode()
         return picture[picture.index("<svg") :] + as_html(self.rows, self.notes)
 
     def _repr_png_(self) -> bytes | None:
         """Return the figure for a notebook that is exported to PDF, which takes no HTML."""
-        return None if find_spec("matplotlib") is None else rendered(self.rows, ".png")
+        return None if find_spec("matplotlib") is None else rendered(self.figure(), ".png")
 
 
 def ending_of(path: Path) -> str:
@@ -153,8 +160,9 @@ def file_content(experiment: Experiment, path: Path, warnings: list[str]) -> byt
     """
     ending = ending_of(path)
     if ending in FIGURES:
-        return rendered(experiment.rows, ending)
+        return rendered(experiment.figure(), ending)
     if ending in TABLES:
         return serialized(path, Results(table=experiment._columns), warnings)
-    as_page = as_latex if ending == ".tex" else as_markdown
-    return as_page(experiment.rows, experiment.notes).encode()
+    if ending == ".tex":
+        return as_latex(experiment.rows, experiment.notes, warnings).encode()
+    return as_markdown(experiment.rows, experiment.notes).encode()

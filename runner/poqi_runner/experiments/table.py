@@ -7,7 +7,8 @@ from collections.abc import Callable, Sequence
 from tabulate import tabulate
 
 from poqi_common.output import MARK
-from poqi_common.words import percent
+from poqi_common.words import listed, percent
+from poqi_runner.experiments.latex import escape_latex
 from poqi_runner.experiments.rows import ExperimentRow, choices_of_liars
 
 _HEAD = "attack", "liars", "method", "accuracy", "95 % interval", "differ", "certified", "p"
@@ -15,9 +16,6 @@ _ALIGNMENT = "left", "right", "left", "right", "right", "right", "right", "right
 
 _MARKDOWN = re.compile(r"[\\`*\[\]<>|&$~]|(?<![^\W_])_|_(?![^\W_])")
 """Characters that Markdown would interpret; an underscore inside a word is not among them."""
-
-_LATEX = str.maketrans({"[": "{[}", "*": "{*}", "|": r"\textbar{}", "`": r"\`{}"})
-"""What tabulate leaves unescaped.  A row's first ``[`` or ``*`` would join the line before."""
 
 _SETTINGS = r"""\providecommand{\toprule}{\hline}%
 \providecommand{\midrule}{\hline}%
@@ -42,11 +40,23 @@ def as_markdown(rows: Sequence[ExperimentRow], notes: Sequence[str]) -> str:
     return f"{_table(rows, 'pipe', escaped)}\n\n{listed}\n<!-- {MARK} -->\n"
 
 
-def as_latex(rows: Sequence[ExperimentRow], notes: Sequence[str]) -> str:
-    """Return a ``tabular`` to be input into a paper, with the notes for its caption as comments."""
-    table = _table(rows, "latex_booktabs").translate(_LATEX)
-    table = re.sub("-(?=-)", "-{}", table).replace("–", "--")
-    comments = "".join(f"% {note}\n" for note in (f"{MARK}.", *notes))
+def as_latex(rows: Sequence[ExperimentRow], notes: Sequence[str], warnings: list[str]) -> str:
+    """Return a ``tabular`` to be input into a paper, with the notes for its caption as comments.
+
+    What pdflatex cannot print is added to ``warnings``.
+    """
+    unknown: set[str] = set()
+    # The format with booktabs would escape the commands again, so its rules are put in here.
+    table = _table(rows, "latex_raw", lambda text: escape_latex(text, unknown))
+    for rule in r"\toprule", r"\midrule", r"\bottomrule":
+        table = table.replace(r"\hline", rule, 1)
+    if unknown:
+        warnings.append(
+            f"pdflatex cannot print {listed(sorted(unknown))}, and will print code points; "
+            "choose other titles, or use XeLaTeX or LuaLaTeX with a font that has them"
+        )
+    caption = (escape_latex(note, set()) for note in notes)
+    comments = "".join(f"% {note}\n" for note in (f"{MARK}.", *caption))
     return f"{comments}\\begingroup\n{_SETTINGS}{table}%\n\\endgroup\n"
 
 
@@ -61,7 +71,9 @@ def _table(rows: Sequence[ExperimentRow], form: str, escaped: Callable[[str], st
     has_seeds = any(row.varies == "seeds" for row in rows)
     cells = [
         [
-            *map(escaped, (row.attack, choices[row.faulty_nodes], row.method)),
+            row.attack,
+            choices[row.faulty_nodes],
+            row.method,
             f"{100 * row.accuracy:.2f}",
             f"{100 * row.low:.2f}–{100 * row.high:.2f}",
             f"{100 * row.differ:.2f}",
@@ -73,6 +85,7 @@ def _table(rows: Sequence[ExperimentRow], form: str, escaped: Callable[[str], st
     ]
     head = [*_HEAD, *["varies"] * has_seeds]
     alignment = [*_ALIGNMENT, *["left"] * has_seeds]
+    head, *cells = [list(map(escaped, line)) for line in (head, *cells)]
     return str(tabulate(cells, head, form, disable_numparse=True, colalign=alignment))
 
 

@@ -1,0 +1,45 @@
+"""Any title becomes ASCII that pdflatex prints; what it cannot print gets a warning."""
+
+import pytest
+
+from poqi_runner.experiments.latex import escape_latex
+from poqi_runner.experiments.rows import ExperimentRow
+from poqi_runner.experiments.table import as_latex
+
+
+@pytest.mark.parametrize(
+    ("text", "latex"),
+    [
+        ("Ours (β = 0.9)", r"Ours (\ensuremath{\beta} = 0.9)"),
+        ("ΑΩ ≤ 5 µ", r"A\ensuremath{\Omega} \ensuremath{\leq} 5 {\ensuremath{\mu}}"),
+        ("Müller–Lyer’s e\u0301 x\u0302", r"M\"{u}ller--Lyer's \'{e} \^{x}"),
+        ("ℓ₂ m² ﬁ", r"\ensuremath{\ell}\textsubscript{2} m\textsuperscript{2} {fi}"),
+        ("ąð", r"{\fontencoding{T1}\selectfont\k{a}}{\fontencoding{T1}\selectfont\dh}"),
+        (r"$\beta$ top-k", r"\$\textbackslash{}beta\$ top-k"),
+        ("a--b", "a-{}-{}b"),
+    ],
+)
+def test_a_title_stays_text(text, latex):
+    unknown = set()
+    assert (escape_latex(text, unknown), unknown) == (latex, set())
+
+
+@pytest.mark.parametrize(
+    ("text", "characters"), [("中", "中"), ("ά", "ά"), ("ǖ", "ǖ"), ("β\u0302", "\u0302")]
+)
+def test_what_has_no_command_is_printed_by_its_code_point(text, characters):
+    unknown = set()
+    latex = escape_latex(text, unknown)
+    assert unknown == set(characters)
+    assert latex.isascii()
+    assert f"U+{ord(characters):04X}]" in latex
+
+
+@pytest.mark.parametrize(("title", "count"), [("β", 0), ("Привет", 1)])
+def test_a_table_warns_of_what_pdflatex_cannot_print(title, count):
+    row = ExperimentRow(title, "flip", 0, 0.5, 0.4, 0.6, "samples", 0, None, None, None, 1, "")
+    warnings = []
+    latex = as_latex([row], [f"5 % of {title}"], warnings)
+    assert latex.isascii()
+    assert "\n% 5 \\% of " in latex, "a note can be pasted into the caption"
+    assert len(warnings) == count
