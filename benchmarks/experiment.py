@@ -2,19 +2,26 @@
 
     python benchmarks/experiment.py
 
-Each experiment begins with an empty store.  The loop and PoQI must give the same accuracies.
+Each experiment begins with an empty store.  The loop and PoQI must give the same accuracies.  So
+must a plain enumeration and the certificate of a rule inside a protocol.
 """
 
 import os
 import tempfile
 from collections.abc import Callable
-from time import perf_counter
+from functools import partial
+from itertools import combinations, product
+from time import perf_counter, process_time
 from typing import TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
 
 import poqi
+from poqi.evaluating.certification import AttackScenario
+from poqi.evaluating.rule_certificates import certify_rule
+from poqi_runner.experiments.methods import apply_rule
+from poqi_runner.kinds.outputs import LabelledScores
 from poqi_runner.reading.bundled import read_outputs, shipped_outputs
 
 Scores = NDArray[np.float64]
@@ -25,6 +32,10 @@ OUTPUTS = read_outputs(shipped_outputs("cifar10"))
 CLASSES = np.eye(OUTPUTS.vectors.shape[2])
 ATTACKS = ("colluding", "adaptive")
 LIARS = range(4)
+
+LATE_VOTES = {"hardened": 2, "synchronous": 0}
+ACCURACY = np.array([0.919, 0.918, 0.918, 0.937, 0.915, 0.870, 0.903])
+WEIGHTS = np.log(9 * ACCURACY / (1 - ACCURACY))
 
 RULES: dict[str, Callable[[Scores], Labels]] = {
     "majority": lambda scores: CLASSES[scores.argmax(axis=-1)].sum(axis=0).argmax(axis=-1),
@@ -72,14 +83,85 @@ def rules_in_poqi(samples: int | None = None) -> poqi.Experiment:
 
 def example(samples: int | None = None) -> poqi.Experiment:
     """Run the README's example."""
-    methods = {"hardened": "hardened", "majority": "majority", "surest": METHODS["surest"]}
+    inside = [poqi.inside(profile, weighted) for profile in LATE_VOTES]
     with tempfile.TemporaryDirectory() as store:
         return poqi.experiment(
-            methods=methods,
-            attacks=["random", "adaptive"],
-            liars=range(3),
+            methods=["majority", "hardened", *inside],
+            attacks="adaptive",
             samples=samples,
             store=store,
+        )
+
+
+def weighted(votes: Labels) -> Labels:
+    """Apply the rule of the README: a vote weighs the log odds of its model."""
+    return np.asarray(np.tensordot(WEIGHTS, votes[..., None] == np.arange(10), 1).argmax(axis=-1))
+
+
+def first_five(votes: Labels) -> Labels:
+    """Apply a rule that ignores both liars, so that no sample is broken and dropped early."""
+    return np.asarray((votes[:5, :, None] == np.arange(10)).sum(axis=0).argmax(axis=-1))
+
+
+def enumerate_plainly(rule: Callable[[Labels], Labels], table: Labels, late: int) -> float:
+    """Return the certified share if the last two models lie; the truth is the table's last row."""
+    columns, counts = np.unique(np.delete(table, [5, 6], axis=0), axis=1, return_counts=True)
+    stays_right = np.ones(len(counts), dtype=np.bool_)
+    for size in range(late + 1):
+        for missing, lies in product(
+            combinations(range(5), size), product(range(-1, 10), repeat=2)
+        ):
+            votes = np.empty((7, len(counts)), dtype=np.int64)
+            votes[:5] = columns[:5]
+            votes[5:] = np.reshape(lies, (2, 1))
+            votes[list(missing)] = -1
+            stays_right &= rule(votes) == columns[5]
+    return float(counts[stays_right].sum() / counts.sum())
+
+
+def certify_in_poqi(rule: Callable[[Labels], Labels], table: Labels, profile: str) -> float:
+    """Return what :func:`enumerate_plainly` does, with the tests of the premises."""
+    votes = table[:-1]
+    outputs = LabelledScores(
+        OUTPUTS.names, np.broadcast_to(0.0, (*votes.shape, 10)), table[-1], votes
+    )
+    scenario = AttackScenario(outputs, faults=2, liars=(5, 6), workers=1)
+    figures = certify_rule(scenario, profile, partial(apply_rule, "the rule", rule, 10))
+    return float(figures.harm.certified.mean())
+
+
+def draw_table(samples: int) -> Labels:
+    """Return the votes of seven weak models, so that few samples are alike, and the truth."""
+    random = np.random.default_rng(0)
+    truth = random.integers(10, size=samples)
+    guesses = random.integers(10, size=(7, samples))
+    return np.vstack([np.where(random.random((7, samples)) < 0.6, truth, guesses), truth])
+
+
+def measure_cpu(work: Callable[[], float]) -> tuple[float, float]:
+    """Return the result of ``work``, and the least CPU seconds of three calls."""
+    seconds = []
+    for _ in range(3):
+        began = process_time()
+        result = work()
+        seconds.append(process_time() - began)
+    return result, min(seconds)
+
+
+def time_certificates() -> None:
+    """Print the CPU time of certificates for two liars, and of the plain enumeration."""
+    cifar = np.vstack([OUTPUTS.vectors.argmax(axis=-1), OUTPUTS.labels])
+    print(f"\n{'rule':11}{'inside':12}certified  plain   PoQI  ratio  ten times the samples")
+    for rule, (profile, late) in product([weighted, first_five], LATE_VOTES.items()):
+        expected, plain = measure_cpu(partial(enumerate_plainly, rule, cifar, late))
+        share, seconds = measure_cpu(partial(certify_in_poqi, rule, cifar, profile))
+        assert share == expected
+        _, fewer = measure_cpu(partial(certify_in_poqi, rule, draw_table(2_000), profile))
+        _, more = measure_cpu(partial(certify_in_poqi, rule, draw_table(20_000), profile))
+        print(
+            f"{rule.__name__:11}{profile:12}{100 * share:9.2f}{plain:7.2f}{seconds:7.2f}"
+            f"{seconds / plain:7.1f}{more / fewer:7.1f}",
+            flush=True,
         )
 
 
@@ -108,6 +190,7 @@ def main() -> None:
     for row in found.rows:
         if (own := expected[row.method, row.attack, row.liars]) != row.accuracy:
             print(f"{row.method}, {row.attack}, {row.liars}: {row.accuracy}, in the loop {own}")
+    time_certificates()
 
 
 if __name__ == "__main__":

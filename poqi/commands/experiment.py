@@ -1,13 +1,14 @@
 """Compare rules of deciding under attacks, and write the table and the figure.
 
 Examples:
-  poqi experiment --methods hardened majority rules.py:surest --save table.tex figure.pdf
+  poqi experiment --methods hardened hardened+rules.py:weighted --save table.tex figure.pdf
   poqi experiment --methods paper paper,quorum=majority --attacks colluding --liars 0 1 2 3
   poqi experiment --outputs DIR --labels FILE --attacks random --seeds 5 --json
 
-A method is a profile, with readings after commas; FILE.py:NAME of a function; or one of majority,
-mean, weighted_average, median, trimmed_mean and geometric_median.  All are tested against the
-first.  An attack is random, colluding, equivocating, experts, adaptive, or FILE.py:NAME.
+A method is a profile, with readings after commas; FILE.py:NAME of a function of the scores;
+hardened+FILE.py:NAME or synchronous+FILE.py:NAME of a function of the votes, inside that protocol;
+or majority, mean, weighted_average, median, trimmed_mean or geometric_median.  All are tested
+against the first.  An attack is random, colluding, equivocating, experts, adaptive or FILE.py:NAME.
 
 If the command was interrupted, run it again: it continues with the runs that are missing.
 """
@@ -25,7 +26,12 @@ from pathlib import Path
 from poqi.evaluating.asking import ask_models
 from poqi.evaluating.inputs import describe_reading
 from poqi.experimenting.preparation import conduct_experiment
-from poqi.experimenting.request import DEFAULT_ATTACKS, DEFAULT_METHODS, ExperimentRequest
+from poqi.experimenting.request import (
+    DEFAULT_ATTACKS,
+    DEFAULT_METHODS,
+    ExperimentRequest,
+    split_profile,
+)
 from poqi.options.answers import add_source_options, read_source
 from poqi.options.common import whole_number_from
 from poqi_common.errors import CommandError, Exit
@@ -146,6 +152,8 @@ def run(arguments: argparse.Namespace) -> int:
             "samples": result.samples,
             "faults": result.faults,
             "rows": [row._asdict() for row in result.rows],
+            "notes": result.notes,
+            **({"edited_rules": result.edited_rules} if result.edited_rules else {}),
             "warnings": warnings,
             "input": guess.as_json(reading),
         }
@@ -173,7 +181,8 @@ def _check_files(files: Sequence[Path], *, prints: bool) -> None:
 def _split_names(words: Sequence[str]) -> Iterator[str]:
     """Split words at commas, as other commands do; a reading stays with its profile."""
     for word in words:
-        is_one_file = os.path.isfile(word.rpartition(":")[0])  # noqa: PTH113 - It never raises.
+        _, file = split_profile(word.rpartition(":")[0])
+        is_one_file = os.path.isfile(file)  # noqa: PTH113 - It never raises.
         yield from [word] if is_one_file else re.split(r",(?![^,]*=)", word)
 
 

@@ -16,6 +16,7 @@ from poqi.experimenting.request import (
     list_choices,
     list_items,
 )
+from poqi_runner.experiments.inside import RuleInside
 from poqi_runner.experiments.result import Experiment
 from poqi_runner.kinds.classes.numbering import GivenClasses
 from poqi_runner.load import Networks
@@ -23,7 +24,7 @@ from poqi_runner.reading.schema import GivenSchema
 from poqi_runner.simulation.attacks import Attack
 from poqi_runner.voting.weights import Floats
 
-GivenMethod: TypeAlias = str | Callable[[Floats], ArrayLike]
+GivenMethod: TypeAlias = str | Callable[[Floats], ArrayLike] | RuleInside
 GivenAttack: TypeAlias = str | type[Attack] | Callable[[Floats, list[int]], ArrayLike]
 GivenLiars: TypeAlias = int | str | Iterable[int | str | Iterable[int | str]]
 
@@ -54,8 +55,9 @@ def experiment(
         truth: the true labels, as for :func:`poqi.certify`.
         methods: profiles such as ``hardened`` or ``paper,quorum=majority``; the baselines
             ``majority``, ``mean``, ``weighted_average``, ``median``, ``trimmed_mean`` and
-            ``geometric_median``; or functions from scores of shape (models, samples, classes) to a
-            class number for each sample.  All are tested against the first.  A dict gives titles.
+            ``geometric_median``; rules of votes from :func:`poqi.inside`; or functions from scores
+            of shape (models, samples, classes) to a class number for each sample.  Each call is
+            made on a copy of the function.  All are tested against the first.  A dict gives titles.
             By default ``hardened``, ``majority``, ``weighted_average`` and ``median``.
         attacks: ``random``, ``colluding``, ``equivocating``, ``experts`` or ``adaptive``;
             subclasses of :class:`poqi.Attack`; or functions from the scores and the list of the

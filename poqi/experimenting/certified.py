@@ -1,61 +1,120 @@
 """The column ``certified`` of an experiment: what ``poqi certify`` promises for the same liars."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from functools import partial
 from itertools import product
+from typing import NamedTuple
 
 from poqi.evaluating.certificates import certify_profile
-from poqi.evaluating.certification import (
-    PROFILES_TO_CERTIFY,
-    AttackScenario,
-    certify_aggregations,
-)
-from poqi.evaluating.harm import Harm
+from poqi.evaluating.certification import PROFILES_TO_CERTIFY, AttackScenario, certify_aggregations
+from poqi.evaluating.harm import Flags
+from poqi.evaluating.rule_certificates import certify_rule
 from poqi_checker.instance import QuestionError
+from poqi_common.words import counted
 from poqi_core import ConfigError
 from poqi_core.readings import profile_named
 from poqi_runner.experiments.design import Design
-from poqi_runner.experiments.methods import AnyMethod, BaselineMethod, Ensemble, ProtocolMethod
+from poqi_runner.experiments.methods import (
+    AnyMethod,
+    BaselineMethod,
+    Ensemble,
+    InsideMethod,
+    ProtocolMethod,
+)
 from poqi_runner.experiments.rows import CertifiedShares
+from poqi_runner.experiments.schedule import Runs
 
 _BASELINES = {"majority": "majority voting", "weighted_average": "weighted average"}
 """Baseline -> its name in ``poqi certify``."""
 
 
-def certified_shares(
-    ensemble: Ensemble, design: Design, workers: int, warn: Callable[[str], object]
-) -> CertifiedShares:
-    """Return the accuracy that no attack can lower, wherever there is a certificate."""
+class CertifiedColumn(NamedTuple):
+    """The accuracies that no attack can lower, and notes on the user's rules that have none."""
+
+    shares: CertifiedShares
+    notes: Sequence[str] = ()
+
+
+def certify_design(
+    ensemble: Ensemble, design: Design, workers: int, warn: Callable[[str], object], runs: Runs
+) -> CertifiedColumn:
+    """Certify each method that can be, for each choice of liars.
+
+    That can take long, so Ctrl-C ends only this, with a warning, and the accuracies stay.
+    """
     shares = {}
     reasons = {}
-    for liars, method in product(design.placements, design.methods):
-        if isinstance(method, ProtocolMethod) and len(liars) > ensemble.faults:
-            continue
-        try:
-            harm = _harm(AttackScenario(ensemble.outputs, ensemble.faults, liars, workers), method)
-        except (QuestionError, ConfigError) as error:
-            reasons[method.title] = str(error)
-            continue
-        if harm is not None:
-            # The published protocol can leave a certified sample undecided, which counts as wrong.
-            stays_right = harm.certified if harm.blocked is None else harm.certified & ~harm.blocked
-            shares[method.title, liars] = float(stays_right.mean())
+    notes: dict[tuple[str, str], list[str]] = {}
+    try:
+        for liars, method in product(design.placements, design.methods):
+            if isinstance(method, ProtocolMethod) and len(liars) > ensemble.faults:
+                continue
+            scenario = AttackScenario(ensemble.outputs, ensemble.faults, liars, workers)
+            try:
+                stays_right = _certify(ensemble, scenario, method)
+                if stays_right is not None and isinstance(method, InsideMethod):
+                    _check_against_runs(stays_right, design, runs, method.title, liars)
+            except (QuestionError, ConfigError) as error:
+                if isinstance(method, InsideMethod):
+                    notes.setdefault((method.title, str(error)), []).append(str(len(liars)))
+                else:
+                    reasons[method.title] = str(error)
+                continue
+            if stays_right is not None:
+                shares[method.title, liars] = float(stays_right.mean())
+    except KeyboardInterrupt:
+        warn("interrupted while certifying: the accuracies are complete, the certificates are not")
     for title, reason in reasons.items():
         warn(f"{title} is not certified: {reason}")
-    return shares
+    return CertifiedColumn(shares, [_explain(*key, numbers) for key, numbers in notes.items()])
 
 
-def _harm(request: AttackScenario, method: AnyMethod) -> Harm | None:
-    """Return the worst that the liars can do; None if ``poqi certify`` lacks the method.
+def _explain(title: str, reason: str, numbers_of_liars: Sequence[str]) -> str:
+    *others, last = dict.fromkeys(numbers_of_liars)
+    liars = f"{', '.join(others)} or {last} liars" if others else counted(int(last), "liar")
+    return f"{title} has no certificate for {liars}: {reason}."
+
+
+def _certify(ensemble: Ensemble, scenario: AttackScenario, method: AnyMethod) -> Flags | None:
+    """Return the samples that stay right; None if ``poqi certify`` lacks the method.
 
     Raises:
         QuestionError, ConfigError: it has the method, but promises nothing in this case.
     """
     if isinstance(method, BaselineMethod) and method.name in _BASELINES:
-        return certify_aggregations(request)[_BASELINES[method.name]](request.liars)
-    for profile in PROFILES_TO_CERTIFY:
-        if isinstance(method, ProtocolMethod) and method.readings == profile_named(profile):
-            figures = certify_profile(request, profile, attacks="none")
-            if figures.undetermined is not None:
-                raise QuestionError(figures.undetermined)
-            return figures.harm
-    return None
+        return certify_aggregations(scenario)[_BASELINES[method.name]](scenario.liars).certified
+    if isinstance(method, InsideMethod):
+        profile = _find_profile(method.protocol)
+        if profile is None:
+            raise QuestionError("a profile with changed readings has none")
+        return certify_rule(scenario, profile, partial(method.decide, ensemble)).harm.certified
+    if not isinstance(method, ProtocolMethod) or (profile := _find_profile(method)) is None:
+        return None
+    figures = certify_profile(scenario, profile, attacks="none")
+    if figures.undetermined is not None:
+        raise QuestionError(figures.undetermined)
+    # The published protocol can leave a certified sample undecided, which counts as wrong.
+    harm = figures.harm
+    return harm.certified if harm.blocked is None else harm.certified & ~harm.blocked
+
+
+def _find_profile(protocol: ProtocolMethod) -> str | None:
+    alike = (name for name in PROFILES_TO_CERTIFY if profile_named(name) == protocol.readings)
+    return next(alike, None)
+
+
+def _check_against_runs(
+    stays_right: Flags, design: Design, runs: Runs, title: str, liars: tuple[int, ...]
+) -> None:
+    """Withdraw a rule's certificate if a run refutes it, since its premises are only tested.
+
+    Raises:
+        QuestionError: a run does.
+    """
+    for attacker in design.attackers:
+        for run in runs[title, attacker.title, liars]:
+            if (run.right[stays_right] < len(run.by_node)).any():
+                raise QuestionError(
+                    "the rule does not decide each sample alone, or draws lots: under "
+                    f"{attacker.title} it misses a sample that it gets right by itself"
+                )

@@ -5,19 +5,23 @@ from functools import partial
 
 from poqi.evaluating.inputs import load_labelled_answers
 from poqi.evaluating.votes import warnings_about_missing_votes
-from poqi.experimenting.certified import certified_shares
+from poqi.experimenting.certified import certify_design
 from poqi.experimenting.request import ExperimentRequest
 from poqi.experimenting.running import run_experiment
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_common.resources import cores
 from poqi_core import ConfigError
-from poqi_core.protocols.rules import most_faults
+from poqi_runner.experiments.caveats import (
+    decide_without_liars,
+    warn_of_design,
+    warn_of_memory,
+    warn_of_repeated_samples,
+)
 from poqi_runner.experiments.design import Design, placements_of
-from poqi_runner.experiments.methods import Ensemble, ProtocolMethod
+from poqi_runner.experiments.methods import Ensemble, ProtocolMethod, build_ensemble, find_protocol
 from poqi_runner.experiments.result import Experiment
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.voting.rules import Rules
 
 
 def conduct_experiment(
@@ -28,45 +32,48 @@ def conduct_experiment(
     Raises:
         CommandError, DataError: the answers do not fit the request, or a user's code fails.
     """
-    # Rescaling a rounded row would change the labels of a rule that takes the greatest score.
     reading, warnings = load_labelled_answers(request.source, keeps_probabilities=True)
-    outputs = reading.labelled_scores()
-    faults = most_faults(outputs.nodes) if request.faults is None else request.faults
-    if faults >= outputs.nodes:
+    ensemble = build_ensemble(reading.labelled_scores(), request.faults)
+    outputs = ensemble.outputs
+    if ensemble.faults >= outputs.nodes:
         raise CommandError(
-            f"{spell_argument('faults')} must be from 0 to {outputs.nodes - 1}, not {faults}"
+            f"{spell_argument('faults')} must be from 0 to {outputs.nodes - 1}, not "
+            f"{ensemble.faults}"
         )
-    liars = range(faults + 1) if request.liars is None else request.liars
+    liars = range(ensemble.faults + 1) if request.liars is None else request.liars
     design = design._replace(placements=placements_of(liars, outputs.names, reading.aliases))
-    ensemble = Ensemble(outputs, faults)
-    for method in design.methods:
-        if isinstance(method, ProtocolMethod):
-            _check_protocol(method, ensemble, has_f=request.faults is not None)
-            warnings += warnings_about_missing_votes(reading, method.readings)
-            most_liars = max(design.placements, key=len)
-            warnings += Rules(most_liars, faults).warnings(outputs.nodes)
+    most_liars = max(design.placements, key=len)
+    for protocol in filter(None, map(find_protocol, design.methods)):
+        _check_protocol(protocol, ensemble)
+        warnings += warnings_about_missing_votes(reading, protocol.readings)
+        warnings += protocol.make_rules(ensemble, most_liars).warnings(outputs.nodes)
+    warnings += warn_of_repeated_samples(reading)
+    warnings += warn_of_design(ensemble, design)
     for warning in dict.fromkeys(warnings):
         warn(warning)
     workers = request.workers or cores()
-    certify = partial(certified_shares, ensemble, design, workers, warn)
+    certify = partial(certify_design, ensemble, design, workers, warn)
+    first_labels = decide_without_liars(ensemble, design)
     result = run_experiment(
         ensemble, design, folder=request.store, workers=workers, certify=certify
     )
+    for warning in warn_of_memory(first_labels, decide_without_liars(ensemble, design)):
+        warn(warning)
     return reading, result
 
 
-def _check_protocol(method: ProtocolMethod, ensemble: Ensemble, *, has_f: bool) -> None:
+def _check_protocol(method: ProtocolMethod, ensemble: Ensemble) -> None:
     """Check before any run that these models can run a protocol.
 
     Raises:
         CommandError: they cannot.
     """
-    if ensemble.outputs.is_crowd and not has_f:
+    if ensemble.outputs.is_crowd and ensemble.given_faults is None:
         raise CommandError(
             f"these voters are a crowd, whose f follows from the votes of each sample, but the "
             f"nodes of {method.title} have one f; give it, such as {spell_argument('faults', 1)}"
         )
     try:
-        ensemble.config(method.readings)
+        method.make_config(ensemble)
     except ConfigError as error:
         raise CommandError(f"the method {method.title}: {error}") from None

@@ -1,23 +1,21 @@
 """What a user asks of an experiment.  The command and the function build the same record."""
 
-import re
-from collections.abc import Callable, Iterable, Mapping
+import os
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 
 from poqi.arguments.values import check_integer, check_optional_integer, unwrap_scalar
 from poqi.checking.loading import run_file
+from poqi.evaluating.named_functions import FileRunner, NamedFunction, parse_function
 from poqi.evaluating.source import AnswerSource
-from poqi_common.errors import CommandError
+from poqi_core.readings import PROFILES
 from poqi_runner.experiments.design import Design, Titled, as_list, attackers_of, methods_of
+from poqi_runner.experiments.inside import inside
 
 DEFAULT_METHODS = ("hardened", "majority", "weighted_average", "median")
 DEFAULT_ATTACKS = ("random", "adaptive")
-
-_IN_A_FILE = re.compile(r"(.*\.py):(\w+)", re.S)
-
-_Loader = Callable[[Path], Mapping[str, object]]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -55,7 +53,7 @@ class ExperimentRequest:
         object.__setattr__(self, "seeds", check_integer("seeds", self.seeds, 1))
         object.__setattr__(self, "workers", check_optional_integer("workers", self.workers, 1))
         for items, check in (self.methods, methods_of), (self.attacks, attackers_of):
-            outside_files = [item for item in items if not _match_file(item)]
+            outside_files = [item for item in items if not _find_function(item)]
             if outside_files or not items:
                 check(outside_files)
 
@@ -91,20 +89,32 @@ def list_choices(given: object) -> tuple[object, ...]:
     )
 
 
-def _match_file(item: object) -> re.Match[str] | None:
-    text = item.item if isinstance(item, Titled) else item
-    return _IN_A_FILE.fullmatch(text) if isinstance(text, str) else None
+def split_profile(file: str) -> tuple[str | None, str]:
+    """Split ``PROFILE+FILE.py`` in two; the profile is None for the name of a file alone.
+
+    Both parts can have a plus sign, as ``quorum=2f+1`` has, so the file that exists decides.
+    """
+    splits = [(file[:at], file[at + 1 :]) for at, sign in enumerate(file) if sign == "+"]
+    splits = [split for split in splits if split[0].split(",")[0] in PROFILES]
+    for profile, path in (None, file), *splits:
+        if os.path.isfile(path):  # noqa: PTH113 - It never raises.
+            return profile, path
+    return splits[0] if splits else (None, file)
 
 
-def _load_item(item: object, load: _Loader) -> object:
+def _find_function(item: object) -> NamedFunction | None:
+    return parse_function(item.item if isinstance(item, Titled) else item)
+
+
+def _load_item(item: object, run: FileRunner) -> object:
     """Replace ``FILE.py:NAME`` by what it names, with NAME as its title unless it has one."""
-    parts = _match_file(item)
-    if parts is None:
+    named = _find_function(item)
+    if named is None:
         return item
-    file, name = parts.groups()
-    if not Path(file).is_file():
-        raise CommandError(f"there is no Python file {file}")
-    function = load(Path(file)).get(name)
-    if not callable(function):
-        raise CommandError(f"{file} has no function or class {name}")
-    return Titled(item.title if isinstance(item, Titled) else name, function)
+    profile, file = split_profile(named.file)
+    function = NamedFunction(file, named.name).load(run)
+    if profile is None:
+        loaded = Titled(named.name, function)
+    else:
+        loaded = Titled(f"{profile}+{named.name}", inside(profile, function))
+    return loaded._replace(title=item.title) if isinstance(item, Titled) else loaded

@@ -6,13 +6,16 @@ These are :func:`poqi.experiment`, ``poqi experiment`` and ``poqi paper tables``
 from collections.abc import Callable
 from pathlib import Path
 
+from poqi.experimenting.certified import CertifiedColumn
 from poqi_checker.poqi_protocol.results.cache import running_code
+from poqi_common.core_edits import edited_rules
 from poqi_common.fileio import cache_folder
+from poqi_runner.experiments.caveats import list_caveats
 from poqi_runner.experiments.design import Design
 from poqi_runner.experiments.methods import Ensemble
 from poqi_runner.experiments.result import Experiment
-from poqi_runner.experiments.rows import CertifiedShares, rows_of
-from poqi_runner.experiments.schedule import run_all
+from poqi_runner.experiments.rows import rows_of
+from poqi_runner.experiments.schedule import Runs, run_all
 from poqi_runner.experiments.store import RunStore
 
 
@@ -22,7 +25,7 @@ def run_experiment(
     *,
     folder: Path | None,
     workers: int,
-    certify: Callable[[], CertifiedShares] = dict,
+    certify: Callable[[Runs], CertifiedColumn] = lambda runs: CertifiedColumn({}),
 ) -> Experiment:
     """Make the runs that ``folder`` lacks, or the user's cache folder, and sum them all up.
 
@@ -33,8 +36,12 @@ def run_experiment(
     """
     runs = run_all(ensemble, design, _store(ensemble, folder), workers)
     outputs = ensemble.outputs
-    rows = rows_of(design, runs, certify(), outputs.names)
-    return Experiment((*rows,), outputs.names, outputs.samples, ensemble.faults, runs)
+    certified = certify(runs)
+    rows = tuple(rows_of(design, runs, certified.shares, outputs.names))
+    caveats = (*certified.notes, *list_caveats(ensemble, design, runs, rows))
+    return Experiment(
+        rows, outputs.names, outputs.samples, ensemble.faults, runs, caveats, edited_rules()
+    )
 
 
 def _store(ensemble: Ensemble, folder: Path | None) -> RunStore | None:

@@ -22,7 +22,11 @@ def test_a_method_is_a_baseline_a_profile_with_readings_or_a_function():
     rule = partial(max, default=0)
     assert methods_of([" trimmed mean", "paper, quorum=majority", rule]) == [
         ("trimmed mean", "trimmed_mean"),
-        ("paper, quorum=majority", with_changes(PROFILES["paper"], {"quorum": "majority"})),
+        (
+            "paper, quorum=majority",
+            with_changes(PROFILES["paper"], {"quorum": "majority"}),
+            "paper",
+        ),
         ("max", rule),
     ]
     assert [method.title for method in methods_of(Rule(["first step", "second step"]))] == ["Rule"]

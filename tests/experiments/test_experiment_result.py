@@ -1,5 +1,7 @@
 """The notes of an experiment's result, and the formats in which it is saved."""
 
+import sys
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -37,7 +39,8 @@ def test_the_ending_selects_the_format(name, part, tmp_path):
 
 
 def test_a_figure_is_drawn_for_the_ending_of_a_picture(tmp_path, monkeypatch):
-    monkeypatch.setattr(result, "rendered", lambda rows, ending: ending.encode())
+    monkeypatch.setattr(result, "rendered", lambda figure, ending: ending.encode())
+    monkeypatch.setattr(result, "draw", lambda rows, samples: None)
     result_with(HONEST).save(tmp_path / "figure.SVG")
     assert (tmp_path / "figure.SVG").read_text() == ".svg"
 
@@ -47,6 +50,22 @@ def test_an_unknown_format_or_package_is_refused():
         ending_of(Path("table.docx"))
     with pytest.raises(ValueError, match="'arrow' is not supported"):
         result_with(HONEST).to_frame("arrow")
+
+
+@pytest.mark.parametrize(
+    ("package", "advice"), [("pandas", r"poqi\[experiments\]"), ("polars", "pip install polars")]
+)
+def test_a_frame_without_its_package_says_what_to_install(package, advice, monkeypatch):
+    monkeypatch.setitem(sys.modules, package, None)
+    with pytest.raises(ModuleNotFoundError, match=advice):
+        result_with(HONEST).to_frame(package)
+
+
+def test_the_notes_end_with_edits_and_caveats():
+    edited = replace(result_with(HONEST), caveats=("Mind.",), edited_rules=("rules.py:halved",))
+    *usual, edits, caveat = edited.notes
+    assert (usual, caveat) == (result_with(HONEST).notes, "Mind.")
+    assert "edited (rules.py:halved)" in edits
 
 
 def test_without_matplotlib_only_the_figure_is_missing(monkeypatch):

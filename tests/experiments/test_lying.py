@@ -8,11 +8,13 @@ from poqi_runner.experiments.lying import Attacker, Conspiracy, RunSetting
 from poqi_runner.experiments.methods import BaselineMethod, Ensemble, FunctionMethod
 from poqi_runner.kinds.outputs import LabelledScores
 from poqi_runner.simulation.attacks import Attack, AttackView, Colluding, RandomOutputs
+from poqi_runner.voting.rules import Rules
 
 CERTAIN = np.eye(3)
 VOTES = np.array([[1, 0], [1, 0], [2, 1], [0, 1]])
 TRUTH = np.array([1, 2])
 MAJORITY = BaselineMethod("majority", "majority")
+CONFIG = Rules().config(4)
 
 
 class ByReceiver(Attack):
@@ -32,7 +34,7 @@ def always_one(scores, liars):
 
 
 def conspiracy(**attack):
-    ensemble = Ensemble(LabelledScores((*"abcd",), CERTAIN[VOTES], TRUTH, VOTES), faults=1)
+    ensemble = Ensemble(LabelledScores((*"abcd",), CERTAIN[VOTES], TRUTH, VOTES), 1)
     return Conspiracy(ensemble, RunSetting(Attacker("mine", **attack), liars=(3,), seed=5))
 
 
@@ -62,10 +64,10 @@ def test_seeds_are_for_random_attacks_and_for_the_users_classes(attack, is_users
 def test_each_receiver_gets_the_same_lies_from_a_baseline_and_a_protocol(attack, labels):
     liars = conspiracy(**attack)
     for receiver in range(4):
-        scores = liars.received(liars.against(MAJORITY), receiver)
+        scores = liars.received(MAJORITY, liars.against(MAJORITY), receiver)
         assert_equal(scores, CERTAIN[[*VOTES[:3], labels[receiver]]])
     view = AttackView(1, CERTAIN[VOTES[:, 1]], VOTES[:, 1], (0,) * 4)
-    assert_equal(liars.against_protocol().show(view)[0], CERTAIN[labels][:, 1])
+    assert_equal(liars.against_protocol(CONFIG).show(view)[0], CERTAIN[labels][:, 1])
 
 
 def test_only_a_users_class_is_checked_in_a_protocol():
@@ -73,13 +75,26 @@ def test_only_a_users_class_is_checked_in_a_protocol():
         def show(self, view):
             return view.vectors
 
-    assert conspiracy(kind=Colluding).against_protocol() == Colluding((3,), 5)
+    assert conspiracy(kind=Colluding).against_protocol(CONFIG) == Colluding((3,), 5)
     with pytest.raises(ValueError, match="the attack mine returns the shape"):
-        conspiracy(kind=Flat).against_protocol().show(AttackView(0, np.ones((4, 3)), [], ()))
+        conspiracy(kind=Flat).against_protocol(CONFIG).show(AttackView(0, np.ones((4, 3)), [], ()))
 
 
-def test_adaptive_liars_send_a_label_that_misleads_or_else_the_strongest_rival():
+def test_adaptive_liars_send_a_label_that_misleads_or_else_the_true_one():
     steadfast = FunctionMethod("steadfast", lambda scores: TRUTH)
     gullible = FunctionMethod("gullible", lambda scores: TRUTH - (scores[3, :, 1] == 1))
-    assert_equal(conspiracy().against(steadfast)[0, 0], CERTAIN[[2, 0]])
+    assert_equal(conspiracy().against(steadfast)[0, 0], CERTAIN[TRUTH])
     assert_equal(conspiracy().against(gullible)[0, 0], CERTAIN[[1, 1]])
+
+
+def test_each_run_calls_a_copy_of_an_attack_with_state():
+    class Counting:
+        calls = 0
+
+        def __call__(self, scores, liars):
+            self.calls += 1
+            return CERTAIN[np.full((1, 2), self.calls)]
+
+    attack = Counting()
+    for _ in range(2):
+        assert_equal(conspiracy(function=attack).against(MAJORITY)[0, 0], CERTAIN[[1, 1]])

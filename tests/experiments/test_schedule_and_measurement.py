@@ -36,7 +36,9 @@ def sending(lie):
 
 
 def test_a_run_counts_the_honest_nodes_that_are_right():
-    local, protocol = measure(ENSEMBLE, ONE_LIAR, [MEAN, ProtocolMethod("poqi", HARDENED)])
+    local, protocol = measure(
+        ENSEMBLE, ONE_LIAR, [MEAN, ProtocolMethod("poqi", HARDENED, "hardened")]
+    )
     for run in (local, protocol):
         assert (run.right.tolist(), run.by_node, run.differ) == ([3, 3, 0], [2 / 3] * 3, 0)
         assert run.accuracy == 2 / 3
@@ -97,7 +99,9 @@ def test_only_random_lies_are_run_for_each_seed_and_more_liars_go_first(made):
 def test_a_users_code_runs_first_and_her_lies_are_shared(attacker, jobs, made, monkeypatch):
     shown = []
     monkeypatch.setattr(schedule, "StepProgress", lambda total, noun: nullcontext(shown.append))
-    design = Design([ProtocolMethod("poqi", HARDENED), MEAN, OWN], [attacker], [(3,)], seeds=1)
+    design = Design(
+        [ProtocolMethod("poqi", HARDENED, "hardened"), MEAN, OWN], [attacker], [(3,)], seeds=1
+    )
     schedule.run_all(ENSEMBLE, design, None, workers=1)
     assert (made, shown) == (jobs, [1, 2, 3])
 

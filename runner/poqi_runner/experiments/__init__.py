@@ -1,7 +1,10 @@
 """Experiments: every method under every attack and choice of liars, with tables and a figure.
 
 - :mod:`.design`: what the user asks for, and :mod:`.user_code`: how her functions are called.
-- :mod:`.methods` and :mod:`.lying`: how labels are decided, and what liars send.
+- :mod:`.methods`, :mod:`.lying` and :mod:`.adaptive`: how labels are decided, and what liars send.
+- :mod:`.inside`: a user's rule in a protocol.  :mod:`.enumeration` finds its worst case, once it
+  has passed the tests of :mod:`.premises`.
 - :mod:`.measurement`: one run.  :mod:`.schedule` makes all runs, and :mod:`.store` keeps them.
-- :mod:`.rows`: the statistics.  :mod:`.table`, :mod:`.figure` and :mod:`.result` show them.
+- :mod:`.rows`: the statistics, and :mod:`.caveats`: what they do not show.
+- :mod:`.table` (with :mod:`.latex`), :mod:`.figure` and :mod:`.result` show them.
 """

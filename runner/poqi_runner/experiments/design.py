@@ -7,17 +7,21 @@ from typing import NamedTuple
 
 from poqi_common.terminal import printable
 from poqi_core.readings import PROFILES, ReadingError, with_changes
+from poqi_runner.experiments.inside import RuleInside
 from poqi_runner.experiments.lying import ADAPTIVE, Attacker
 from poqi_runner.experiments.methods import (
     AnyMethod,
     BaselineMethod,
     FunctionMethod,
+    InsideMethod,
     ProtocolMethod,
 )
 from poqi_runner.experiments.user_code import ExperimentError
 from poqi_runner.reading.models import matching
 from poqi_runner.simulation.attacks import ATTACKS, Attack
 from poqi_runner.voting.baselines import BASELINES
+
+_SEPARATOR = re.compile(r"[,\s]+")
 
 
 class Design(NamedTuple):
@@ -62,15 +66,28 @@ def attackers_of(given: object) -> list[Attacker]:
 def _method(title: str, given: object) -> AnyMethod:
     if callable(given):
         return FunctionMethod(title, given)
+    if isinstance(given, RuleInside):
+        protocol = _parse_protocol(title, given.profile.strip())
+        if protocol.readings.agree_on == "label":
+            raise ExperimentError(
+                f"the method {title}: with agree_on=label, nodes agree on no votes"
+            )
+        return InsideMethod(title, protocol, given.rule)
     text = given.strip() if isinstance(given, str) else ""
     if (name := re.sub("[- ]", "_", text)) in BASELINES:
         return BaselineMethod(title, name)
-    profile, *changes = re.split(r"[,\s]+", text)
-    if profile not in PROFILES:
+    if _SEPARATOR.split(text)[0] not in PROFILES:
         raise ExperimentError(
             f"there is no method {given!r:.80}; name a profile ({', '.join(PROFILES)}), a baseline "
-            f"({', '.join(BASELINES)}), or a function as FILE.py:NAME"
+            f"({', '.join(BASELINES)}), a function as FILE.py:NAME, or a rule inside a protocol as "
+            "hardened+FILE.py:NAME"
         )
+    return _parse_protocol(title, text)
+
+
+def _parse_protocol(title: str, text: str) -> ProtocolMethod:
+    """Return the protocol for a profile, with any readings after it."""
+    profile, *changes = _SEPARATOR.split(text)
     values = dict(change.split("=", 1) for change in changes if "=" in change)
     if len(values) < len(changes):
         raise ExperimentError(
@@ -84,7 +101,7 @@ def _method(title: str, given: object) -> AnyMethod:
         ) from None
     if readings.outcome == "median":
         raise ExperimentError(f"the method {title} decides numbers, but these answers are classes")
-    return ProtocolMethod(title, readings)
+    return ProtocolMethod(title, readings, profile)
 
 
 def _attacker(title: str, given: object) -> Attacker:
@@ -107,7 +124,7 @@ def _attacker(title: str, given: object) -> Attacker:
 def _titled(given: object, noun: str) -> Iterator[tuple[str, object]]:
     """Yield each item with a title of one line that no other has."""
     items = [
-        item if isinstance(item, Titled) else (_name_of(item), item) for item in as_list(given)
+        item if isinstance(item, Titled) else (name_item(item), item) for item in as_list(given)
     ]
     if not items:
         raise ExperimentError(f"an experiment needs at least one {noun}")
@@ -122,9 +139,12 @@ def _titled(given: object, noun: str) -> Iterator[tuple[str, object]]:
         yield title, item
 
 
-def _name_of(item: object) -> str:
+def name_item(item: object) -> str:
+    """Return the title of a method or an attack that the user has given none."""
     if isinstance(item, str):
         return item
+    if isinstance(item, RuleInside):
+        return f"{item.profile}+{name_item(item.rule)}"
     named = getattr(item, "func", item)  # A partial has the name of its function.
     return str(getattr(named, "__name__", type(named).__name__))
 

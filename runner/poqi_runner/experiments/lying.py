@@ -2,7 +2,7 @@
 
 - A subclass of :class:`.Attack` chooses sample by sample, and for each receiver.
 - A function chooses for all samples at once, and tells every receiver the same.
-- ``adaptive`` knows the true labels and the method.
+- ``adaptive`` knows the true labels and the method (:mod:`.adaptive`).
 
 *Lies* are an array of shape (liars, receivers, samples, classes), with one receiver if all get the
 same.
@@ -11,18 +11,25 @@ same.
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from fractions import Fraction
-from functools import cached_property
+from functools import cached_property, partial
 from typing import NamedTuple, NoReturn, TypeAlias, cast
 
 import numpy as np
 
-from poqi_core.readings import PAPER
+from poqi_core import Config
 from poqi_runner.arrays import zeros
-from poqi_runner.experiments.methods import Ensemble, LocalMethod
-from poqi_runner.experiments.user_code import call_on_copy, checked_numbers, naming
-from poqi_runner.simulation.attacks import ATTACKS, RANDOM_ATTACKS, Attack, AttackView
+from poqi_runner.experiments.adaptive import (
+    mislead_protocol,
+    mislead_rule_of_scores,
+    mislead_rule_of_votes,
+)
+from poqi_runner.experiments.methods import Ensemble, FunctionMethod, InsideMethod, LocalMethod
+from poqi_runner.experiments.user_code import call_on_copy, checked_numbers, copy_state, naming
+from poqi_runner.simulation.attacks import ATTACKS, NOBODY, RANDOM_ATTACKS, Attack, AttackView
 from poqi_runner.simulation.network import SendingOrder
 from poqi_runner.simulation.run import Simulation
+from poqi_runner.votes import VoteScores, scores_of_votes
+from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
 from poqi_runner.voting.weights import Floats
 
@@ -39,6 +46,11 @@ class Attacker(NamedTuple):
     title: str
     kind: type[Attack] | None = None
     function: AttackFunction | None = None
+
+    @property
+    def is_adaptive(self) -> bool:
+        """True if the liars know the true labels and the method."""
+        return self.kind is None and self.function is None
 
     @property
     def is_users(self) -> bool:
@@ -72,86 +84,94 @@ class Conspiracy:
         self._seed = setting.seed
         self._who = f"the attack {setting.attacker.title}"
 
-    def against_protocol(self) -> Attack:
-        """Return a new attack for a simulation."""
-        kind = self._attacker.kind
-        if kind is not None and not self._attacker.is_users:
-            return kind(self._liars, self._seed)
-        if kind is not None:
-            return _Checked(self._liars, attack=self._users_attack(kind), who=self._who)
+    def against_protocol(self, config: Config) -> Attack:
+        """Return a new attack for a simulation of nodes with ``config``."""
+        if not self._liars:
+            return NOBODY
+        if self._attacker.kind is not None:
+            return self._make_attack(self._attacker.kind)
         if self._attacker.function is not None:
             return _Scripted(self._liars, lies=self._common_lies)
-        return _Scripted(self._liars, lies=self._certain_of(self._strongest_rivals()))
+
+        def simulate(labels: Integers) -> Integers:
+            attack = _Scripted(self._liars, lies=self._certain_of(labels))
+            return Simulation(config, self._outputs.vectors, attack, SendingOrder()).run().labels
+
+        labels = mislead_protocol(self._outputs, self._liars, simulate)
+        return _Scripted(self._liars, lies=self._certain_of(labels))
+
+    def against_inside(self, method: InsideMethod, config: Config) -> tuple[VoteScores, Attack]:
+        """Return the scores of the nodes and the attack, for a simulation of ``method``."""
+        outputs = self._outputs
+        if not (self._liars and self._attacker.is_adaptive):
+            return VoteScores(outputs.vectors, outputs.kept), self.against_protocol(config)
+        # A lie can be any class, also one for which the models' vectors have no entry.
+        votes = mislead_rule_of_votes(outputs, self._liars, partial(method.decide, self._ensemble))
+        return scores_of_votes(votes), Attack(self._liars)
 
     def against(self, method: LocalMethod) -> Floats:
         """Return the lies to nodes that apply ``method``."""
-        if self._attacker.kind is None and self._attacker.function is None:
-            return self._certain_of(self._misleading_labels(method))
-        return self._common_lies
+        if not self._liars:
+            return np.empty((0, 1, *self._outputs.vectors.shape[1:]))
+        if not self._attacker.is_adaptive:
+            return self._common_lies
+        scores = self.received(method, self._certain_of(self._outputs.truth), 0)
 
-    def received(self, lies: Floats, receiver: int) -> Floats:
-        """Return the scores of all models as ``receiver`` has them."""
+        def decide(label: int) -> Integers:
+            scores[list(self._liars)] = np.arange(scores.shape[2]) == label
+            return method.decide(self._ensemble, scores)
+
+        return self._certain_of(mislead_rule_of_scores(self._outputs, decide))
+
+    def received(self, method: LocalMethod, lies: Floats, receiver: int) -> Floats:
+        """Return the scores of all models as ``receiver`` has them for ``method``."""
+        is_users = isinstance(method, FunctionMethod)
         scores = zeros(self._outputs.vectors.shape, np.float64)
-        scores[:] = self._outputs.vectors
-        scores[[*self._liars]] = lies[:, receiver if lies.shape[1] > 1 else 0]
+        scores[:] = self._ensemble.scores_for_users if is_users else self._outputs.vectors
+        scores[list(self._liars)] = lies[:, receiver if lies.shape[1] > 1 else 0]
         return scores
 
     @cached_property
     def _common_lies(self) -> Floats:
         """The lies of an attack that does not know the method."""
-        kind, function = self._attacker.kind, self._attacker.function
-        vectors = self._outputs.vectors
-        if function is not None:
-            sent = call_on_copy(self._who, lambda scores: function(scores, [*self._liars]), vectors)
-            shape = len(self._liars), *vectors.shape[1:]
-            lies = checked_numbers(self._who, sent, shape, "liars, samples, classes")
-            return lies.astype(np.float64)[:, np.newaxis]
-        assert kind is not None
-        lies = zeros((len(self._liars), *vectors.shape), np.float64)
+        kind = self._attacker.kind
+        if kind is None:
+            return self._call_function()[:, np.newaxis]
+        lies = zeros((len(self._liars), *self._outputs.vectors.shape), np.float64)
         if kind.deceives and kind.depends_on_rewards:
-            self._record_in_protocol(lies)
+            self._record_in_protocol(self._make_attack(kind), lies)
         else:
-            self._record_alone(lies)
+            self._record_alone(self._make_attack(kind), lies)
         return lies[:, :1] if (lies == lies[:, :1]).all() else lies
 
-    def _record_in_protocol(self, lies: Floats) -> None:
+    def _call_function(self) -> Floats:
+        function = copy_state(self._attacker.function)
+        assert function is not None
+        scores = self._ensemble.scores_for_users
+        sent = call_on_copy(self._who, lambda copy: function(copy, list(self._liars)), scores)
+        shape = len(self._liars), *scores.shape[1:]
+        return checked_numbers(self._who, sent, shape, "liars, samples, classes").astype(np.float64)
+
+    def _record_in_protocol(self, attack: Attack, lies: Floats) -> None:
         """Fill in the lies of an attack on rewards.  Baselines have none, so the paper's count."""
 
         def record(here: "slice[int, int, None]", sent: Floats) -> None:
             lies[:, :, here] = sent
 
-        config, attack = self._ensemble.config(PAPER), self.against_protocol()
+        config = Rules(faults=self._ensemble.faults, profile="paper").config(self._outputs.nodes)
         Simulation(config, self._outputs.vectors, attack, SendingOrder()).run(record)
 
-    def _record_alone(self, lies: Floats) -> None:
-        attack = self.against_protocol()
+    def _record_alone(self, attack: Attack, lies: Floats) -> None:
         rewards = cast("tuple[Fraction, ...]", _NoRewards())
         for sample, labels in enumerate(self._outputs.votes.T.tolist()):
             vectors = self._outputs.vectors[:, sample].astype(np.float64)
             lies[:, :, sample] = attack.show(AttackView(sample, vectors, labels, rewards))
 
-    def _users_attack(self, kind: type[Attack]) -> Attack:
-        with naming(self._who):
+    def _make_attack(self, kind: type[Attack]) -> Attack:
+        if not self._attacker.is_users:
             return kind(self._liars, self._seed)
-
-    def _strongest_rivals(self) -> Integers:
-        """Return for each sample the wrong label with most honest votes, and of those the first."""
-        _, samples, classes = self._outputs.vectors.shape
-        rows = np.arange(samples)
-        votes = np.zeros((samples, classes), dtype=np.int32)
-        for labels in np.delete(self._outputs.votes, self._liars, axis=0):
-            votes[rows, labels] += labels >= 0
-        votes[rows, self._outputs.truth] = -1
-        return np.asarray(votes.argmax(axis=1))
-
-    def _misleading_labels(self, method: LocalMethod) -> Integers:
-        """Try every label; return for each sample one that makes ``method`` wrong, if any does."""
-        chosen = self._strongest_rivals()
-        scores = self.received(self._certain_of(chosen), 0)
-        for label in range(scores.shape[2]):
-            scores[[*self._liars]] = np.arange(scores.shape[2]) == label
-            chosen[method.labels(scores, self._ensemble) != self._outputs.truth] = label
-        return chosen
+        with naming(self._who):
+            return _Checked(self._liars, attack=kind(self._liars, self._seed), who=self._who)
 
     def _certain_of(self, labels: Integers) -> Floats:
         """Return the lies with which all liars give each sample's label the probability 1."""

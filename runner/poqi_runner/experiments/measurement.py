@@ -1,24 +1,28 @@
 """One run of an experiment: a method faces some liars on all samples."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 import numpy as np
 
+from poqi_core.messages.prediction import ABSTAINS
+from poqi_runner.agreement.vote import vote_on
 from poqi_runner.experiments.lying import Conspiracy, RunSetting
 from poqi_runner.experiments.methods import (
     AnyMethod,
     Ensemble,
-    FunctionMethod,
+    InsideMethod,
     LocalMethod,
     ProtocolMethod,
+    UsersMethod,
 )
-from poqi_runner.simulation.attacks import NOBODY
+from poqi_runner.simulation.evidence import EvidenceLog
 from poqi_runner.simulation.network import SendingOrder
 from poqi_runner.simulation.run import Simulation
+from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.accuracy import nodes_differ
-from poqi_runner.voting.decisions import count_decisions
-from poqi_runner.voting.tally import Integers
+from poqi_runner.voting.decisions import UNDECIDED, count_decisions
+from poqi_runner.voting.tally import Integers, find_unanswered
 from poqi_runner.voting.weights import Floats
 
 
@@ -46,6 +50,14 @@ class Measurement(NamedTuple):
         return int(self.right.sum()) / (len(self.right) * len(self.by_node))
 
 
+class _Decisions(NamedTuple):
+    """What the honest nodes have decided; ``labels`` has the shape (honest nodes, samples)."""
+
+    labels: Integers
+    decided_by: Sequence[str] = ()
+    has_large_lies: bool = False
+
+
 def measure(
     ensemble: Ensemble, setting: RunSetting, methods: Sequence[AnyMethod]
 ) -> Iterator[Measurement]:
@@ -54,43 +66,99 @@ def measure(
     Raises:
         ExperimentError: a user's method or attack raises an exception, or breaks its contract.
     """
-    outputs, conspiracy = ensemble.outputs, Conspiracy(ensemble, setting)
+    outputs = ensemble.outputs
+    conspiracy = Conspiracy(ensemble, setting)
     honest = [node for node in range(outputs.nodes) if node not in setting.liars]
     for method in methods:
-        decided_by: dict[str, float] = {}
-        has_large_lies = False
-        if isinstance(method, ProtocolMethod):
-            attack = conspiracy.against_protocol() if setting.liars else NOBODY
-            config = ensemble.config(method.readings)
-            run = Simulation(config, outputs.vectors, attack, SendingOrder()).run()
-            labels = run.labels
-            ways = count_decisions(run.agreed.decided_by)
-            decided_by = {way: count / outputs.samples for way, count in ways.items()}
+        truth = outputs.truth
+        if isinstance(method, InsideMethod):
+            decisions = _run_inside(ensemble, conspiracy, method, honest)
+            truth = outputs.classes_at(truth)
         else:
-            no_lies = np.empty((0, 1, *outputs.vectors.shape[1:]))
-            lies = conspiracy.against(method) if setting.liars else no_lies
-            labels = _labels_of_nodes(ensemble, conspiracy, method, lies, honest)
-            has_large_lies = _are_large(lies)
-        is_right = labels == outputs.truth
+            if isinstance(method, ProtocolMethod):
+                decisions = _run_protocol(ensemble, conspiracy, method, setting.liars)
+            else:
+                decisions = _run_locally(ensemble, conspiracy, method, honest)
+            # Equal scores give the first class, but that is no answer.
+            decisions.labels[:, find_unanswered(outputs.votes)] = UNDECIDED
+        is_right = decisions.labels == truth
+        ways = count_decisions(decisions.decided_by) if decisions.decided_by else {}
         yield Measurement(
             is_right.sum(axis=0),
             is_right.mean(axis=1).tolist(),
-            float(nodes_differ(labels).mean()),
-            decided_by,
-            has_large_lies,
+            float(nodes_differ(decisions.labels).mean()),
+            {way: count / outputs.samples for way, count in ways.items()},
+            decisions.has_large_lies,
         )
 
 
-def _labels_of_nodes(
-    ensemble: Ensemble, conspiracy: Conspiracy, method: LocalMethod, lies: Floats, honest: list[int]
+def _restore_answers(ensemble: Ensemble) -> NodeAnswers:
+    outputs = ensemble.outputs
+    answers = NodeAnswers(outputs.votes, outputs.names, classes=(), samples=())
+    if outputs.are_votes:
+        return answers
+    return answers._replace(scores=lambda samples: outputs.vectors[:, samples])
+
+
+def _run_protocol(
+    ensemble: Ensemble, conspiracy: Conspiracy, method: ProtocolMethod, liars: tuple[int, ...]
+) -> _Decisions:
+    if method.is_counted(ensemble, liars):
+        vote = vote_on(_restore_answers(ensemble), method.make_rules(ensemble))
+        # Edited rules can let honest nodes differ, and only a simulation has the labels of each.
+        if vote.run is None or vote.run.has_one_history:
+            return _Decisions(np.tile(vote.labels, (ensemble.outputs.nodes, 1)), vote.decided_by)
+    config = method.make_config(ensemble)
+    attack = conspiracy.against_protocol(config)
+    run = Simulation(config, ensemble.outputs.vectors, attack, SendingOrder()).run()
+    return _Decisions(run.labels, run.agreed.decided_by)
+
+
+def _run_inside(
+    ensemble: Ensemble, conspiracy: Conspiracy, method: InsideMethod, honest: list[int]
+) -> _Decisions:
+    """Simulate the protocol, and apply the rule to the evidence; the labels are class numbers."""
+    config = method.protocol.make_config(ensemble)
+    scores, attack = conspiracy.against_inside(method, config)
+    log = EvidenceLog()
+    simulation = Simulation(config, scores.vectors, attack, SendingOrder(), log)
+    simulation.run()
+
+    def decide(node: int) -> Integers:
+        positions, is_agreed = log.read_votes(honest.index(node), simulation.signed)
+        votes = scores.classes_at(positions)
+        votes[votes >= ensemble.outputs.classes] = ABSTAINS  # A liar can sign any number.
+        return np.where(is_agreed, method.decide(ensemble, votes), UNDECIDED)
+
+    return _Decisions(_decide_at_each_node(method, decide, honest, have_same_input=log.is_common))
+
+
+def _run_locally(
+    ensemble: Ensemble, conspiracy: Conspiracy, method: LocalMethod, honest: list[int]
+) -> _Decisions:
+    lies = conspiracy.against(method)
+
+    def decide(node: int) -> Integers:
+        return method.decide(ensemble, conspiracy.received(method, lies, node))
+
+    labels = _decide_at_each_node(method, decide, honest, have_same_input=lies.shape[1] == 1)
+    return _Decisions(labels, has_large_lies=_are_large(lies))
+
+
+def _decide_at_each_node(
+    method: AnyMethod,
+    decide: Callable[[int], Integers],
+    honest: list[int],
+    *,
+    have_same_input: bool,
 ) -> Integers:
-    """Let each honest node apply ``method``; the result has the shape (honest nodes, samples)."""
-    each = (method.labels(conspiracy.received(lies, node), ensemble) for node in honest)
+    """Return the labels of each honest node, of shape (honest nodes, samples)."""
+    each = map(decide, honest)
     first = next(each)
-    if lies.shape[1] > 1:
+    if not have_same_input:
         return np.stack([first, *each])
-    # All nodes have received the same.  A second node shows whether a function draws lots.
-    second = next(each, first) if isinstance(method, FunctionMethod) else first
+    # A second node shows whether a user's rule draws lots.
+    second = next(each, first) if isinstance(method, UsersMethod) else first
     if np.array_equal(first, second):
         return np.tile(first, (len(honest), 1))
     return np.stack([first, second, *each])
@@ -98,4 +166,5 @@ def _labels_of_nodes(
 
 def _are_large(lies: Floats) -> bool:
     is_like_probabilities = lies.min(initial=0) >= 0 and lies.max(initial=0) <= 1
-    return not is_like_probabilities and bool((np.ptp(lies, axis=-1) > 1).any())
+    # Unlike their difference, this comparison of two huge scores cannot overflow.
+    return not is_like_probabilities and bool((lies.max(axis=-1) - 1 > lies.min(axis=-1)).any())

@@ -1,4 +1,4 @@
-"""The methods of an experiment: protocols, and rules that each honest node applies by itself."""
+"""The methods of an experiment: protocols, rules of scores, and rules inside a protocol."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -9,10 +9,12 @@ import numpy as np
 
 from poqi_core import Config
 from poqi_core.readings import Readings
-from poqi_runner.arrays import row_slices
-from poqi_runner.experiments.user_code import call_on_copy, checked_labels
+from poqi_runner.arrays import row_slices, zeros
+from poqi_runner.experiments.user_code import call_on_copy, checked_labels, copy_state
+from poqi_runner.kinds.classes.evaluation import needs_no_messages
 from poqi_runner.kinds.outputs import LabelledScores
-from poqi_runner.voting.baselines import labels_of_baseline
+from poqi_runner.voting.accuracy import accuracy_of_models
+from poqi_runner.voting.baselines import Baselines
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
 from poqi_runner.voting.weights import Floats
@@ -20,30 +22,72 @@ from poqi_runner.voting.weights import Floats
 
 @dataclass(frozen=True, eq=False)
 class Ensemble:
-    """The models of an experiment: their scores, the true labels, and the f of their quorums."""
+    """The models of an experiment: their scores, the true labels, and the f of their quorums.
+
+    Attributes:
+        outputs: the scores as ``poqi evaluate`` has them, with rows that sum to 1.
+        given_faults: the f that the user chose; None for the default.
+        rounded_scores: the scores before they were rescaled; None if they were not.
+    """
 
     outputs: LabelledScores
-    faults: int
+    given_faults: int | None
+    rounded_scores: Floats | None = None
+
+    @property
+    def faults(self) -> int:
+        """The f of the trimmed mean, and of all profiles but ``experiments``."""
+        return Rules(faults=self.given_faults).assumed_faults(self.outputs.nodes)
+
+    @property
+    def scores_for_users(self) -> Floats:
+        """What a user's function gets.  Rescaling would change a rule that takes the top score."""
+        return self.outputs.vectors if self.rounded_scores is None else self.rounded_scores
 
     @cached_property
-    def accuracies(self) -> Floats:
-        """The accuracy of each model, which is its weight in the weighted average."""
-        return np.asarray((self.outputs.votes == self.outputs.truth).mean(axis=1))
+    def baselines(self) -> Baselines:
+        """The baselines, with the weights and the f that ``poqi evaluate`` gives them."""
+        outputs = self.outputs
+        weights = np.nan_to_num(accuracy_of_models(outputs.votes, outputs.truth, is_truth=True))
+        is_crowd = outputs.is_crowd and outputs.are_votes
+        return Baselines(weights, self.given_faults if is_crowd else self.faults, outputs.are_votes)
 
-    def config(self, readings: Readings) -> Config:
+
+def build_ensemble(outputs: LabelledScores, faults: int | None) -> Ensemble:
+    """Return the ensemble of models whose rounded probabilities were read as they are."""
+    if outputs.are_votes:
+        return Ensemble(outputs, faults)
+    rescaled = zeros(outputs.vectors.shape, outputs.vectors.dtype)
+    for model, scores in enumerate(outputs.vectors):
+        for here in row_slices(*scores.shape):
+            rows = scores[here].astype(np.float64)
+            rescaled[model, here] = rows / rows.sum(axis=1, keepdims=True)
+    return Ensemble(outputs._replace(vectors=rescaled), faults, outputs.vectors)
+
+
+class ProtocolMethod(NamedTuple):
+    """A protocol; its ``readings`` may differ from those of its ``profile``."""
+
+    title: str
+    readings: Readings
+    profile: str
+
+    def make_rules(self, ensemble: Ensemble, liars: tuple[int, ...] = ()) -> Rules:
+        """Return the rules with which ``poqi evaluate`` would run this protocol."""
+        faults = ensemble.given_faults
+        return Rules(liars, faults, profile=self.profile, changed_readings=self.readings)
+
+    def is_counted(self, ensemble: Ensemble, liars: tuple[int, ...]) -> bool:
+        """Return whether ``poqi evaluate`` would count the votes, and simulate no messages."""
+        return needs_no_messages(self.make_rules(ensemble, liars), ensemble.outputs.nodes)
+
+    def make_config(self, ensemble: Ensemble) -> Config:
         """Return the settings of simulated nodes.
 
         Raises:
             ConfigError: the readings do not fit each other, or this number of nodes.
         """
-        return Rules(faults=self.faults, changed_readings=readings).config(self.outputs.nodes)
-
-
-class ProtocolMethod(NamedTuple):
-    """A protocol, whose messages are simulated."""
-
-    title: str
-    readings: Readings
+        return self.make_rules(ensemble).config(ensemble.outputs.nodes)
 
 
 class BaselineMethod(NamedTuple):
@@ -52,31 +96,71 @@ class BaselineMethod(NamedTuple):
     title: str
     name: str
 
-    def labels(self, scores: Floats, ensemble: Ensemble) -> Integers:
+    def decide(self, ensemble: Ensemble, scores: Floats) -> Integers:
         """Return the labels of a node that has received ``scores``."""
         _, samples, classes = scores.shape
         pieces = (scores[:, here] for here in row_slices(samples, classes))
-        weights, faults = ensemble.accuracies, ensemble.faults
-        return np.hstack([labels_of_baseline(self.name, part, weights, faults) for part in pieces])
+        return np.hstack([ensemble.baselines.aggregate([self.name], part)[0] for part in pieces])
 
 
 class FunctionMethod(NamedTuple):
-    """A user's rule.  It gets all samples at once, so that it can learn from them."""
+    """A user's rule of scores.  It gets all samples at once, so that it can learn from them."""
 
     title: str
     function: Callable[[Floats], object]
 
-    def labels(self, scores: Floats, ensemble: Ensemble) -> Integers:
+    def decide(self, ensemble: Ensemble, scores: Floats) -> Integers:
         """Return the labels of a node that has received ``scores``.
 
         Raises:
             ExperimentError: the function raises an exception, or breaks its contract.
         """
         who = f"the method {self.title}"
-        return checked_labels(who, call_on_copy(who, self.function, scores), *scores.shape[1:])
+        result = call_on_copy(who, copy_state(self.function), scores)
+        return checked_labels(who, result, *scores.shape[1:])
+
+
+class InsideMethod(NamedTuple):
+    """A user's rule of votes, which honest nodes apply to the evidence of ``protocol``."""
+
+    title: str
+    protocol: ProtocolMethod
+    function: Callable[[Integers], object]
+
+    def decide(self, ensemble: Ensemble, votes: Integers) -> Integers:
+        """Return the labels, or -1, of a node that has agreed on ``votes``.
+
+        Raises:
+            ExperimentError: the function raises an exception, or breaks its contract.
+        """
+        return apply_rule(
+            f"the method {self.title}", self.function, ensemble.outputs.classes, votes
+        )
+
+
+def apply_rule(
+    who: str, rule: Callable[[Integers], object], classes: int, votes: Integers
+) -> Integers:
+    """Return the labels, or -1, that a user's rule gives ``votes`` of shape (models, samples).
+
+    Raises:
+        ExperimentError: the rule raises an exception, or breaks its contract.
+    """
+    result = call_on_copy(who, copy_state(rule), votes)
+    return checked_labels(who, result, votes.shape[1], classes, may_abstain=True)
 
 
 LocalMethod: TypeAlias = BaselineMethod | FunctionMethod
 """A method that needs no messages but the scores."""
 
-AnyMethod: TypeAlias = ProtocolMethod | LocalMethod
+UsersMethod: TypeAlias = FunctionMethod | InsideMethod
+"""A method that calls a user's code."""
+
+AnyMethod: TypeAlias = ProtocolMethod | BaselineMethod | UsersMethod
+
+
+def find_protocol(method: AnyMethod) -> ProtocolMethod | None:
+    """Return the protocol that a method runs; None if it runs none."""
+    if isinstance(method, InsideMethod):
+        return method.protocol
+    return method if isinstance(method, ProtocolMethod) else None

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 from warnings import warn
 
+from poqi_common.core_edits import describe_edits
 from poqi_common.errors import install_hint
 from poqi_common.fileio import write_file
 from poqi_common.terminal import fitted
@@ -37,6 +38,8 @@ class Experiment:
         faults: f, the number of liars for which quorums and the trimmed mean are made.
         runs: ``(method, attack, numbers of the liars)`` -> a result for each seed.  Its ``right``
             counts the honest nodes that get each sample right, and ``by_node`` has their accuracy.
+        caveats: the last of the :attr:`notes`, which say what the figures do not show.
+        edited_rules: the places in ``poqi_core`` that were edited; empty if none were.
     """
 
     rows: tuple[ExperimentRow, ...]
@@ -44,6 +47,8 @@ class Experiment:
     samples: int
     faults: int
     runs: Runs
+    caveats: tuple[str, ...] = ()
+    edited_rules: tuple[str, ...] = ()
 
     def to_frame(self, package: str = "pandas") -> "DataFrame":
         """Return a table with a row for each attack, number of liars and method.
@@ -119,7 +124,9 @@ class Experiment:
                 f"p: exact paired test against {self.rows[0].method}, over the samples; not "
                 "corrected for the number of tests."
             )
-        return notes
+        if self.edited_rules:
+            notes.append(f"Note: {describe_edits(self.edited_rules)}.")
+        return [*notes, *self.caveats]
 
     def _columns(self) -> dict[str, list[object]]:
         return {name: [getattr(row, name) for row in self.rows] for name in ExperimentRow._fields}

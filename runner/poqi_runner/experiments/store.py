@@ -19,7 +19,7 @@ from poqi_core.version import format_fields
 from poqi_runner.errors import DataError, writing
 from poqi_runner.experiments.lying import RunSetting
 from poqi_runner.experiments.measurement import Measurement
-from poqi_runner.experiments.methods import AnyMethod, BaselineMethod, Ensemble, FunctionMethod
+from poqi_runner.experiments.methods import AnyMethod, Ensemble, UsersMethod
 
 _FORMAT = 1
 
@@ -38,7 +38,7 @@ _RUNNER = _digest_of_runner()
 
 def has_users_code(method: AnyMethod, setting: RunSetting) -> bool:
     """Return whether a run calls a method or an attack that does not come with PoQI."""
-    return isinstance(method, FunctionMethod) or setting.attacker.is_users
+    return isinstance(method, UsersMethod) or setting.attacker.is_users
 
 
 class RunStore:
@@ -54,7 +54,8 @@ class RunStore:
         self._folder = folder
         self._is_optional = is_optional
         outputs = ensemble.outputs
-        settings = core, _RUNNER, np.__version__, ensemble.faults, outputs.vectors.shape
+        table = outputs.vectors.shape, outputs.are_votes, outputs.is_crowd
+        settings = core, _RUNNER, np.__version__, ensemble.given_faults, table
         digest = sha256(repr(settings).encode())
         for array in (*outputs.vectors, outputs.votes, outputs.truth):
             digest.update(np.ascontiguousarray(array).data)
@@ -91,8 +92,8 @@ class RunStore:
                 raise
 
     def _path(self, method: AnyMethod, setting: RunSetting) -> Path:
-        assert not isinstance(method, FunctionMethod)
-        rule = method.name if isinstance(method, BaselineMethod) else [*method.readings.items()]
+        assert not isinstance(method, UsersMethod)
+        rule = repr(method._replace(title=""))
         kind = setting.attacker.kind
         key = self._digest, rule, kind and kind.__name__, setting.liars, setting.seed
         return self._folder / f"run-{sha256(repr(key).encode()).hexdigest()}.json"

@@ -3,14 +3,22 @@
 import traceback
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from copy import deepcopy
 from pathlib import Path
+from typing import TypeVar, cast
 
 import numpy as np
+from numpy.typing import NDArray
 
+from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.arrays import AnyArray, zeros
 from poqi_runner.errors import DataError
 from poqi_runner.voting.tally import Integers
-from poqi_runner.voting.weights import Floats
+
+Cell = TypeVar("Cell", bound=np.float64 | np.int64)
+"""What a user's function gets for a model and a sample: scores, or a vote."""
+
+_Function = TypeVar("_Function")
 
 
 class ExperimentError(DataError):
@@ -32,19 +40,35 @@ def naming(who: str) -> Iterator[None]:
         raise ExperimentError(f"{who} raised {type(error).__name__}: {error}{place}") from error
 
 
-def call_on_copy(who: str, function: Callable[[Floats], object], scores: Floats) -> object:
-    """Return what ``function`` makes of the scores.
+def copy_state(function: _Function) -> _Function:
+    """Return a copy of an object that can be called, so that no call changes what was given.
+
+    A plain function stays itself, with its global variables and its closure.  So does an object
+    that cannot be copied, such as one with a connection.
+    """
+    try:
+        return deepcopy(function)
+    except Exception:  # It is any object, and can raise anything.
+        return function
+
+
+def call_on_copy(
+    who: str, function: Callable[[NDArray[Cell]], object], table: NDArray[Cell]
+) -> object:
+    """Return what ``function`` makes of a table of scores or votes.
 
     Raises:
-        ExperimentError: it raises an exception, or changes them.
+        ExperimentError: it raises an exception, or changes the table.
     """
+    are_votes = table.dtype.kind == "i"
     # A read-only array would not do: torch writes to it all the same, and others refuse it.
-    copy = zeros(scores.shape, np.float64)
-    copy[:] = scores
+    copy = cast("NDArray[Cell]", zeros(table.shape, np.int64 if are_votes else np.float64))
+    copy[:] = table
     with naming(who):
         result = function(copy)
-    if not np.array_equal(copy, scores):
-        raise ExperimentError(f"{who} changes its input; let it work on scores.copy()")
+    if not np.array_equal(copy, table):
+        noun = "votes" if are_votes else "scores"
+        raise ExperimentError(f"{who} changes its input; let it work on {noun}.copy()")
     return result
 
 
@@ -69,18 +93,20 @@ def checked_numbers(who: str, result: object, shape: tuple[int, ...], axes: str)
     return numbers
 
 
-def checked_labels(who: str, result: object, samples: int, classes: int) -> Integers:
-    """Return ``result`` as a class number for each sample.
+def checked_labels(
+    who: str, result: object, samples: int, classes: int, *, may_abstain: bool = False
+) -> Integers:
+    """Return ``result`` as a class number for each sample, or with ``may_abstain`` also -1.
 
     Raises:
         ExperimentError: it is something else.
     """
     labels = checked_numbers(who, result, (samples,), "samples,")
-    is_wrong = (labels < 0) | (labels >= classes) | (labels % 1 != 0)
+    is_wrong = (labels < (ABSTAINS if may_abstain else 0)) | (labels >= classes) | (labels % 1 != 0)
     if is_wrong.any():
         sample = int(is_wrong.argmax())
         raise ExperimentError(
             f"{who} returns the label {labels[sample]} for sample {sample}; a label is a whole "
-            f"number from 0 to {classes - 1}"
+            f"number from 0 to {classes - 1}{', or -1 for none' if may_abstain else ''}"
         )
     return labels.astype(np.int64)

@@ -22,7 +22,7 @@ from poqi_runner.kinds.checks import some_votes, warnings_about_authors
 from poqi_runner.kinds.classes.encoding import turned
 from poqi_runner.kinds.copies import Repetitions
 from poqi_runner.kinds.encoding import Encoding, usual_role
-from poqi_runner.kinds.key_columns import key_columns_of
+from poqi_runner.kinds.key_columns import find_unused_names, key_columns_of
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.registry import ANSWER_KINDS
 from poqi_runner.kinds.truth import TruthFinder, TruthSearch
@@ -306,6 +306,8 @@ def _with_findings(
         unreadable=reading.answers.unreadable + sum(model.unread for model in models),
         key_columns=None if reading.kind == "masks" else key_columns_of(reading, search),
     )
+    if search.request.needs_table:
+        reading = replace(reading, unused_names=find_unused_names(reading, search))
     is_flawed = complaints.has_invalid_answers
     return replace(reading, answers=answers, caveats=caveats, has_invalid_answers=is_flawed)
 

@@ -9,6 +9,7 @@ from poqi_runner.formats.header import is_unnamed
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.truth import TruthSearch
 from poqi_runner.reading.align import column_beside
+from poqi_runner.reading.names import names_samples
 from poqi_runner.reading.paths import path_of
 from poqi_runner.votes import KeyColumns
 
@@ -32,6 +33,19 @@ def key_columns_of(reading: LoadedAnswers, search: TruthSearch) -> KeyColumns:
         levels = zip(*cast("Sequence[tuple[Hashable, ...]]", samples), strict=True)
         return dict(zip(table.index_levels, levels, strict=True))
     return dict.fromkeys(names, samples)
+
+
+def find_unused_names(reading: LoadedAnswers, search: TruthSearch) -> tuple[Hashable, ...]:
+    """Return the cells of the unused column that likeliest names the samples, if they lack names.
+
+    A guess leaves such a column unused if its values repeat.
+    """
+    if reading.answers.samples:
+        return ()
+    unused = (name for name, key in reading.used.items() if not key and not is_unnamed(name))
+    columns = (_cells(name, search) for name in unused if names_samples(name))
+    cells = max(columns, key=lambda column: len(set(column)), default=[])
+    return tuple(cells[: reading.samples]) if len(set(cells)) > 1 else ()
 
 
 def _cells(name: str, search: TruthSearch) -> list[Hashable]:

@@ -1,6 +1,6 @@
 """Results of reading: the answers with their origin, and their form as scores for a simulation."""
 
-from collections.abc import Mapping
+from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import NamedTuple
@@ -49,6 +49,8 @@ class LabelledScores(NamedTuple):
         kept: the ``kept`` of :meth:`LoadedAnswers.scores`.
         after_gaps: the samples directly before which others were left out.
         is_crowd: :attr:`LoadedAnswers.is_crowd`.
+        are_votes: True if the models give no scores, so that the vectors are one-hot or uniform.
+        unlisted_classes: how many more classes there are than a vector has entries.
     """
 
     names: tuple[str, ...]
@@ -58,6 +60,8 @@ class LabelledScores(NamedTuple):
     kept: NDArray[np.int64] | None = None
     after_gaps: tuple[int, ...] = ()
     is_crowd: bool = False
+    are_votes: bool = False
+    unlisted_classes: int = 0
 
     @property
     def nodes(self) -> int:
@@ -68,6 +72,15 @@ class LabelledScores(NamedTuple):
     def samples(self) -> int:
         """The number of samples."""
         return len(self.truth)
+
+    @property
+    def classes(self) -> int:
+        """The number of classes."""
+        return int(self.vectors.shape[2]) + self.unlisted_classes
+
+    def classes_at(self, positions: NDArray[np.int64]) -> NDArray[np.int64]:
+        """Convert positions in the vectors, such as ``votes`` and ``truth``, to class numbers."""
+        return VoteScores(self.vectors, self.kept).classes_at(positions)
 
 
 @dataclass(frozen=True, eq=False)
@@ -94,6 +107,7 @@ class LoadedAnswers:
         after_gaps: the samples directly before which :meth:`labelled` has left others out.
         copies: name of each voter that repeats another one -> the name of that one.
         was_crowd: :attr:`is_crowd` before :meth:`labelled` left samples out; None if it has not.
+        unused_names: if the samples have no names, the cells of a column that is called like them.
     """
 
     answers: NodeAnswers
@@ -115,6 +129,7 @@ class LoadedAnswers:
     after_gaps: tuple[int, ...] = ()
     copies: Mapping[str, str] = field(default_factory=dict)
     was_crowd: bool | None = None
+    unused_names: tuple[Hashable, ...] = ()
 
     @property
     def is_crowd(self) -> bool:
@@ -203,7 +218,8 @@ class LoadedAnswers:
         )
         if truth is not None:
             truth = truth._replace(values=truth.values[kept[kept < len(truth.values)]])
-        return replace(self, answers=answers, truth=truth)
+        unused = self.unused_names and tuple(self.unused_names[sample] for sample in kept.tolist())
+        return replace(self, answers=answers, truth=truth, unused_names=unused)
 
     def labelled(self) -> "LoadedAnswers":
         """Leave out the samples whose true label is unknown, with a warning."""
@@ -262,4 +278,6 @@ class LoadedAnswers:
             scores.kept,
             self.after_gaps,
             self.is_crowd,
+            are_votes=self.answers.scores is None,
+            unlisted_classes=max(0, self.classes - scores.vectors.shape[2]),
         )

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from poqi_core.protocols.rules import most_faults
-from poqi_core.readings import EXPERIMENTS, HARDENED, PAPER, Readings, with_changes
+from poqi_core.readings import EXPERIMENTS, HARDENED, PAPER, PROFILES, Readings, with_changes
 from poqi_runner.errors import DataError
 from poqi_runner.experiments.design import Design, attackers_of, placements_of
 from poqi_runner.experiments.methods import BaselineMethod, Ensemble, ProtocolMethod
@@ -89,6 +89,11 @@ def source_of(path: Path, samples: int | None) -> EvaluatedFile:
     return EvaluatedFile(data_set, Ensemble(outputs, most_faults(outputs.nodes)))
 
 
+def _make_protocol(title: str, readings: Readings) -> ProtocolMethod:
+    profile = next((name for name in PROFILES if PROFILES[name] == readings), "paper")
+    return ProtocolMethod(title, readings, profile)
+
+
 def design_of(
     source: EvaluatedFile, variants: Mapping[str, Readings], seeds: int, *, every_attack: bool
 ) -> Design:
@@ -103,7 +108,7 @@ def design_of(
     liars: list[tuple[int, ...]] = [()]
     if every_attack or any(data_set == source.data_set for data_set, _ in TABLE_II):
         liars += [(alone,), (0, (last + 1) // 2, last)]
-    protocols = [ProtocolMethod(title, readings) for title, readings in variants.items()]
+    protocols = [_make_protocol(title, readings) for title, readings in variants.items()]
     return Design(
         [*_RULES_OF_THE_PAPER, *(_ROBUST_RULES if every_attack else ()), *protocols],
         attackers_of([*ATTACKS] if every_attack else "random"),

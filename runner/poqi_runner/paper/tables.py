@@ -84,7 +84,7 @@ def _notes(results: Sequence[DataSetResult]) -> Iterator[str]:
     profile = _profile(protocols[0].title)
     yield f"- PoQI here is the {profile}.  An undecided sample counts as wrong."
     for source, _, experiment in results:
-        quorums = [source.ensemble.config(protocol.readings).quorum for protocol in protocols]
+        quorums = [protocol.make_config(source.ensemble).quorum for protocol in protocols]
         name, quorum = DATA_SETS[source.data_set], ", ".join(map(str, quorums))
         yield f"- {name} here: {experiment.samples:,} samples, quorum {quorum}, and from N1 on"
         yield f"  {', '.join(experiment.nodes)}."
@@ -99,7 +99,7 @@ def _table_i(results: Sequence[DataSetResult], rows: Sequence[_Row]) -> str:
     here: dict[str, dict[str, str]] = {title: {} for title in NETWORKS.values()}
     for source, _, experiment in results:
         for network, share in zip(
-            experiment.nodes, source.ensemble.accuracies.tolist(), strict=True
+            experiment.nodes, source.ensemble.baselines.weights.tolist(), strict=True
         ):
             here.setdefault(NETWORKS.get(network, network), {})[source.data_set] = _percent([share])
     for row in rows:

@@ -110,7 +110,7 @@ class RandomOutputs(Attack):
         variates = np.stack(
             [one.standard_exponential(view.vectors.shape) for one in self._generators]
         )
-        return np.asarray(self.amplitude * variates / variates.sum(axis=-1, keepdims=True))
+        return np.asarray(self.amplitude * (variates / variates.sum(axis=-1, keepdims=True)))
 
 
 class HonestLabels(NamedTuple):

@@ -13,7 +13,7 @@ from poqi_runner.voting.tally import Integers, VoteTable, is_mostly_empty, match
 from poqi_runner.voting.weights import Floats
 
 METHODS = ("weighted_average", "majority", "median", "trimmed_mean", "geometric_median", "poqi")
-"""The baselines in the order of :func:`.aggregated`, and the vote."""
+"""The baselines that ``poqi evaluate`` shows, and the vote."""
 
 Shares: TypeAlias = dict[str, float]
 """Each of :data:`METHODS` -> a share of the samples, from 0 to 1."""

@@ -8,15 +8,21 @@ A lying node can send different outputs to each receiver, so honest nodes can ge
 """
 
 from collections.abc import Sequence
+from functools import cache
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.votes import labels_or_abstentions
+from poqi_runner.voting.certainty import Evidence, certainty_of
 from poqi_runner.voting.decisions import ROUNDING, Gate, decide
+from poqi_runner.voting.tally import Integers, VoteTable
+from poqi_runner.voting.weights import Floats, Weights
 
 BASELINES = ("majority", "mean", "weighted_average", "median", "trimmed_mean", "geometric_median")
-"""Names of the rules of :func:`labels_of_baseline`."""
+"""Names of the rules of :class:`Baselines`."""
 
 
 def received(
@@ -110,6 +116,12 @@ _STEPS = 4
 """Number of iterations for the geometric median between convergence checks."""
 
 
+_FARTHEST = 1e50
+"""Distance in typical outputs beyond which only an output's direction moves a geometric median."""
+
+_HUGE = 2.0**900
+"""Size of an output from which sums and differences may overflow."""
+
 _FEW = 8
 """Maximum number of nodes for which a bubble sort of whole arrays beats ``np.sort``."""
 
@@ -136,7 +148,7 @@ def _without_extremes(ordered: Sequence[NDArray[np.float64]], trimmed: int) -> N
 
 def _middle(ordered: Sequence[NDArray[np.float64]]) -> NDArray[np.float64]:
     """Return the median of sorted outputs."""
-    return _without_extremes(ordered, (len(ordered) - 1) // 2)
+    return _without_extremes(ordered, most_trimmed(len(ordered)))
 
 
 def _labels_of_geometric_medians(
@@ -178,6 +190,10 @@ def geometric_medians(
     scale = np.median(np.maximum(vectors.max(axis=2), -vectors.min(axis=2)), axis=0)
     scale[scale == 0] = 1.0
     rows = (vectors - middle).swapaxes(0, 1)
+    if max(rows.max(initial=0), -rows.min(initial=0)) / _FARTHEST > scale.min(initial=1):
+        # The squares of such distances can overflow.
+        excess = abs(rows).max(axis=2, keepdims=True) / _FARTHEST
+        rows = rows * (scale[:, None, None] / np.maximum(excess, scale[:, None, None]))
     return np.asarray(
         (_weights_in_medians(rows / scale[:, None, None])[:, None] @ rows)[:, 0] + middle
     )
@@ -220,54 +236,100 @@ def _weights_in_medians(rows: NDArray[np.float64]) -> NDArray[np.float64]:
     return np.asarray(weights.T)
 
 
-def aggregated(
-    vectors: NDArray[np.float64], weights: NDArray[np.float64], faults: int
-) -> NDArray[np.int64]:
-    """Compute the label of every sample under each of the five aggregation rules.
+def _shrink_huge_samples(vectors: Floats) -> Floats:
+    """Scale down the samples with huge outputs.  A power of two changes no comparison."""
+    if max(vectors.max(initial=0), -vectors.min(initial=0)) < _HUGE:
+        return vectors
+    is_huge = abs(vectors).max(axis=(0, 2), keepdims=True) >= _HUGE
+    return np.asarray(vectors * np.where(is_huge, 2.0**-100, 1.0))
+
+
+def most_trimmed(nodes: int) -> int:
+    """Return the most outputs that a trimmed mean drops at each end; it is then the median."""
+    return (nodes - 1) // 2
+
+
+class Baselines(NamedTuple):
+    """The baselines for one table of answers.
 
     The median and the trimmed mean are taken for each class separately.  Source: Yin, Chen,
     Ramchandran, Bartlett, "Byzantine-robust distributed learning: towards optimal statistical
     rates", ICML 2018, definitions 1 and 2.
 
-    Args:
-        vectors: shape (nodes, samples, classes).
+    Each method takes ``names`` from :data:`BASELINES`, and returns a row of labels for each.
+
+    Attributes:
         weights: the weights of the nodes in the weighted average; shape (nodes,).
-        faults: the number of outputs that the trimmed mean leaves out at each end.  If no output
-            would remain, it leaves out fewer.
-
-    Returns:
-        Shape (5, samples).  The rows are weighted average, majority vote, median, trimmed mean and
-        geometric median.
+        faults: the number of outputs that the trimmed mean drops at each end, up to
+            :func:`most_trimmed`.  None in a crowd of voters, where it follows from each sample.
+        are_votes: True if the models give votes.  The medians then skip a missing vote, and the
+            means take it for zeros.  Missing scores are a row of equal ones.
     """
-    ordered = _sorted_by_output(vectors)
-    return np.stack(
-        [
-            weighted_average(vectors, weights),
-            majority_vote(vectors),
-            label_of_greatest(_middle(ordered)),
-            _labels_of_trimmed_means(ordered, faults),
-            _labels_of_geometric_medians(vectors, _middle(ordered)),
-        ]
-    )
 
+    weights: Floats
+    faults: int | None
+    are_votes: bool
 
-def labels_of_baseline(
-    name: str, vectors: NDArray[np.float64], weights: NDArray[np.float64], faults: int
-) -> NDArray[np.int64]:
-    """Compute the labels of one of :data:`BASELINES`; :func:`aggregated` has the arguments."""
-    if name == "majority":
-        return majority_vote(vectors)
-    if name in ("mean", "weighted_average"):
-        return weighted_average(vectors, np.ones(len(vectors)) if name == "mean" else weights)
-    ordered = _sorted_by_output(vectors)
-    if name == "trimmed_mean":
-        return _labels_of_trimmed_means(ordered, faults)
-    if name == "median":
-        return label_of_greatest(_middle(ordered))
-    return _labels_of_geometric_medians(vectors, _middle(ordered))
+    def aggregate_votes(self, names: Sequence[str], votes: VoteTable) -> Integers:
+        """Apply the rules to votes, without the memory that their one-hot rows would take."""
+        majority = decide(votes, Gate(0), independent=True).labels
+        weighted = decide(votes, Gate(0), weights=Weights(self.weights), independent=True).labels
+        # Each of the other rules favours the majority's label, unless it drops all of its votes.
+        # Then all classes are tied, and the first wins.
+        cast, support, *_ = certainty_of(Evidence(votes, Gate()), majority)
+        labels = {
+            "weighted_average": weighted,
+            "median": np.where(2 * support >= cast, majority, 0),
+            "trimmed_mean": np.where(support > self._count_trimmed(cast), majority, 0),
+        }
+        return np.stack([labels.get(name, majority) for name in names])
 
+    def aggregate(self, names: Sequence[str], vectors: Floats) -> Integers:
+        """Apply the rules to the outputs that a node has received."""
+        if not self.are_votes:
+            return self._aggregate_scores(names, vectors, len(vectors))
+        labels = np.empty((len(names), vectors.shape[1]), dtype=np.int64)
+        votes = labels_or_abstentions(vectors)
+        is_missing = votes == ABSTAINS
+        is_one_hot = (vectors.max(axis=2) == 1) & (np.count_nonzero(vectors, axis=2) == 1)
+        is_countable = (is_one_hot | is_missing).all(axis=0)
+        if is_countable.any():
+            labels[:, is_countable] = self.aggregate_votes(names, votes[:, is_countable])
+        # In the other samples, a liar has sent scores.
+        answers = np.count_nonzero(~is_missing, axis=0)
+        for number in np.unique(answers[~is_countable]).tolist():
+            here = ~is_countable & (answers == number)
+            rows = np.where(is_missing[:, here, np.newaxis], 0, vectors[:, here])
+            labels[:, here] = self._aggregate_scores(names, rows, number)
+        return labels
 
-def _labels_of_trimmed_means(
-    ordered: Sequence[NDArray[np.float64]], faults: int
-) -> NDArray[np.int64]:
-    return label_of_greatest(_without_extremes(ordered, min(faults, (len(ordered) - 1) // 2)))
+    def _aggregate_scores(self, names: Sequence[str], vectors: Floats, answers: int) -> Integers:
+        """Apply the rules to samples with so many ``answers``; their other rows are zeros."""
+        vectors = _shrink_huge_samples(vectors)
+        given = vectors
+        if answers < len(vectors):
+            order = np.argsort(~vectors.any(axis=2, keepdims=True), axis=0, kind="stable")
+            given = np.take_along_axis(vectors, order[:answers], axis=0)
+        sort_given = cache(lambda: _sorted_by_output(given))
+
+        def apply(name: str) -> Integers:
+            match name:
+                case "majority":
+                    return majority_vote(vectors)
+                case "mean":
+                    return weighted_average(vectors, np.ones(len(vectors)))
+                case "weighted_average":
+                    return weighted_average(vectors, self.weights)
+                case "median":
+                    return label_of_greatest(_middle(sort_given()))
+                case "trimmed_mean":
+                    ordered = sort_given() if given is vectors else _sorted_by_output(vectors)
+                    trimmed = int(self._count_trimmed(np.array([answers]))[0])
+                    return label_of_greatest(_without_extremes(ordered, trimmed))
+            return _labels_of_geometric_medians(given, _middle(sort_given()))
+
+        return np.stack([apply(name) for name in names])
+
+    def _count_trimmed(self, answers: Integers) -> Integers:
+        """Return how many outputs are dropped at each end, in samples with so many ``answers``."""
+        return np.minimum(Gate(self.faults).faults_among(answers), most_trimmed(len(self.weights)))

@@ -73,6 +73,13 @@ class Rules(NamedTuple):
         """True if messages must be simulated: for an attack, and for the published protocol."""
         return self.attack is not None or self.readings.agree_on == "label"
 
+    def assumed_faults(self, nodes: int) -> int:
+        """Return the f that the user chose, or else the largest that the profile is made for."""
+        if self.faults is not None:
+            return self.faults
+        # The paper's experiments decide by a simple majority.
+        return (nodes - 1) // 2 if self.profile == "experiments" else most_faults(nodes)
+
     def tolerated_faults(self, nodes: int) -> int:
         """Return f, the number of lying models that the vote tolerates.
 
@@ -110,7 +117,8 @@ class Rules(NamedTuple):
         Raises:
             ConfigError: there are too few nodes for f or for the readings.
         """
-        faults, readings = most_faults(nodes) if self.faults is None else self.faults, self.readings
+        faults = self.assumed_faults(nodes)
+        readings = self.readings
         if self.min_support > 1:
             readings = replace(readings, support=max(self.min_support, faults + 1))
         return Config(nodes, faults, readings, keep_early=True)
@@ -153,7 +161,7 @@ class Rules(NamedTuple):
 
     def warnings(self, nodes: int) -> Iterator[str]:
         """Yield a warning if more models lie than the protocol tolerates."""
-        faults = most_faults(nodes) if self.faults is None else self.faults
+        faults = self.assumed_faults(nodes)
         if len(self.faulty) > faults:
             yield (
                 f"{len(self.faulty)} of {nodes} models are faulty, but the protocol tolerates only "

@@ -113,6 +113,13 @@ def is_mostly_empty(table: VoteTable) -> bool:
     return bool(2 * votes_of_models(table).sum() < prod(table.shape))
 
 
+def find_unanswered(table: VoteTable) -> Integers:
+    """Return the positions of the samples without any vote, which never count as right."""
+    if isinstance(table, SparseVotes):
+        return np.flatnonzero(np.bincount(table.sample, minlength=table.shape[1]) == 0)
+    return np.flatnonzero(table.max(axis=0) == ABSTAINS)
+
+
 def matches_of(table: VoteTable, labels: Integers) -> tuple[Integers, Integers]:
     """Count for each model the samples in which it gives ``labels``, and those with any answer.
 

@@ -14,12 +14,13 @@ from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.simulation.attacks import ATTACKS
 from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.accuracy import METHODS, accuracy_of, accuracy_of_models
-from poqi_runner.voting.baselines import aggregated, received
-from poqi_runner.voting.certainty import Evidence, certainty_of
-from poqi_runner.voting.decisions import Gate, decide
+from poqi_runner.voting.baselines import Baselines, received
+from poqi_runner.voting.decisions import UNDECIDED, Gate, decide
 from poqi_runner.voting.rules import Rules
-from poqi_runner.voting.tally import Integers
-from poqi_runner.voting.weights import Floats, Weights
+from poqi_runner.voting.tally import Integers, find_unanswered
+from poqi_runner.voting.weights import Floats
+
+_BASELINES = METHODS[:-1]
 
 
 def needs_no_messages(rules: Rules, nodes: int) -> bool:
@@ -41,10 +42,11 @@ def evaluate_by_counting(reading: LoadedAnswers, rules: Rules) -> Agreement:
     began, answers = perf_counter(), reading.answers
     agreement = vote_on(answers, rules)
     seconds = perf_counter() - began
-    majority, wanted, of_models = _standards(reading)
+    wanted, of_models = _standards(reading)
     decided = np.tile(agreement.labels, (len(METHODS), 1, 1))
     if reading.truth is not None:  # Without it, nothing is reported of the baselines.
-        decided[:-1, 0] = _baselines(answers, majority, np.nan_to_num(of_models), agreement.faults)
+        decided[:-1, 0] = _baselines(answers, np.nan_to_num(of_models), agreement.faults)
+    decided[..., find_unanswered(answers.votes)] = UNDECIDED
     accuracy = accuracy_of(decided, wanted, [*agreement.histories], of_models, seconds)
     return replace(agreement, accuracy=accuracy)
 
@@ -61,9 +63,11 @@ def evaluate_by_simulation(
     """
     nodes, scores = len(reading.sources), reading.scores()
     rules.check(nodes)
-    faults, (_, wanted, of_models) = rules.config(nodes).faults, _standards(reading)
+    wanted, of_models = _standards(reading)
+    are_votes = reading.answers.scores is None
+    baselines = Baselines(np.nan_to_num(of_models), rules.config(nodes).faults, are_votes)
     honest = [node for node in range(nodes) if node not in rules.faulty]
-    weights, deceives = np.nan_to_num(of_models), rules.attack and ATTACKS[rules.attack].deceives
+    deceives = rules.attack and ATTACKS[rules.attack].deceives
     decided = np.empty((len(METHODS), len(honest), reading.samples), dtype=np.int64)
     aggregating = 0.0
 
@@ -71,10 +75,10 @@ def evaluate_by_simulation(
         nonlocal aggregating
         started, own = perf_counter(), scores.vectors[:, here].astype(np.float64)
         if not deceives:  # All nodes have received the same outputs.
-            decided[:-1, :, here] = aggregated(own, weights, faults)[:, np.newaxis]
+            decided[:-1, :, here] = baselines.aggregate(_BASELINES, own)[:, np.newaxis]
         for row, node in enumerate(honest if deceives else ()):
             seen = received(own, lies, rules.faulty, node)
-            decided[:-1, row, here] = aggregated(seen, weights, faults)
+            decided[:-1, row, here] = baselines.aggregate(_BASELINES, seen)
         aggregating += perf_counter() - started
 
     began = perf_counter()
@@ -82,32 +86,25 @@ def evaluate_by_simulation(
     seconds = perf_counter() - began - aggregating
     assert agreement.run is not None
     decided[-1] = agreement.run.labels
+    decided[..., find_unanswered(reading.answers.votes)] = UNDECIDED
     accuracy = accuracy_of(scores.classes_at(decided), wanted, honest, of_models, seconds)
     return replace(agreement, accuracy=accuracy)
 
 
-def _standards(reading: LoadedAnswers) -> tuple[Integers, Integers, Floats]:
-    """Return the majority's labels, the true ones or else those, and each model's accuracy."""
-    votes, truth = reading.answers.votes, reading.truth
-    majority = decide(votes, Gate(0), independent=True).labels
-    wanted = majority if truth is None else truth.values
-    return majority, wanted, accuracy_of_models(votes, wanted, is_truth=truth is not None)
+def _standards(reading: LoadedAnswers) -> tuple[Integers, Floats]:
+    """Return the true labels or else the majority's, and each model's accuracy."""
+    votes = reading.answers.votes
+    truth = reading.truth
+    wanted = decide(votes, Gate(0), independent=True).labels if truth is None else truth.values
+    return wanted, accuracy_of_models(votes, wanted, is_truth=truth is not None)
 
 
-def _baselines(
-    answers: NodeAnswers, majority: Integers, weights: Floats, faults: int | None
-) -> Integers:
-    """Return the labels of the simpler rules, in the order of :func:`aggregated`."""
+def _baselines(answers: NodeAnswers, weights: Floats, faults: int | None) -> Integers:
+    """Return the labels of the simpler rules, in the order of :data:`.METHODS`."""
+    if answers.scores is None:
+        return Baselines(weights, faults, are_votes=True).aggregate_votes(_BASELINES, answers.votes)
     nodes, samples = answers.votes.shape[:2]
-    if answers.scores is not None:
-        trimmed = most_faults(nodes) if faults is None else faults
-        pieces = row_slices(samples, answers.scores(slice(0, 1)).size // 8)
-        scores = (answers.scores(here).astype(np.float64) for here in pieces)
-        return np.hstack([aggregated(piece, weights, trimmed) for piece in scores])
-    # Of votes, each of these means favours the majority's label, unless it drops all of its votes.
-    # Then all classes are tied, and the first wins.
-    cast, support, *_ = certainty_of(Evidence(answers.votes, Gate()), majority)
-    weighted = decide(answers.votes, Gate(0), weights=Weights(weights), independent=True).labels
-    median = np.where(2 * support >= cast, majority, 0)
-    trimmed_mean = np.where(support >= Gate(faults).support(cast), majority, 0)
-    return np.stack([weighted, majority, median, trimmed_mean, majority])
+    baselines = Baselines(weights, most_faults(nodes) if faults is None else faults, False)
+    pieces = row_slices(samples, answers.scores(slice(0, 1)).size // 8)
+    scores = (answers.scores(here).astype(np.float64) for here in pieces)
+    return np.hstack([baselines.aggregate(_BASELINES, piece) for piece in scores])

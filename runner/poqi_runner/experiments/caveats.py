@@ -1,0 +1,187 @@
+"""What an experiment's figures do not show: warnings before the runs, and notes below the table."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
+
+import numpy as np
+
+from poqi_common.words import joined
+from poqi_runner.experiments.adaptive import has_too_many_lies
+from poqi_runner.experiments.design import Design
+from poqi_runner.experiments.enumeration import Enumeration
+from poqi_runner.experiments.methods import (
+    AnyMethod,
+    BaselineMethod,
+    Ensemble,
+    FunctionMethod,
+    InsideMethod,
+    ProtocolMethod,
+    UsersMethod,
+    find_protocol,
+)
+from poqi_runner.experiments.premises import NoCertificateError, check_premises
+from poqi_runner.experiments.rows import ExperimentRow
+from poqi_runner.experiments.schedule import Runs
+from poqi_runner.experiments.user_code import ExperimentError
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.voting.baselines import most_trimmed
+from poqi_runner.voting.tally import Integers
+
+
+def warn_of_repeated_samples(reading: LoadedAnswers) -> Iterator[str]:
+    """Yield a warning if samples share a name, as several crops or runs of one image do."""
+    names = [name for name in reading.answers.samples or reading.unused_names if name is not None]
+    different = len(set(names))
+    if different < len(names):
+        yield (
+            f"names repeat: {len(names):,} samples have only {different:,} different ones; "
+            "intervals and p-values take all samples as independent, and may be far too small; "
+            "keep one row for each name"
+        )
+
+
+def warn_of_design(ensemble: Ensemble, design: Design) -> Iterator[str]:
+    """Yield a warning for each method or attack that is not what its name says, on this table."""
+    outputs = ensemble.outputs
+    for method in design.methods:
+        is_trimmed = isinstance(method, BaselineMethod) and method.name == "trimmed_mean"
+        if is_trimmed and ensemble.faults >= most_trimmed(outputs.nodes):
+            yield (
+                f"with {outputs.nodes} models and f={ensemble.faults}, the trimmed mean "
+                f"({method.title}) keeps only the middle scores, and is the median"
+            )
+    partly_blind = [
+        f"the attack {attacker.title}"
+        for attacker in design.attackers
+        if any(design.placements) and not attacker.is_adaptive
+    ]
+    partly_blind += [
+        f"the method {method.title}"
+        for method in design.methods
+        if isinstance(method, FunctionMethod)
+    ]
+    if outputs.kept is not None and partly_blind:
+        yield (
+            f"{joined(partly_blind)} can see only {outputs.vectors.shape[2]} of the "
+            f"{outputs.classes:,} classes, other ones in each sample: its votes, its true label "
+            "and a few more; so random lies hit a vote too often, and a column is no fixed class; "
+            "to use all classes, give the votes as one-hot probabilities"
+        )
+
+
+def decide_without_liars(ensemble: Ensemble, design: Design) -> dict[str, Integers]:
+    """Return the title of each of the user's rules -> its labels for the models' own answers.
+
+    Raises:
+        ExperimentError: a rule raises an exception, or breaks its contract.
+    """
+    outputs = ensemble.outputs
+    labels = {}
+    for method in design.methods:
+        if isinstance(method, FunctionMethod):
+            labels[method.title] = method.decide(ensemble, ensemble.scores_for_users)
+        elif isinstance(method, InsideMethod):
+            labels[method.title] = method.decide(ensemble, outputs.classes_at(outputs.votes))
+    return labels
+
+
+def warn_of_memory(before: dict[str, Integers], after: dict[str, Integers]) -> Iterator[str]:
+    """Compare :func:`decide_without_liars` before and after the runs, and yield the warnings."""
+    for title, labels in before.items():
+        if not np.array_equal(labels, after[title]):
+            yield (
+                f"the method {title} gives the same answers other labels after the runs than "
+                "before; unless it draws lots, all nodes and runs share its state; keep that in an "
+                "object that copy.deepcopy can copy, and give the object as the method"
+            )
+
+
+def list_caveats(
+    ensemble: Ensemble, design: Design, runs: Runs, rows: Sequence[ExperimentRow]
+) -> Iterator[str]:
+    """Yield the notes that say why an accuracy may be too high, or a certificate lower."""
+    if any(design.placements) and any(attacker.is_adaptive for attacker in design.attackers):
+        yield from _describe_adaptive(ensemble, design)
+    certified = {row.method for row in rows if row.certified is not None}
+    if ensemble.faults and (titles := _join(filter(_has_ballots, design.methods), certified)):
+        yield (
+            f"{titles}: late messages can leave out up to f honest votes, which lowers certified. "
+            "No attack here, not even adaptive, delays messages."
+        )
+    counted = (method for method in design.methods if _breaks_ties_by_scores(ensemble, method))
+    with_ties = {
+        title
+        for (title, _, liars), results in runs.items()
+        if not liars and results[0].decided_by.get("tie_break")
+    }
+    if titles := _join(counted, with_ties):
+        yield (
+            f"{titles}: without liars, probabilities break ties, as in poqi evaluate. With liars, "
+            "nodes sign only labels, and rewards break ties."
+        )
+
+
+def _describe_adaptive(ensemble: Ensemble, design: Design) -> Iterator[str]:
+    learners = [method for method in design.methods if _may_learn(ensemble, method)]
+    if learners:
+        yield (
+            f"{_join(learners)}: adaptive attacks each sample alone. To a rule that learns across "
+            "samples or draws lots, other attacks can do far more harm."
+        )
+    if published := _join(filter(_is_published, design.methods)):
+        yield (
+            f"{published}: adaptive only sends wrong labels. To the published protocol, liars who "
+            "equivocate or stay silent can do far more harm."
+        )
+    most_liars = max(map(len, design.placements))
+    if has_too_many_lies(ensemble.outputs, most_liars):
+        inside = (method for method in design.methods if isinstance(method, InsideMethod))
+        if titles := _join(
+            rule for rule in inside if not _is_enumerated(ensemble, rule, most_liars)
+        ):
+            yield (
+                f"{titles}: there are too many lies to try, so the adaptive liars all sign the "
+                "same label. Other lies can do more harm."
+            )
+
+
+def _may_learn(ensemble: Ensemble, method: AnyMethod) -> bool:
+    if not isinstance(method, UsersMethod):
+        return False
+    outputs = ensemble.outputs
+    try:
+        if isinstance(method, InsideMethod):
+            check_premises(partial(method.decide, ensemble), outputs.classes_at(outputs.votes))
+        else:
+            check_premises(partial(method.decide, ensemble), ensemble.scores_for_users)
+    except ExperimentError:  # A rule that needs the whole table may well fail on a part of it.
+        return True
+    return False
+
+
+def _is_enumerated(ensemble: Ensemble, method: InsideMethod, liars: int) -> bool:
+    try:
+        Enumeration(partial(method.decide, ensemble), ensemble.outputs, liars, late=0)
+    except NoCertificateError:
+        return False
+    return True
+
+
+def _has_ballots(method: AnyMethod) -> bool:
+    protocol = find_protocol(method)
+    return protocol is not None and protocol.readings.agree_on == "evidence"
+
+
+def _is_published(method: AnyMethod) -> bool:
+    return isinstance(method, ProtocolMethod) and method.readings.agree_on == "label"
+
+
+def _breaks_ties_by_scores(ensemble: Ensemble, method: AnyMethod) -> bool:
+    if ensemble.outputs.are_votes or not isinstance(method, ProtocolMethod):
+        return False
+    return method.is_counted(ensemble, liars=())
+
+
+def _join(methods: Iterable[AnyMethod], among: set[str] | None = None) -> str:
+    """Return the titles of methods for a sentence; with ``among``, only those in it."""
+    return joined([method.title for method in methods if among is None or method.title in among])

@@ -1,0 +1,174 @@
+"""Warnings and notes of an experiment come where a figure's meaning changes, and only there."""
+
+import threading
+import warnings
+from functools import partial
+
+import numpy as np
+import pandas
+import pytest
+
+import poqi
+
+
+@pytest.fixture
+def warned(experiment):
+    """Return a function that makes an experiment, and returns its warnings as one text."""
+
+    def run(*table, **options):
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always")
+            experiment(*table, **options)
+        return " ".join(str(warning.message) for warning in caught)
+
+    return run
+
+
+def write_votes(folder, layout, names):
+    random = np.random.default_rng(0)
+    table = pandas.DataFrame({"image": names, "truth": random.choice(["cat", "dog"], len(names))})
+    models = ["ann", "bob", "eve", "joe"]
+    for model in models:
+        table[model] = np.where(random.random(len(names)) < 0.8, table["truth"], "fox")
+    folder.mkdir()
+    if layout == "files":
+        for model in models:
+            part = table[["image", model, "truth"]].rename(columns={model: "pred"})
+            part.to_csv(folder / f"{model}.csv", index=False)
+        return folder
+    if layout == "long":
+        table = table.melt(["image", "truth"], var_name="model", value_name="pred")
+    table.to_csv(folder / "votes.csv", index=False)
+    return folder / "votes.csv"
+
+
+@pytest.mark.parametrize("rows", [1, 3])
+@pytest.mark.parametrize(
+    ("layout", "options"),
+    [("wide", {}), ("wide", {"index_col": "image"}), ("files", {"samples": 12}), ("long", {})],
+)
+def test_samples_whose_names_repeat_get_a_warning(layout, options, rows, warned, tmp_path):
+    names = [f"{number // rows}.png" for number in range(30)]
+    text = warned(write_votes(tmp_path / "votes", layout, names), liars=0, **options)
+    samples = options.get("samples", 30)
+    assert ("names repeat" in text) == (rows > 1)
+    assert (f"{samples} samples have only {samples // rows} different" in text) == (rows > 1)
+
+
+@pytest.mark.parametrize("names", [["all.zip"] * 30, ["1.png", "2.png"] + [""] * 28])
+def test_a_column_that_is_constant_or_blank_names_no_samples(names, warned, tmp_path):
+    assert "names repeat" not in warned(write_votes(tmp_path / "votes", "files", names), liars=0)
+
+
+@pytest.mark.parametrize(
+    ("models", "faults", "is_median"), [(4, 1, True), (5, 1, False), (5, 2, True), (7, 2, False)]
+)
+def test_a_trimmed_mean_that_is_the_median_gets_a_warning(models, faults, is_median, drawn, warned):
+    table = drawn(models=models)
+    text = warned(*table, methods=["mean", "trimmed_mean"], faults=faults, liars=0)
+    assert text.count("is the median") == is_median
+
+
+def surest(scores):
+    return scores.max(axis=0).argmax(axis=-1)
+
+
+@pytest.mark.parametrize(
+    ("classes", "options", "subject"),
+    [
+        (101, {"attacks": "random"}, "the attack random can see only 7 of the 101 classes"),
+        (101, {"methods": surest}, "the method surest can see only 7"),
+        (100, {"attacks": "random"}, ""),
+        (101, {"attacks": "random", "liars": 0}, ""),
+        (101, {"attacks": "adaptive"}, ""),
+    ],
+)
+def test_what_sees_only_some_classes_gets_a_warning(classes, options, subject, drawn, warned):
+    scores, truth = drawn()
+    text = warned(scores.argmax(axis=-1), truth, kind="votes", classes=range(classes), **options)
+    assert subject in text
+    assert ("can see only" in text) == bool(subject)
+
+
+class Reputation:
+    def __init__(self):
+        self.weights = np.ones(4)
+
+    def __call__(self, scores):
+        labels = np.tensordot(self.weights, scores, 1).argmax(axis=-1)
+        self.weights = self.weights * (scores.argmax(axis=-1) == labels).mean(axis=1) ** 4
+        return labels
+
+
+@pytest.mark.filterwarnings("error")
+def test_each_node_of_each_run_starts_from_the_rule_as_it_was_given(experiment):
+    methods = {
+        "afresh": lambda scores: Reputation()(scores),
+        "object": Reputation(),
+        "bound": Reputation().__call__,
+        "partial": partial(Reputation.__call__, Reputation()),
+    }
+    rows = experiment(methods=methods, attacks="colluding", liars=[0, 1]).rows
+    assert len({(row.liars, row.accuracy, row.differ) for row in rows}) == 2
+
+
+def test_state_that_cannot_be_copied_gets_a_warning_if_it_changes_labels(warned):
+    shared = Reputation()
+    locked = Reputation()
+    locked.lock = threading.Lock()
+    calls = []
+    methods = {
+        "closure": lambda scores: shared(scores),
+        "locked": locked,
+        "spy": lambda scores: calls.append(1) or surest(scores),
+        "inside": poqi.inside("hardened", lambda votes: votes[int(len(calls) > 1)]),
+    }
+    text = warned(methods=methods, attacks="colluding")
+    assert [name for name in methods if f"the method {name} gives" in text] == [
+        "closure",
+        "locked",
+        "inside",
+    ]
+
+
+def trusted(scores):
+    """Drop the models that mostly disagree with the majority."""
+    votes = scores.argmax(axis=-1)
+    shares = (votes == np.eye(3)[votes].sum(axis=0).argmax(axis=-1)).mean(axis=1)
+    return surest(scores[shares >= min(0.5, shares.max())])
+
+
+def find_subjects(result):
+    return [caveat.partition(":")[0] for caveat in result.caveats]
+
+
+def test_the_notes_name_the_methods_that_adaptive_flatters(experiment):
+    methods = ["majority", surest, trusted, "experiments", "literal", "hardened", "synchronous"]
+    result = experiment(methods=methods)
+    assert find_subjects(result) == ["trusted", "experiments and literal", "hardened"]
+    assert all("adaptive" in caveat for caveat in result.caveats)
+
+
+@pytest.mark.parametrize("options", [{"attacks": "colluding"}, {"liars": 0}])
+def test_without_adaptive_liars_there_is_no_note_on_them(options, experiment):
+    assert experiment(methods=[trusted, "experiments"], **options).caveats == ()
+
+
+def test_a_note_tells_where_probabilities_break_the_ties_of_a_protocol(experiment):
+    scores = 0.1 + 0.7 * np.eye(3)[[[0, 1], [0, 1], [0, 2], [0, 2]]]
+    truth = [0, 1]
+    options = {"methods": ["hardened", "hardened,support=1"], "liars": 0, "faults": 0}
+    (caveat,) = experiment(scores, truth, **options).caveats
+    assert caveat.startswith("hardened: without liars, probabilities break ties")
+    assert experiment(scores.argmax(axis=-1), truth, kind="votes", **options).caveats == ()
+    assert experiment(np.eye(3)[[truth] * 4] * 0.7 + 0.1, truth, **options).caveats == ()
+
+
+@pytest.mark.parametrize(("profile", "warns"), [("experiments", False), ("paper", True)])
+def test_three_liars_of_seven_are_tolerated_by_the_profile_experiments(
+    profile, warns, drawn, warned, recwarn
+):
+    scores, truth = drawn(models=7, samples=4)
+    assert ("tolerates only 2" in warned(scores, truth, methods=profile, liars=3)) == warns
+    poqi.agree(scores, faulty=[0, 1, 2], attack="colluding", profile=profile)
+    assert any("tolerates" in str(warning.message) for warning in recwarn) == warns
