@@ -54,6 +54,9 @@ _STATES_FOR_A_SPLIT = 10_000
 _MOST_NAMED = 7
 """The most nodes with which ``name_sample=yes`` is checked too; its violations are rarer."""
 
+_MOST_EXPLAINED = 7
+"""The most nodes with which a run is shrunk and explained; with more, that takes long."""
+
 _IF_NAMED = "If messages name their sample (--reading name_sample=yes)"
 
 _AUDIT = "how each verdict was reached"
@@ -202,7 +205,7 @@ def _list_verdicts(scope: Scope) -> list[SearchVerdict]:
 
 def _describe_violation(result: PropertyResult) -> str:
     """Say in one sentence who lies in the violating run, and what goes wrong."""
-    if result.run is None:
+    if result.run is None or result.run.config.nodes > _MOST_EXPLAINED:
         return "a run violates it"
     sentence = short_summary(poqi_traces.record(result.run, result.name))
     return sentence[0].lower() + sentence[1:].removesuffix(".")
@@ -253,7 +256,7 @@ def compare_with_repair(request: PaperComparisonRequest) -> PaperComparison:
 
     def check_profile(profile: str, workers: int, tell: _Teller) -> Scope:
         question = questions[profile]
-        shared = replace(limits, workers=workers)
+        shared = replace(limits, workers=workers, shrinks=nodes <= _MOST_EXPLAINED)
         try:
             # Of these runs only the predictions are shown.
             answered = answer(question, replace(shared, shrinks=False).since(started), tell)

@@ -5,6 +5,7 @@ import shlex
 import subprocess
 import sys
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 from soaking import in_soak
@@ -224,3 +225,29 @@ def test_side_by_side_named_samples_are_offered_for_the_papers_violations_among_
 def test_side_by_side_an_impossible_protocol_is_not_called_too_large(capsys) -> None:
     assert main(["compare", "--paper", "-n", "0"]) == 2
     assert "combinations" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("nodes", "is_explained"), [(7, True), (8, False)])
+def test_above_seven_nodes_a_run_is_neither_shrunk_nor_explained(
+    nodes, is_explained, capsys, monkeypatch
+) -> None:
+    shrinks = []
+
+    def answer(question, limits, *_):
+        shrinks.append(limits.shrinks)
+        pattern = "?" + "A" * (nodes - 1)
+        run = SimpleNamespace(config=question.config)
+        results = [
+            PropertyResult(entry.name, Verdict.VIOLATED, run=run, predictions=(pattern,) * 2)
+            for entry in question.properties
+        ]
+        return replace(unanswered(question, None), results=tuple(results))
+
+    monkeypatch.setattr(four_properties, "answer", answer)
+    monkeypatch.setattr(four_properties, "failure_notes", lambda *_: ())
+    monkeypatch.setattr("poqi_traces.record", lambda *_: None)
+    monkeypatch.setattr(four_properties, "short_summary", lambda _: "Node 0 lied.")
+    assert main(["compare", "--paper", "-n", str(nodes), "-f", "1", "--workers", "1"]) == 0
+    printed = capsys.readouterr().out
+    assert any(shrinks) == ("agreement: node 0 lied." in printed) == is_explained
+    assert f"  poqi check -n {nodes} -f 1 --network rounds --predictions " in printed
