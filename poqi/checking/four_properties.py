@@ -12,6 +12,7 @@ from poqi.checking.requests import PaperComparisonRequest
 from poqi.checking.scope import Scope
 from poqi.checking.scope_table import scope_table
 from poqi.checking.scope_text import (
+    LEFT_TO_CI,
     describe_proved_code,
     describe_scope,
     describe_search,
@@ -175,6 +176,8 @@ class PaperComparison:
             rows.append(("tested", describe_tested_code(scope)))
         played = sum(scope.answer.random_runs for scope in self._columns.values())
         tests = f"random events and {counted(played, 'random run')}"
+        if any(scope.answer.relies_on_ci for scope in self._columns.values()):
+            tests += f" ({LEFT_TO_CI})"
         rows.append(("trusted", f"symmetry and other reductions, tested on {tests}"))
         return scope_table(rows)
 

@@ -32,6 +32,9 @@ _PREMISES: dict[Assumed | OnlyTested, str] = {
 }
 """The plain words of the short table.  The whole table says the same exactly, with the methods."""
 
+LEFT_TO_CI = "those that PoQI's test suite plays on these rules were not repeated"
+"""What follows a number of random runs, if it includes runs of CI."""
+
 _SEARCHED = {
     CheckMethod.ASSUMED: "nothing, as the network's assumption settles it",
     **dict.fromkeys(
@@ -236,6 +239,8 @@ def _describe_tests(scope: Scope) -> str:
     runs += " found no violation"
     if answer.verdict is Verdict.VIOLATED:
         runs += " of what holds"
+    if answer.relies_on_ci:
+        runs += f" ({LEFT_TO_CI})"
     return "; ".join(filter(None, [describe_tested_code(scope), runs]))
 
 

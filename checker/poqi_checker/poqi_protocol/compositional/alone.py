@@ -22,6 +22,7 @@ from poqi_checker.poqi_protocol.compositional.node import Leave, ViewEvent
 from poqi_checker.poqi_protocol.compositional.transitions import concrete_events, ways_to_leave
 from poqi_checker.poqi_protocol.compositional.view import Group
 from poqi_checker.poqi_protocol.results.cache import cached_on_disk
+from poqi_checker.poqi_protocol.results.tested_in_ci import is_premise_tested
 from poqi_core.messages.prediction import Batch, Label, label_of
 from poqi_core.node.state import NodeState, finished, initial
 from poqi_core.node.step_outputs import Conflicted, Decided, Output, Undecided
@@ -89,6 +90,8 @@ def _always(
                 if after.without_labels() not in reached:
                     reached.add(after.without_labels())
                     queue.append(after)
+    if is_premise_tested("random views", (instance, nodes)):
+        return True
     drawn = zip(range(_RANDOM_VIEWS), alone.random_views(nodes), strict=False)
     return all(after.without_labels() in reached for _, after in drawn)
 

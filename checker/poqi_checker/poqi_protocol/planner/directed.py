@@ -7,7 +7,6 @@ and in which order, depends only on the question.
 
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from random import Random
 
 from poqi_checker.budget import check_budget
@@ -18,6 +17,7 @@ from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError, up_to_v
 from poqi_checker.poqi_protocol.adversary.simulation import draw_divided_instance, run_of
 from poqi_checker.poqi_protocol.results.cache import has_passed, note_passes
 from poqi_checker.poqi_protocol.results.counterexamples import confirm
+from poqi_checker.poqi_protocol.results.tested_in_ci import count_tested_runs, identify_runs
 from poqi_checker.question import Question
 from poqi_core.properties import EVERY_PROPERTY, Property
 from poqi_core.runs.run import Run
@@ -48,7 +48,8 @@ class RandomRuns:
 
     Attributes:
         violations: the name of each violated property -> ``(instance, counterexample)``.
-        runs: the number of runs so far, with those that an earlier check has played.
+        runs: the number of runs so far, with those that an earlier check or CI has played.
+        relies_on_ci: True if a property was not judged in some run, since CI does that.
         error: the first exception of an edited rule; its run was given up.
         aim: the step to which some of the further runs are steered; None for no steering.
     """
@@ -56,6 +57,7 @@ class RandomRuns:
     def __init__(self, question: Question, properties: Sequence[Property]) -> None:
         self.violations: dict[str, tuple[Instance, Run]] = {}
         self.properties, self.runs = properties, 0
+        self.relies_on_ci = False
         self.error: RuleRaisesError | None = None
         self.aim: Aim | None = None
         self._question = question
@@ -64,17 +66,22 @@ class RandomRuns:
     def play(self, runs: int, is_enough: Callable[[], bool]) -> None:
         """Go on up to that many ``runs`` in all, or until ``is_enough`` returns True.
 
-        A property is not judged again in the runs that it has survived before, with the same code.
+        A property is not judged again in the runs that it has survived with the same code, in an
+        earlier check or in CI.
 
         Raises:
             ExhaustedError: the budget of the running search is used up.
             RuleError: a rule is not deterministic.
         """
-        subject = replace(self._question, properties=(), engine="auto")
+        subject = identify_runs(self._question)
         # The code of a user's property is not part of what the cache knows.
         known = {entry.for_protocol(self._question.config) for entry in EVERY_PROPERTY}
         keys = {one: (subject, one.name, repr(self.aim)) for one in self.properties if one in known}
         before = {one: _runs_survived(keys[one]) if one in keys else 0 for one in self.properties}
+        for entry in keys:
+            tested = count_tested_runs(self._question, entry) if self.aim is None else 0
+            before[entry] = max(before[entry], tested)
+            self.relies_on_ci |= tested > 0
         survived = dict(before)
         while self.runs < runs and not is_enough():
             asked = [

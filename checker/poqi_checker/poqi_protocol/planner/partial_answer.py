@@ -218,7 +218,9 @@ class PartialAnswer:
                 for name, (instance, run) in violations.items()
             )
             if self.reported_runs in (None, runs):
-                self._found = replace(self._found, random_runs=runs.runs)
+                self._found = replace(
+                    self._found, random_runs=runs.runs, relies_on_ci=runs.relies_on_ci
+                )
 
     def whole(self) -> QuestionResult:
         """Return the answer on all properties, each with its obstacles."""

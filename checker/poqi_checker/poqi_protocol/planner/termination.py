@@ -111,6 +111,7 @@ class _Termination:
             results=results,
             seconds=time.monotonic() - started,
             random_runs=self._runs.runs,
+            relies_on_ci=self._runs.relies_on_ci,
             missed_duty=self._missed,
         )
 

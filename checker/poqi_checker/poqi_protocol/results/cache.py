@@ -20,6 +20,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import NamedTuple, Protocol, TypeVar
 
+from poqi_checker.poqi_protocol.results.tested_in_ci import is_premise_tested
 from poqi_checker.symbolic.read_sets import ReadSet
 from poqi_common.core_edits import DIGESTS_FILE, edited_rules, find_outdated_imports
 from poqi_common.fileio import cache_folder
@@ -54,14 +55,14 @@ def notice_edits() -> None:
 
 
 def cached_on_disk(trial: Callable[[Subject], bool]) -> Callable[[Subject], bool]:
-    """Decorate a test of the protocol's code, so that it is skipped if it has passed before."""
+    """Decorate a test of the rules, so that it is skipped if it has passed, here or in CI."""
 
     @until_edited
     @lru_cache
     @wraps(trial)
     def cached(subject: Subject) -> bool:
         check = trial.__name__, subject
-        if has_passed(check):
+        if has_passed(check) or is_premise_tested(*check):
             return True
         if not trial(subject):
             return False

@@ -161,6 +161,7 @@ class QuestionResult:
         forbidden_step: a step of the code that kept the proof from being used; None if none did.
         random_runs: the number of whole random runs that looked for a violation.
         missed_duty: a step of the code that kept the proof of termination from being used.
+        relies_on_ci: True if some of the ``random_runs`` were left to CI, which plays the same.
     """
 
     results: tuple[PropertyResult, ...]
@@ -174,6 +175,7 @@ class QuestionResult:
     forbidden_step: ForbiddenStep | None = None
     random_runs: int = 0
     missed_duty: ForbiddenStep | None = None
+    relies_on_ci: bool = False
 
     @property
     def methods(self) -> set[CheckMethod | None]:

@@ -1,0 +1,149 @@
+"""What a check leaves out for the shipped rules is run here, and nothing else is left out."""
+
+from collections import Counter
+from dataclasses import replace
+from inspect import unwrap
+
+import pytest
+
+from poqi.checking.scope import Scope
+from poqi.checking.scope_text import LEFT_TO_CI, tabulate_scope
+from poqi_checker.answer import answer
+from poqi_checker.poqi_protocol.adversary.aim import Aim
+from poqi_checker.poqi_protocol.assumptions import authors, symmetry
+from poqi_checker.poqi_protocol.compositional import alone, independence, premises
+from poqi_checker.poqi_protocol.planner import directed
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns
+from poqi_checker.poqi_protocol.results import tested_in_ci
+from poqi_checker.poqi_protocol.results.cache import cached_on_disk, notice_edits
+from poqi_checker.poqi_protocol.results.tested_in_ci import PREMISES, RUNS, count_tested_runs
+from poqi_checker.question import Question, properties_named
+from poqi_core import Config
+from poqi_core.properties import property_named
+from poqi_core.protocols import rules
+from poqi_core.readings import HARDENED, PAPER
+from poqi_core.runs.faults_and_networks import SILENCE
+
+AGREEMENT = property_named("agreement")
+LISTED = Question(4, 1, properties=(AGREEMENT,))
+TESTS_OF_PREMISES = {
+    "ignores_impostors": authors.ignores_impostors,
+    "ignores_quotes": symmetry.ignores_quotes,
+    "compares_labels": symmetry.compares_labels,
+    "views_are_independent": independence.views_are_independent,
+    "meets_premises": premises.meets_premises,
+    "random views": alone.finishes_samples_once,
+}
+
+
+@pytest.fixture(autouse=True)
+def _empty_cache(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    notice_edits()
+    yield
+    monkeypatch.undo()
+    notice_edits()
+
+
+@pytest.fixture
+def judged(monkeypatch) -> Counter:
+    """Count the runs in which each property is judged, without playing them."""
+    counts = Counter()
+    monkeypatch.setattr(
+        directed, "run_of", lambda _, __, asked, *rest: counts.update(entry.name for entry in asked)
+    )
+    return counts
+
+
+def play(question: Question, count: int, aim: Aim | None = None) -> RandomRuns:
+    runs = RandomRuns(question, question.properties)
+    runs.aim = aim
+    runs.play(count, lambda: False)
+    return runs
+
+
+def name_runs(played) -> str:
+    question = played.question
+    return f"{question.readings.agree_on}-{question.network}-{question.samples}"
+
+
+@pytest.mark.parametrize("played", RUNS, ids=name_runs)
+def test_each_listed_run_is_played_and_survived(played, monkeypatch) -> None:
+    monkeypatch.setattr(tested_in_ci, "RUNS", ())
+    runs = play(played.question, played.runs)
+    assert (runs.runs, runs.relies_on_ci) == (played.runs, False)
+    assert (runs.violations, runs.error) == ({}, None)
+
+
+@pytest.mark.parametrize(
+    ("name", "index"), [(name, index) for name in PREMISES for index in range(len(PREMISES[name]))]
+)
+def test_each_listed_premise_is_tested_and_met(name: str, index: int, monkeypatch) -> None:
+    monkeypatch.setattr(tested_in_ci, "PREMISES", {})
+    assert unwrap(TESTS_OF_PREMISES[name])(PREMISES[name][index])
+
+
+def test_only_the_listed_runs_of_listed_properties_are_left_out(judged) -> None:
+    question = replace(LISTED, properties=properties_named(["agreement", "termination"]))
+    runs = play(question, 130)
+    assert (runs.runs, runs.relies_on_ci) == (130, True)
+    assert judged == {"agreement": 4, "termination": 130}
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        {"readings": replace(PAPER, quorum="majority")},
+        {"nodes": 5},
+        {"faults": 2},
+        {"samples": 2},
+        {"labels": 3},
+        {"network": "rounds"},
+        {"fault": SILENCE},
+        {"byzantine": (1,)},
+        {"properties": (AGREEMENT._replace(violation=lambda records, predicted: None),)},
+    ],
+    ids=lambda change: next(iter(change)),
+)
+def test_another_question_has_its_runs(change, judged) -> None:
+    assert not play(replace(LISTED, **change), 3).relies_on_ci
+    assert judged == {"agreement": 3}
+
+
+def test_a_named_engine_has_the_same_runs() -> None:
+    assert count_tested_runs(replace(LISTED, engine="composed"), AGREEMENT) == 126
+
+
+def test_steered_runs_are_played(judged) -> None:
+    class NeverSteers:
+        def steers(self, run: int, nodes: int) -> bool:
+            return False
+
+    play(Question(4, 1, HARDENED, drawn=True, properties=(AGREEMENT,)), 3, NeverSteers())
+    assert judged == {"agreement": 3}
+
+
+def test_edited_rules_have_their_runs(judged, monkeypatch) -> None:
+    monkeypatch.setattr(rules, "EARNED", 2)
+    assert not play(LISTED, 3).relies_on_ci
+    assert judged == {"agreement": 3}
+
+
+def test_a_premise_is_tested_for_other_readings_sizes_and_rules(monkeypatch) -> None:
+    @cached_on_disk
+    def meets_premises(config: Config) -> bool:
+        return False
+
+    assert meets_premises(LISTED.config)
+    assert not meets_premises(replace(LISTED.config, nodes=5))
+    assert not meets_premises(replace(LISTED.config, readings=replace(PAPER, quorum="majority")))
+    monkeypatch.setattr(rules, "EARNED", 2)
+    notice_edits()
+    assert not meets_premises(LISTED.config)
+
+
+def test_the_scope_says_that_runs_were_left_out(judged) -> None:
+    for labels, is_left_out in (2, True), (1, False):
+        question = replace(LISTED, labels=labels)
+        table = tabulate_scope(Scope("paper", question, answer(question)))
+        assert (LEFT_TO_CI in " ".join(table.split()), not judged) == (is_left_out, is_left_out)
