@@ -1,5 +1,6 @@
 """Hooks that make MkDocs keep the paths of the repository, so that links work in both."""
 
+import posixpath
 import re
 from pathlib import Path
 
@@ -21,13 +22,15 @@ _PUBLISHED = (
 
 
 def on_config(config: MkDocsConfig) -> MkDocsConfig:
-    """Take the navigation from the README's table of pages, and name headings as GitHub does."""
+    """Take the navigation from the index page, and name headings as GitHub does."""
     config.mdx_configs["toc"] = {"slugify": _anchor}
-    table = (ROOT / "README.md").read_text(encoding="utf-8").partition("\n## Pages\n")[2]
-    config.nav = [{"Start": "README.md"}] + [
-        {section: [{title: page} for title, page in re.findall(r"\[(.+?)\]\((.+?)\)", links)]}
-        for section, links in re.findall(r"^\| (\w.*?) \| (.+) \|$", table, re.M)
-    ]
+    config.nav = [{"Start": "README.md"}, {"Index": "docs/index.md"}]
+    index = (ROOT / "docs" / "index.md").read_text(encoding="utf-8")
+    for section in index.split("\n## ")[1:]:
+        heading, _, body = section.partition("\n")
+        links = re.findall(r"\[(.+?)\]\((.+?)\)", body)
+        pages = [{title: posixpath.normpath(f"docs/{path}")} for title, path in links]
+        config.nav.append({heading: pages})
     return config
 
 
