@@ -46,13 +46,13 @@ class Rules:
         """Return what ``poqi check`` prints with these rules."""
         return self._run_check().stdout.decode().rstrip()
 
-    def fetch_report(self) -> JsonReport:
-        """Return the JSON of ``poqi check`` with these rules.
+    def fetch_report(self, *options: str) -> JsonReport:
+        """Return the JSON of ``poqi check`` with these rules, and with further ``options``.
 
         Raises:
             CommandError: the check has failed, and has said why.
         """
-        checked = self._run_check("--json")
+        checked = self._run_check("--json", *options)
         if checked.returncode not in (Exit.OK, Exit.VIOLATED, Exit.UNDETERMINED):
             raise CommandError("there is nothing to compare", Exit(checked.returncode))
         report: JsonReport = json.loads(checked.stdout)

@@ -183,6 +183,7 @@ class CheckRequest:
         members: for each member after the change, its number before; None for a new one.
         ray: the address of Ray's head node, to search on its machines.
         trace: the file for a counterexample.
+        stops_without_proof: as in :class:`.Limits`.
     """
 
     question: QuestionRequest
@@ -191,6 +192,7 @@ class CheckRequest:
     stolen: tuple[int, ...] | None = None
     ray: str | None = None
     trace: Path | None = None
+    stops_without_proof: bool = False
 
     def __post_init__(self) -> None:
         if self.members is not None:

@@ -60,6 +60,7 @@ def _answer_question(
     names_properties = bool(request.properties)
     shows_runs = keeps_runs or request.trace is not None or len(question.properties) == 1
     limits = replace(request.search.build_limits(question.nodes), shows_runs=shows_runs)
+    limits = replace(limits, stops_without_proof=request.stops_without_proof)
     check_writable(request.trace)
     for warning in find_warnings(question, names_properties=names_properties):
         warn(warning)

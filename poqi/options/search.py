@@ -15,6 +15,9 @@ from poqi.options.question import (
 from poqi_checker.question import ENGINES, Question
 from poqi_common.errors import CommandError
 
+STOP_WITHOUT_PROOF = "--stop-without-proof"
+"""The option that ``poqi compare`` gives to its check of the user's rules."""
+
 _FOR_CUSTOM_PROTOCOLS = (
     *("file", "property", "json", "engine", "trace", "first", "save"),
     *("workers", "max_seconds", "max_states", "max_memory"),
@@ -28,6 +31,7 @@ def add_search_options(parser: argparse.ArgumentParser) -> None:
     add_output_options(parser)
     parser.add_argument("--members", metavar="NODES", help="new list of members, such as 0,1,2,new")
     parser.add_argument("--stolen", metavar="NODES", help=argparse.SUPPRESS)
+    parser.add_argument(STOP_WITHOUT_PROOF, action="store_true", help=argparse.SUPPRESS)
     search = parser.add_argument_group("search")
     search.add_argument(
         "--first",
@@ -109,4 +113,5 @@ def read_check(arguments: argparse.Namespace) -> CheckRequest | CustomCheckReque
         stolen=list_nodes("stolen", arguments.stolen),
         ray=arguments.ray,
         trace=arguments.trace,
+        stops_without_proof=arguments.stop_without_proof,
     )

@@ -1,6 +1,18 @@
 """What to write in place of Python that the executor cannot follow."""
 
+_FOR_REWARDS = (
+    "there is no remedy, as no rule outside the outcome can read the rewards and be proved: test "
+    "this edit with `poqi simulate`, or give a rule that only chooses the label to `poqi.inside`"
+)
+_FOR_SCORES = (
+    "there is no remedy, as no rule can read scores and be proved: test this edit with "
+    "`poqi simulate`, or let the model itself choose its label or abstain"
+)
+
 _REMEDIES = {
+    "type tuple[fractions.Fraction": _FOR_REWARDS,
+    "type <class 'fractions.Fraction'>": _FOR_REWARDS,
+    "type tuple[float": _FOR_SCORES,
     "syntax Try": "test the condition with `if`, and return a value in place of the exception",
     "syntax Raise": "return a value in place of the exception, or rule out this case before",
     "syntax With": "write out what the context manager does, before and after the block",
@@ -46,7 +58,7 @@ _OTHERWISE = "rule out this case before, or write the line in another way"
 
 
 def remedy_for(what: str) -> str:
-    """Return what to do about a problem of the executor, as an imperative sentence."""
+    """Return what to do about a problem of the executor, or that nothing helps."""
     remedy = next((advice for words, advice in _REMEDIES.items() if words in what), _OTHERWISE)
     return f"{remedy} (docs/design/python-subset.md lists what can be proved)"
 

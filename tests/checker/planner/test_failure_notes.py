@@ -60,7 +60,20 @@ def test_an_obstacle_that_a_note_on_the_rules_explains_gets_no_second_one(reason
 )
 def test_a_refuted_step_is_shown_once(fields, expected) -> None:
     question = asked(readings=HARDENED)
-    assert [*failure_notes(question, found(question, **fields))] == expected
+    *shown, remedy = failure_notes(question, found(question, **fields))
+    assert shown == expected
+    assert "if the step is meant, there is no proof, and poqi simulate" in remedy
+
+
+@pytest.mark.parametrize("field", ["missed_duty", "forbidden_step"])
+@pytest.mark.parametrize(
+    ("is_confirmed", "verdict"), [(False, Verdict.UNDETERMINED), (True, Verdict.VIOLATED)]
+)
+def test_only_a_real_step_without_a_counterexample_gets_that_remedy(field, is_confirmed, verdict):
+    question = asked(readings=HARDENED)
+    step = STEP._replace(is_confirmed=is_confirmed)
+    answer = found(question, results=(PropertyResult("agreement", verdict),), **{field: step})
+    assert list(failure_notes(question, answer))[-1].endswith(ERRS)
 
 
 @pytest.mark.parametrize(

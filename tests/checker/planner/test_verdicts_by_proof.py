@@ -83,6 +83,27 @@ def test_the_less_is_proved_the_more_runs_follow(
         assert answer.found.results[0].reason == f"{obstacle}; no violation in 1,285 random runs"
 
 
+@pytest.mark.parametrize(
+    ("stops", "is_confirmed", "played"),
+    [(True, False, (126, 26)), (True, True, (1875, 375)), (False, False, (1875, 375))],
+)
+def test_a_comparison_plays_no_more_runs_if_the_proof_cannot_follow(
+    stops, is_confirmed, played, code, runs
+):
+    code.step = STEP._replace(is_confirmed=is_confirmed)
+    answer, obstacle = by_proof(stops_without_proof=stops)
+    assert (obstacle, answer.found.forbidden_step) == (proof.NOT_COVERED, code.step)
+    termination.by_duties(begun(ENDING, stops_without_proof=stops), ENDING)
+    assert (runs.played["agreement"], runs.played["termination"]) == played
+
+
+def test_a_comparison_tries_no_second_proof_of_what_the_first_cannot_follow(code) -> None:
+    answer = begun(ENDING, stops_without_proof=True)
+    answer.give_up_proof((), STEP._replace(is_confirmed=False))
+    termination.by_duties(answer, ENDING)
+    assert answer.whole().results[0].reason.startswith(proof.NOT_COVERED)
+
+
 def test_only_what_counting_leaves_open_is_searched(code) -> None:
     code.uncounted = ["integrity"]
     assert verdicts(by_proof()[0].found) == "holds undetermined"

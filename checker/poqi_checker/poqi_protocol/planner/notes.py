@@ -23,6 +23,11 @@ from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.words import joined
 
+_REMEDY_FOR_STEP = (
+    "for a proof, the rules must avoid this step (docs/contributing/rules.md says where labels and "
+    "rewards may change); if the step is meant, there is no proof, and poqi simulate tests them"
+)
+
 
 class _Note(NamedTuple):
     """A note on the rules, and the obstacle that it explains, if any."""
@@ -64,6 +69,11 @@ def _notes_on_rules(question: Question, answer: QuestionResult) -> Iterator[_Not
         way = " by it" if any(answer.results) else ""  # A search has settled another property.
         yield _Note(f"{NOT_COVERED}, so no property can hold{way}{advice}", NOT_COVERED)
         yield _Note(step_in_words(answer.forbidden_step))
+    step = answer.forbidden_step or answer.missed_duty
+    # Python that cannot be followed has its own remedy, and a counterexample needs none.
+    if step is not None and step.is_confirmed and answer.verdict is Verdict.UNDETERMINED:
+        yield _Note(_REMEDY_FOR_STEP)
+    if answer.forbidden_step is not None:
         return
     if answer.exhausted is Resource.VIOLATION:
         yield _Note(

@@ -6,7 +6,7 @@ of some evidence keeps the property.  Counting votes shows that for all cases at
 
 from dataclasses import replace
 
-from poqi_checker.budget import ExhaustedError, Resource
+from poqi_checker.budget import ExhaustedError, Limits, Resource
 from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.conformance.check import (
     forbidden_step,
@@ -142,10 +142,16 @@ def _without_proof(
         answer.reported_runs = None
         return f"{NOT_COVERED}: {step_in_words(step)}"
     answer.give_up_proof(question.properties, step)
-    runs.aim = Aim.of(step)
-    # Nothing can hold now, and one counterexample is enough to show why.
-    answer.play(question, runs, EXTRA_RUNS_FACTOR * runs_for(question), any)
+    if not should_stop(answer.limits, step):
+        runs.aim = Aim.of(step)
+        # Nothing can hold now, and one counterexample is enough to show why.
+        answer.play(question, runs, EXTRA_RUNS_FACTOR * runs_for(question), any)
     return NOT_COVERED
+
+
+def should_stop(limits: Limits, step: ForbiddenStep | None) -> bool:
+    """Return whether no further random runs are wanted after the proof has failed at ``step``."""
+    return limits.stops_without_proof and step is not None and not step.is_confirmed
 
 
 def _by_runs_alone(answer: PartialAnswer, question: Question, runs: RandomRuns, reason: str) -> str:

@@ -20,7 +20,7 @@ from poqi_checker.poqi_protocol.conformance.check import (
 from poqi_checker.poqi_protocol.evidence.counts import holding_by_counts
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_for
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
-from poqi_checker.poqi_protocol.planner.proof import NOT_COVERED
+from poqi_checker.poqi_protocol.planner.proof import NOT_COVERED, should_stop
 from poqi_checker.poqi_protocol.results.verdicts import (
     CheckMethod,
     ForbiddenStep,
@@ -56,7 +56,8 @@ def by_duties(answer: PartialAnswer, question: Question) -> None:
     # After an unsafe edit the proof cannot succeed, and the user waits for a known counterexample.
     is_unsafe = answer.found.forbidden_step is not None and answer.found.verdict is Verdict.VIOLATED
     limits = answer.limits_left()
-    found = _Termination(question, limits, answer.teller, {}, is_brief=is_unsafe).answer()
+    is_brief = is_unsafe or should_stop(limits, answer.found.forbidden_step)
+    found = _Termination(question, limits, answer.teller, {}, is_brief=is_brief).answer()
     answer.take_unsearched(question, found)
 
 
@@ -137,7 +138,8 @@ class _Termination:
             if self._runs.error is not None:
                 self._proved = []
                 raise self._runs.error
-        if len(self._proved) < len(question.properties):
+        is_open = len(self._proved) < len(question.properties)
+        if is_open and not should_stop(self._limits, self._missed):
             self._runs.aim = None if self._missed is None else Aim.of(self._missed)
             self._play(usual)
 
