@@ -1,6 +1,6 @@
 """Functions :func:`poqi.certify`, :func:`poqi.witness` and :func:`poqi.robustness`."""
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Unpack
@@ -16,6 +16,7 @@ from poqi.evaluating.measurement import measure_robustness
 from poqi.evaluating.report import list_bundled_classes, vote_without_liars
 from poqi.evaluating.requests import CertifyRequest, RobustnessRequest, WitnessRequest
 from poqi.evaluating.robustness import Robustness
+from poqi.evaluating.rule_certificates import load_rule
 from poqi.evaluating.source import AnswerOptions, Truth, build_source, list_names
 from poqi.evaluating.witness import SampleWitness, Witnesses
 from poqi_common.words import joined, percent
@@ -54,6 +55,7 @@ class Certification:
         is_crowd: true if a vote without ``faults`` would take f from the votes of each sample.
         undetermined: why all figures are only estimates, which happens only with edited rules;
             None if they are certified.
+        rule: the name of the user's rule that decides inside the protocol; None without one.
     """
 
     certified: NDArray[np.bool_]
@@ -70,6 +72,7 @@ class Certification:
     samples_in_step: int | None = None
     is_crowd: bool = False
     undetermined: str | None = None
+    rule: str | None = None
 
     def save(self, path: str | Path) -> None:
         """Write the report to an ``.html`` file.
@@ -97,6 +100,8 @@ class Certification:
                 f" If messages named their sample, {percent(share)}% would be certified; one run "
                 f"over all samples is known to break {known:,} of these.{remark}"
             )
+        if self.rule is not None:
+            remark = f" That is for the rule {self.rule} inside {self.profile}.{remark}"
         answer = certified_answer(liars, who, self.profile, self.certified, self.breakable, remark)
         return as_estimate(answer, self.undetermined)
 
@@ -113,6 +118,7 @@ def certify(
     faults: int = 1,
     *,
     profile: str = "hardened",
+    rule: Callable[[NDArray[np.int64]], object] | str | None = None,
     faulty_nodes: str | Iterable[int | str] | None = None,
     workers: int | None = None,
     kind: str | None = None,
@@ -133,6 +139,8 @@ def certify(
         faults: f, the number of models that lie, and that the vote tolerates.  The result covers
             every choice of f models.
         profile: the protocol, ``hardened``, ``synchronous`` or ``paper``.
+        rule: your own function of the votes, as for :func:`poqi.inside`, or ``FILE.py:NAME``.  It
+            decides in place of the plurality, inside ``hardened`` or ``synchronous``.
         faulty_nodes: the models that lie, by name or number from 0, in place of every choice.
         workers: the number of processes; by default one for each core.
         kind: ``votes``, ``probabilities``, ``logits``, or None to infer it.
@@ -143,6 +151,7 @@ def certify(
 
     Raises:
         ValueError: the answers or labels are invalid, or there are too few models for f liars.
+            Or the rule fails, or cannot have a certificate.
 
     Example:
         >>> import poqi
@@ -161,9 +170,14 @@ def certify(
             faulty_nodes=list_names(faulty_nodes),
             profile=profile,
             workers=workers,
+            rule=rule,
         )
+        own_rule = None if rule is None else load_rule(rule)
         reading, scenario = load_scenario(request, warn_at_call)
-        figures = certify_profile(scenario, profile)
+        if own_rule is None:
+            figures = certify_profile(scenario, profile)
+        else:
+            figures = own_rule.certify(scenario, profile)
     liars = None
     if not isinstance(scenario.liars, int):
         liars = tuple(scenario.outputs.names[node] for node in scenario.liars)
@@ -177,11 +191,12 @@ def certify(
         certified_if_named=None if figures.if_named is None else figures.if_named.harm.certified,
         known_to_break=figures.known_to_break,
         faulty_nodes=liars,
-        right_without_liars=scenario.right_without_liars,
+        right_without_liars=figures.right_without_liars,
         quorum=figures.quorum,
         samples_in_step=figures.in_step,
         undetermined=figures.undetermined,
         is_crowd=reading.is_crowd,
+        rule=None if own_rule is None else own_rule.name,
     )
 
 

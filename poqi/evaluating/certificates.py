@@ -1,6 +1,7 @@
 """The way from a request for ``certify`` to its figures, for the command and the function."""
 
 from collections.abc import Callable, Mapping
+from types import MappingProxyType
 from typing import Literal, NamedTuple, TypeAlias
 
 import numpy as np
@@ -45,6 +46,7 @@ class Certified(NamedTuple):
     """What liars can do to one method: any of them, and those of each placement that is listed.
 
     Attributes:
+        right_without_liars: the samples that get their true label if nobody lies.
         quorum: the number of identical messages that a node waits for; None without quorums.
         if_named: for the published protocol, the same if messages name their sample.
         known_to_break: the samples that are certified only then, and that an attack has broken.
@@ -56,6 +58,7 @@ class Certified(NamedTuple):
 
     harm: Harm
     by_placement: list[Shares]
+    right_without_liars: Flags
     quorum: int | None = None
     if_named: "Certified | None" = None
     known_to_break: Flags | None = None
@@ -64,6 +67,11 @@ class Certified(NamedTuple):
     undetermined: str | None = None
     counts_one_run: bool = False
 
+    @property
+    def shares(self) -> Shares:
+        """The row of the printed table."""
+        return _compute_shares(self.harm, self.right_without_liars)
+
 
 class Certificates(NamedTuple):
     """The result of ``poqi certify``: what liars can do to each protocol, and to the baselines.
@@ -71,23 +79,25 @@ class Certificates(NamedTuple):
     Attributes:
         protocols: profile -> its figures, or why they are undetermined.
         baselines: the name of a baseline -> its figures.
+        rules: the title of a user's rule inside a profile -> its figures, or why it has none.
     """
 
     scenario: AttackScenario
     protocols: Mapping[str, Certified | str]
     baselines: Mapping[str, Certified]
+    rules: Mapping[str, Certified | str] = MappingProxyType({})
 
     @property
     def methods(self) -> dict[str, Certified | str]:
         """The title of each row of the table -> its figures."""
         titled = {name_protocol(profile): figures for profile, figures in self.protocols.items()}
-        return titled | dict(self.baselines)
+        return titled | dict(self.baselines) | dict(self.rules)
 
     @property
     def is_undetermined(self) -> bool:
-        """Whether some protocol has no figures, or only estimates."""
+        """Whether some protocol or rule has no figures, or only estimates."""
         return any(
-            isinstance(figures, str) or figures.undetermined for figures in self.protocols.values()
+            isinstance(figures, str) or figures.undetermined for figures in self.methods.values()
         )
 
 
@@ -180,17 +190,24 @@ def certify_profile(scenario: AttackScenario, profile: str, attacks: Attacks = "
     )
 
 
-def measure_harm(scenario: AttackScenario, method: Method) -> Certified:
-    """Compute what the liars of ``scenario`` can do to a way to agree."""
+def measure_harm(
+    scenario: AttackScenario, method: Method, right_without_liars: Flags | None = None
+) -> Certified:
+    """Compute what the liars of ``scenario`` can do to a way to agree.
+
+    They *spoil* only samples that are ``right_without_liars``; by default, in a plain vote.
+    """
+    if right_without_liars is None:
+        right_without_liars = scenario.right_without_liars
     by_placement = []
     with StepProgress(len(scenario.placements), "choices of liars") as progress:
         for placement in scenario.placements:
-            by_placement.append(compute_shares(scenario, method(placement)))
+            by_placement.append(_compute_shares(method(placement), right_without_liars))
             progress(len(by_placement))
-    return Certified(method(scenario.liars), by_placement)
+    return Certified(method(scenario.liars), by_placement, right_without_liars)
 
 
-def compute_shares(scenario: AttackScenario, harm: Harm) -> Shares:
+def _compute_shares(harm: Harm, right_without_liars: Flags) -> Shares:
     """Return the share of the samples in each of the :data:`COLUMNS`."""
-    columns = zip(COLUMNS, (*harm, harm.breakable & scenario.right_without_liars), strict=True)
+    columns = zip(COLUMNS, (*harm, harm.breakable & right_without_liars), strict=True)
     return {name: None if flags is None else float(flags.mean()) for name, flags in columns}

@@ -10,7 +10,7 @@ from poqi_runner.kinds.outputs import LoadedAnswers
 
 
 def remarks(certificates: Certificates, reading: LoadedAnswers) -> Iterator[str]:
-    """Yield a paragraph on the vote without liars, and one on each protocol that has figures."""
+    """Yield a paragraph on the vote without liars, and one on each method that has figures."""
     scenario = certificates.scenario
     nodes = scenario.outputs.nodes
     faults = scenario.faults
@@ -44,6 +44,13 @@ def remarks(certificates: Certificates, reading: LoadedAnswers) -> Iterator[str]
         yield (
             "synchronous: it assumes lock-step rounds, so every honest answer counts."
             + ("" if hardened is None else cost)
+        )
+    rules = [title for title, row in certificates.rules.items() if isinstance(row, Certified)]
+    if rules:
+        yield (
+            f"{joined(rules)}: each node applies your rule to the agreed votes, and all that nodes "
+            "can agree on were tried. That the rule draws no lots, and decides each sample alone, "
+            "was only tested. Here spoiled compares with your rule without liars."
         )
 
 

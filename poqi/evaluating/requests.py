@@ -4,17 +4,21 @@ The command and the function build the same record.  A record checks all that ca
 the answers are read, and raises :class:`~poqi_common.errors.CommandError` otherwise.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from poqi.arguments.readings import select_readings_for_classes
 from poqi.arguments.values import check_integer, check_optional_integer
+from poqi.evaluating.named_functions import parse_function
 from poqi.evaluating.source import AnswerSource
 from poqi_checker.poqi_protocol.analyses.attacks import DAMAGES
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_core.readings import Readings
+from poqi_runner.experiments.inside import PROFILES_WITH_EVIDENCE
 from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.tally import Integers
 from poqi_runner.voting.weights import GivenWeights
 
 _DEFAULTS = Rules()
@@ -62,6 +66,7 @@ class CertifyRequest:
         faulty_nodes: the models that lie: numbers, names or patterns; None for every choice.
         profile: the protocol; None for all that have an answer to the question.
         workers: the number of processes; None for one for each core.
+        rule: a user's function of the votes, or ``FILE.py:NAME``, to certify inside the protocol.
     """
 
     source: AnswerSource = field(default_factory=AnswerSource)
@@ -69,11 +74,14 @@ class CertifyRequest:
     faulty_nodes: tuple[str, ...] | None = None
     profile: str | None = None
     workers: int | None = None
+    rule: Callable[[Integers], object] | str | None = None
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "faults", check_integer("faults", self.faults))
         object.__setattr__(self, "profile", _choose_profile(self.profile, self.source))
         object.__setattr__(self, "workers", check_optional_integer("workers", self.workers, 1))
+        if self.rule is not None:
+            _check_rule(self.rule, self.profile)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -93,6 +101,10 @@ class WitnessRequest(CertifyRequest):
             raise CommandError(
                 f"{spell_argument('damage')} must be one of {', '.join(DAMAGES)}, not "
                 f"{self.damage!r}"
+            )
+        if self.rule is not None:
+            raise CommandError(
+                "--witness attacks only PoQI's own rules; attack yours with poqi experiment"
             )
         super().__post_init__()
 
@@ -114,6 +126,19 @@ class RobustnessRequest:
     def select_readings(self) -> Readings:
         """Return the rules of the protocol."""
         return select_readings_for_classes("hardened", self.readings)
+
+
+def _check_rule(rule: object, profile: str | None) -> None:
+    if not callable(rule) and parse_function(rule) is None:
+        raise CommandError(
+            f"{spell_argument('rule')} must be a function of the votes, or name one as "
+            f"FILE.py:NAME, not {rule!r:.80}"
+        )
+    if profile is not None and profile not in PROFILES_WITH_EVIDENCE:
+        raise CommandError(
+            f"a rule cannot run inside {profile!r}; name hardened or synchronous, whose nodes "
+            "agree on the votes"
+        )
 
 
 def _choose_profile(profile: str | None, source: AnswerSource) -> str | None:

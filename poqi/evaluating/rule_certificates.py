@@ -5,21 +5,72 @@ on the enumeration of that evidence.
 """
 
 from collections.abc import Callable
-from functools import cache
+from functools import cache, partial
 from itertools import combinations
 from math import comb
+from typing import NamedTuple
 
 import numpy as np
 
 from poqi.evaluating.certificates import Certified, certify_profile, measure_harm
 from poqi.evaluating.certification import AttackScenario
 from poqi.evaluating.harm import Flags, Harm, Liars, Placement, number_of
+from poqi.evaluating.named_functions import parse_function
 from poqi_checker.instance import QuestionError
+from poqi_common.terminal import printable
 from poqi_core import Config
 from poqi_core.readings import profile_named
+from poqi_runner.experiments.design import name_item
 from poqi_runner.experiments.enumeration import Enumeration, count_late_votes
+from poqi_runner.experiments.inside import PROFILES_WITH_EVIDENCE
+from poqi_runner.experiments.methods import apply_rule
 from poqi_runner.experiments.premises import NoCertificateError
 from poqi_runner.voting.tally import Integers
+
+
+class NamedRule(NamedTuple):
+    """A user's function from votes of shape (models, samples) to a label for each sample."""
+
+    name: str
+    function: Callable[[Integers], object]
+
+    def certify(self, scenario: AttackScenario, profile: str) -> Certified:
+        """Do what :func:`certify_rule` does."""
+        who = f"the rule {self.name}"
+        return certify_rule(
+            scenario, profile, partial(apply_rule, who, self.function, scenario.outputs.classes)
+        )
+
+
+def load_rule(rule: Callable[[Integers], object] | str) -> NamedRule:
+    """Return the rule of a request: a function, or the one that ``FILE.py:NAME`` names.
+
+    Raises:
+        CommandError: the file is missing, fails, or lacks the name.
+    """
+    if callable(rule):
+        return NamedRule(printable(name_item(rule)), rule)
+    named = parse_function(rule)
+    assert named is not None, "the request has checked it"
+    return NamedRule(named.name, named.load())
+
+
+def certify_in_profiles(
+    scenario: AttackScenario, profile: str | None, rule: NamedRule
+) -> dict[str, Certified | str]:
+    """Return the rule's rows for a profile, or for both: title -> figures, or why there are none.
+
+    Raises:
+        ExperimentError: the rule fails on the models' own votes.
+    """
+    rows: dict[str, Certified | str] = {}
+    for name in PROFILES_WITH_EVIDENCE if profile is None else (profile,):
+        title = f"{name}+{rule.name}"
+        try:
+            rows[title] = rule.certify(scenario, name)
+        except QuestionError as error:
+            rows[title] = str(error)
+    return rows
 
 
 def certify_rule(
@@ -56,6 +107,8 @@ def certify_rule(
 
     try:
         enumeration = Enumeration(decide, outputs, number_of(scenario.liars), late, placements)
-        return measure_harm(scenario, compute_harm)._replace(quorum=protocol.quorum)
+        is_right = decide(outputs.classes_at(outputs.votes)) == outputs.classes_at(outputs.truth)
+        figures = measure_harm(scenario, compute_harm, is_right)
     except NoCertificateError as error:
         raise QuestionError(str(error)) from None
+    return figures._replace(quorum=protocol.quorum)

@@ -13,7 +13,7 @@ LAST = np.arange(4) == 3
 MODELS = SimpleNamespace(nodes=3, samples=4, names=("ann", "bob", "eve"))
 SCENARIO = SimpleNamespace(outputs=MODELS, faults=1, right_without_liars=~LAST)
 READING = SimpleNamespace(answers=SimpleNamespace(samples=[*"wxyz"]))
-FIGURES = Certified(None, [], quorum=3, known_to_break=LAST, in_step=4)
+FIGURES = Certified(None, [], None, quorum=3, known_to_break=LAST, in_step=4)
 
 
 def paragraphs(**profiles: Certified | str) -> list[str]:
