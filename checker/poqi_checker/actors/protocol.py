@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection, Generator, Iterator, Mapping, 
 from contextlib import contextmanager, suppress
 from copy import copy
 from dataclasses import astuple, replace
-from functools import partial
+from functools import cache, partial
 from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Generic, cast
@@ -53,6 +53,7 @@ from poqi_checker.actors.regression import (
     Fate,
     Follower,
     misfit,
+    report_other_run,
     require_fixed,
     still_violates,
     with_fields_swapped,
@@ -92,6 +93,10 @@ _WORK_TO_LEARN_LIES = 20_000_000
 
 def _some_holds(found: Findings) -> bool:
     return any(one.verdict is Verdict.HOLDS for one in found.results)
+
+
+def _holds_in_all_runs(found: Findings) -> bool:
+    return found.complete and found.verdict is Verdict.HOLDS and not found.has_whole_lies
 
 
 class Protocol(Runnable, Generic[Kind]):
@@ -695,11 +700,11 @@ class Protocol(Runnable, Generic[Kind]):
 
         The same events are replayed, but the protocol may now react to them differently.  A run
         that ended in a deadlock or a loop is played on in every fair way, until it rests or
-        repeats.
+        repeats.  A short search then looks for the deadlock or loop in other runs.
 
         Raises:
             AssertionError: the run still violates the property, now ends in an error, or cannot
-                be played on to its end.
+                be played on to its end; or it no longer fits, and the search finds a violation.
             ValueError: the file contains no violation, or its processes, timers or lies do not
                 match the protocol.
             OSError: the file cannot be read.
@@ -729,22 +734,25 @@ class Protocol(Runnable, Generic[Kind]):
                 break
         if not fates:
             raise misfit(path, max(departures, key=lambda error: error.step).reason)
-        holds = alone._holds_in_short_check if fates[0].doubt else alone._holds_in_short_search
-        require_fixed(path, run, name, fates, holds)
+        check = cache(alone._check_briefly if fates[0].doubt else alone._search_briefly)
+        require_fixed(path, run, name, fates, lambda: _holds_in_all_runs(check()))
+        if name in (*self.in_the_end, *self.leads_to, *self.settles):
+            for result in check().results:
+                if result.name == name and result.run is not None:
+                    report_other_run(path, name, fates, result.run)
 
-    def _holds_in_short_check(self) -> bool:
+    def _check_briefly(self) -> Findings:
         """Check the protocol with a limited amount of work; its liars learn from that."""
-        return self._holds_within(Budget(), _WORK_TO_LEARN_LIES)
+        return self._check_within(Budget(), _WORK_TO_LEARN_LIES)
 
-    def _holds_in_short_search(self) -> bool:
+    def _search_briefly(self) -> Findings:
         """Search all runs, in compiled code if they are many; a proof is slow if they never end."""
         budget = Budget(shares=Shares().only("searches"))
-        return self._holds_within(budget, budget.shares.short_search)
+        return self._check_within(budget, budget.shares.short_search)
 
-    def _holds_within(self, budget: Budget, work: int) -> bool:
+    def _check_within(self, budget: Budget, work: int) -> Findings:
         budget.is_turn_over = lambda: budget.work.done > work
-        found = self.check(budget=budget)
-        return found.complete and found.verdict is Verdict.HOLDS and not found.has_whole_lies
+        return self.check(budget=budget)
 
     def _setups_to_replay(self, asked: "Protocol[Kind]") -> Iterator[Callable[[], ProcessRunSetup]]:
         """Yield the setups of ``asked``, a copy with fewer properties, for a recorded run.
@@ -763,7 +771,7 @@ class Protocol(Runnable, Generic[Kind]):
         # A lie can use a message that only another lie brings about, which a search must find.
         known = len(self._lies)
         if self.liars:
-            asked._holds_in_short_check()
+            asked._check_briefly()
         if len(self._lies) > known:
             yield from asked.run_setups().values()
 

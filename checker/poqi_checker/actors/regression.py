@@ -8,7 +8,8 @@ have been exchanged, which no type shows, so messages are also tried with such f
 
 For liveness, the run is then played on in every fair way (:mod:`.continuations`), since an edit can
 make it longer.  Such an edit can also put off a step, and so change the order of two.  So the run
-is played on from the first step that does less than it did, too.
+is played on from the first step that does less than it did, too.  An edit can also move the flaw
+to another run, which only a search from the start finds.
 """
 
 from collections import defaultdict
@@ -19,6 +20,7 @@ from functools import cache, partial
 from itertools import combinations, islice, permutations, product
 from pathlib import Path
 from typing import NamedTuple, TypeAlias, cast
+from warnings import warn
 
 from poqi_checker.actors.network.constructors import UnmakeableError
 from poqi_checker.actors.network.terms import Form, Term, Terms
@@ -67,12 +69,14 @@ class Fate(NamedTuple):
         doubt: why it may violate one all the same; empty if every step was recognised.
         longer_run: the run that violates it, if the stored one had to be played on.
         open_end: why that has not shown how the run ends; empty if it has.
+        is_intact: for liveness, whether the run begins as it did, and no step does less.
     """
 
     violated: str = ""
     doubt: str = ""
     longer_run: ToldRun | None = None
     open_end: str = ""
+    is_intact: bool = False
 
 
 def still_violates(path: str | Path, name: str, run: ToldRun) -> AssertionError:
@@ -111,6 +115,22 @@ def require_fixed(
         f"cannot tell whether the run in {path} still violates {name!r}: when it is played on, "
         f"{fates[0].open_end}; let the processes stop by themselves, or widen the bounds"
     )
+
+
+def report_other_run(path: str | Path, name: str, fates: Sequence[Fate], run: ToldRun) -> None:
+    """Report that ``run`` violates the liveness property ``name``, although the stored run doesn't.
+
+    If the stored run is intact, the edit has given it a good end, so this is only a warning.
+
+    Raises:
+        AssertionError: the stored run is not intact, so ``run`` may show the same flaw.
+    """
+    if not any(fate.is_intact for fate in fates):
+        raise AssertionError(
+            f"the protocol still violates {name!r}; the run in {path} no longer fits it, but this "
+            f"one does\n{run}"
+        )
+    warn(f"the run in {path} ends well, but another run violates {name!r}\n{run}", stacklevel=3)
 
 
 class _Matching(Enum):
@@ -242,9 +262,8 @@ class Follower:
     def fate(self, budget: Budget) -> Fate:
         """Follow the run in every way that fits it; ``budget`` has the work of playing it on."""
         system, begins = self._system, dict(self._stored.begins)
-        states = [
-            beginnings_of(system, it, begins) or system.initial(it) for it in system.processes
-        ]
+        stored = {process: beginnings_of(system, process, begins) for process in system.processes}
+        states = [stored[process] or system.initial(process) for process in system.processes]
         ways = list[_Way]()
         for first, matching in product(product(*states), _Matching):
             ways += self._follow(_Way(SingleRun(self._setup, first), first), matching)
@@ -252,7 +271,9 @@ class Follower:
                 break
         if self._violated or self._name not in self._setup.liveness:
             return Fate(self._violated, self._doubt)
-        return self._played_on(ways, budget)
+        has_all_steps = any(self._departure(way) > len(self._stored.steps) for way in ways)
+        is_intact = has_all_steps and all(stored.values())
+        return self._played_on(ways, budget)._replace(is_intact=is_intact)
 
     def _played_on(self, ways: Sequence[_Way], budget: Budget) -> Fate:
         """Return the fate of the ways through the stored steps, which are not at their end yet."""

@@ -3,6 +3,7 @@
 from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
+from warnings import catch_warnings
 
 import pytest
 from drawn_protocols import DrawnProtocol
@@ -11,7 +12,7 @@ from soaking import seed_range
 from poqi import Process, Protocol, timer
 from poqi_checker.actors import protocol as protocol_module
 from poqi_checker.actors import regression
-from poqi_checker.actors.regression import Fate, require_fixed
+from poqi_checker.actors.regression import Fate, report_other_run, require_fixed
 from poqi_checker.shares import Shares
 from poqi_traces import OwnTrace, write_own
 
@@ -131,7 +132,8 @@ def test_a_loss_that_has_happened_does_not_happen_again(trace: Path) -> None:
 
     store(sending(1), trace)
     assert sending(2).check("full").verdict.value == "violated"  # But that takes two losses.
-    sending(2).assert_fixed(trace)
+    with pytest.warns(UserWarning, match="another run violates 'done'"):
+        sending(2).assert_fixed(trace)
 
 
 DOUBT, OPEN_END = Fate(doubt="a lie is unknown"), Fate(open_end="it goes on")
@@ -236,7 +238,7 @@ def test_a_step_that_is_put_off_can_still_win_its_race(trace: Path) -> None:
         racing(puts_off=True).assert_fixed(trace)
 
 
-def test_a_fix_passes_although_another_run_has_another_flaw(trace: Path) -> None:
+def test_a_fix_passes_with_a_warning_if_another_run_has_another_flaw(trace: Path) -> None:
     def choosing(known: str) -> Protocol:
         class Node(Process):
             def start(self):
@@ -255,7 +257,63 @@ def test_a_fix_passes_although_another_run_has_another_flaw(trace: Path) -> None
 
     store(choosing("write"), trace)
     assert choosing("read").check().verdict.value == "violated"
-    choosing("read").assert_fixed(trace)
+    with pytest.warns(UserWarning, match=r"(?s)ends well, but another run .*write") as warnings:
+        choosing("read").assert_fixed(trace)
+    assert [warning.filename for warning in warnings] == [__file__]
+
+
+def pair(first: int, *, is_mended: bool = False, **properties: object) -> Protocol:
+    """Return two nodes, of which the first waits for ever if its term is behind by two."""
+
+    class Node(Process):
+        def start(self):
+            self.is_done = False
+            self.term = self.choose(first, first + 2) if self.me else self.choose(first, 9)
+            if self.me:
+                self.send(0, self.term)
+
+        def receive(self, sender, term):
+            self.is_done = is_mended or term != self.term + 2
+
+    return Protocol([Node, Node], **properties)
+
+
+@pytest.mark.parametrize("kind", LIVENESS)
+def test_other_starting_values_are_no_fix(kind: str, trace: Path) -> None:
+    wanted = {kind: {"done": (lambda all: True, is_done)} if kind == "leads_to" else DONE}
+    store(pair(1, **wanted), trace)
+    with pytest.raises(AssertionError, match=r"(?s)still violates 'done'.* no longer fits.*5"):
+        pair(3, **wanted).assert_fixed(trace)
+    pair(3, is_mended=True, **wanted).assert_fixed(trace)
+
+
+def test_a_step_that_must_come_first_is_no_fix(trace: Path) -> None:
+    def sessions(*, must_connect: bool, is_mended: bool = False) -> Protocol:
+        class Client(Process):
+            def start(self):
+                self.is_connected = False
+                self.is_done = True
+
+            @timer(request=True, optional=True)
+            def connects(self):
+                self.is_connected = True
+
+            @timer(request=True, optional=True)
+            def writes(self):
+                if self.is_connected or not must_connect:
+                    self.is_done = is_mended
+
+        return Protocol([Client], settles=DONE)
+
+    store(sessions(must_connect=False), trace)
+    with pytest.raises(AssertionError, match=r"(?s)no longer fits.*connects"):
+        sessions(must_connect=True).assert_fixed(trace)
+    sessions(must_connect=True, is_mended=True).assert_fixed(trace)
+
+
+def test_one_choice_of_faults_with_the_intact_run_makes_another_run_a_warning() -> None:
+    with pytest.warns(UserWarning, match="another run"):
+        report_other_run("run.itf.json", "done", [Fate(), Fate(is_intact=True)], "other")
 
 
 def with_counter(source: str) -> str:
@@ -283,9 +341,11 @@ HARMLESS_EDITS = with_counter, with_ignored_message, with_warm_up
 def outcome(protocol: Protocol, trace: Path) -> str:
     """Return the verdict that ``assert_fixed`` stands for."""
     try:
-        protocol.assert_fixed(trace)
-    except (AssertionError, ValueError) as error:
-        return "violated" if str(error).startswith("the run in") else "undetermined"
+        with catch_warnings(action="error"):
+            protocol.assert_fixed(trace)
+    except (AssertionError, ValueError, UserWarning) as error:
+        is_violated = str(error).startswith(("the run in", "the protocol still"))
+        return "violated" if is_violated else "undetermined"
     return "holds"
 
 
@@ -308,7 +368,6 @@ def test_it_agrees_with_a_check_of_drawn_protocols_and_edits(seed: int, trace: P
         edited = drawn.protocol(edit=edit)
         verdict = edited.check("full").verdict.value
         assert (outcome(edited, trace) == "holds") == (verdict == "holds"), edit
-    # Another protocol may violate the property in other runs alone.
     verdict, found = other.protocol().check("full").verdict.value, outcome(other.protocol(), trace)
     assert found != "violated" or verdict == "violated"
-    assert found == "holds" or verdict != "holds"
+    assert (found == "holds") == (verdict == "holds")
