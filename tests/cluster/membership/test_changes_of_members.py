@@ -60,8 +60,8 @@ def test_a_node_whose_disk_is_gone_is_replaced_while_clients_ask(tmp_path):
 
 
 @pytest.mark.parametrize("killed", [(1,), (0, 1, 2, 3)])
-def test_nodes_that_are_killed_between_two_epochs_get_to_the_next(tmp_path, killed):
-    """All nodes stop after deciding a membership change, but before they have its proof.
+def test_nodes_that_are_killed_between_two_epochs_get_to_the_next(tmp_path, monkeypatch, killed):
+    """All nodes stop after deciding a membership change, but before they have stored its proof.
 
     A power failure can cause this.
     """
@@ -69,10 +69,11 @@ def test_nodes_that_are_killed_between_two_epochs_get_to_the_next(tmp_path, kill
     async def scenario(lab):
         new = NewMember(lab, 4, (0, 1, 2))
         for number in killed:
-            lab.nodes[number]._changes.links = lambda: ()
+            monkeypatch.setattr(lab.nodes[number], "end_epoch", lambda proof: None)
         lab.nodes[0].change(new.change)
         await lab.until(lambda: all(lab.nodes[number]._core.change_decision for number in killed))
         await lab.kill(*killed)
+        assert {read_cluster(lab.folder / f"node{number}").epoch for number in killed} == {0}
         lab.start(*killed)
         await begun(lab, 1)
         new.start()
@@ -125,7 +126,7 @@ def test_the_old_keys_of_a_replaced_node_count_for_nothing(tmp_path):
     check_journals(run_lab(tmp_path, scenario))
 
 
-def test_a_member_that_leaves_tells_the_others_first(tmp_path):
+def test_a_member_that_leaves_tells_the_others_first(tmp_path, monkeypatch):
     """Node 0 leaves the cluster, and sends the proof of this change to nodes 2 and 3.
 
     They have missed the decision, and cannot get the proof from node 1, which is faulty.
@@ -136,10 +137,10 @@ def test_a_member_that_leaves_tells_the_others_first(tmp_path):
         change = propose_change(cluster, cluster.members[1:], 0)
         for number in range(4):
             change = change.approved(cluster, number, lab.nodes[number].folder.key)
-        lab.nodes[1].end_epoch = lambda links: None
+        monkeypatch.setattr(lab.nodes[1], "end_epoch", lambda links: None)
         for number in (2, 3):
             take = lab.nodes[number]._handle_message
-            lab.nodes[number]._handle_message = partial(unless_decided, take)
+            monkeypatch.setattr(lab.nodes[number], "_handle_message", partial(unless_decided, take))
         lab.nodes[0].change(json.encode(change))
         await begun(lab, 1, 2, 3)
 

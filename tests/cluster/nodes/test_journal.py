@@ -1,8 +1,10 @@
 """Nodes notice if their journal was lost, damaged or written by another release."""
 
 import asyncio
+import os
 import re
 import zipfile
+from contextlib import closing
 from pathlib import Path
 from random import Random
 
@@ -107,6 +109,25 @@ def test_a_node_does_not_start_without_the_journal_that_it_had(tmp_path, outage,
             (folder / JOURNAL).write_bytes(content)
         with pytest.raises(ClusterError, match="journal is lost"):
             restore(folder)
+
+
+def test_the_folder_is_flushed_once_a_new_journal_has_its_name(tmp_path, monkeypatch):
+    """Otherwise a power failure could undo the rename, and lose what the node signs after it."""
+    create(tmp_path / "lab", ["127.0.0.1"] * 4, [""] * 4, 1, (), 7100)
+    folder = tmp_path / "lab" / "node0"
+    flushed_journals = []
+
+    def fsync(descriptor):
+        if os.path.samestat(os.fstat(descriptor), folder.stat()):
+            flushed_journals.append((folder / JOURNAL).stat().st_ino)
+
+    monkeypatch.setattr(os, "fsync", fsync)
+    monkeypatch.setattr(journal, "_LONGEST_JOURNAL", 0)
+    with closing(journal.Journal(read_node(folder))) as written:
+        first = written.path.stat().st_ino
+        assert flushed_journals[-1:] == [first]
+        written.append([StateFrame(40, 3, ("1",) * 4)])
+        assert flushed_journals[-1] == written.path.stat().st_ino != first
 
 
 def test_a_node_that_is_killed_while_it_begins_a_file_finds_its_state(outage, monkeypatch):
@@ -221,7 +242,7 @@ def test_a_node_whose_new_core_acts_otherwise_does_not_contradict_itself(tmp_pat
         node = lab.nodes[3]
         assert node.state.ballots.ballot == 1
         for number in 0, 1, 2:  # They take no part until node 3 has voted again.
-            lab.nodes[number]._batch.vote = lambda: False
+            monkeypatch.setattr(lab.nodes[number]._batch, "vote", lambda: False)
         lab.heal()
         asked = node.classify(inputs(2))
         await lab.until(lambda: node.state.prediction)
