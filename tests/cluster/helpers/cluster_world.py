@@ -13,6 +13,7 @@ from itertools import cycle
 from pathlib import Path
 
 import numpy as np
+import pytest
 import uvloop
 
 import poqi_traces
@@ -118,11 +119,15 @@ class LabService(Service):
         """Create the node, which sends all its messages through :meth:`Lab.send`."""
         node, send = super().begin(folder), self._lab.send
         connections = node.connections
-        connections.send = partial(send, connections.send, self._number)
-        connections.send_long = partial(send, connections.send_long, self._number)
-        node._requests.model_queue._seconds = 0.2  # By default a new model gets four seconds.
+        monkeypatch = pytest.MonkeyPatch()  # The node is discarded, so nothing is undone.
+        monkeypatch.setattr(connections, "send", partial(send, connections.send, self._number))
+        monkeypatch.setattr(
+            connections, "send_long", partial(send, connections.send_long, self._number)
+        )
+        # By default a new model gets four seconds.
+        monkeypatch.setattr(node._requests.model_queue, "_seconds", 0.2)
         if isinstance(asyncio.get_running_loop(), uvloop.Loop):  # The clock is not controlled.
-            node._timers._call_later = SteadyTimer
+            monkeypatch.setattr(node._timers, "_call_later", SteadyTimer)
         self._lab.on_node(node)
         return node
 

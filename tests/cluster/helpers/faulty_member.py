@@ -13,6 +13,7 @@ from random import Random
 from typing import NamedTuple, get_args
 
 import numpy as np
+import pytest
 from cluster_world import inputs
 from msgspec import json, structs
 from mutations import mutated
@@ -96,9 +97,13 @@ class FaultyMember:
         self._signer = WireFormat(node.folder.cluster, node.folder.key)
         self._peers = [peer for peer in range(node.config.nodes) if peer != self.number]
         timeout = node._timeouts.timeout
-        node.history.clock.now = lambda: time.time() + self.clock_error
-        node._timeouts.timeout = lambda *ballot: self.patience * timeout(*ballot)
-        node._journal_check.refuse_outdated = lambda: None  # Its lies are not in its journal.
+        monkeypatch = pytest.MonkeyPatch()  # The node is discarded, so nothing is undone.
+        monkeypatch.setattr(node.history.clock, "now", lambda: time.time() + self.clock_error)
+        monkeypatch.setattr(
+            node._timeouts, "timeout", lambda *ballot: self.patience * timeout(*ballot)
+        )
+        # Its lies are not in its journal.
+        monkeypatch.setattr(node._journal_check, "refuse_outdated", lambda: None)
 
     def change_mind(self):
         """Draw a new behaviour, and return it in words."""

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import islice
 
+import pytest
 from drawn_models import possible_labels
 from faulty_member import FORGED
 from msgspec import json
@@ -113,10 +114,15 @@ class Promises:
         how = f"node {node.number} resumes in {where}, in a state that it had left or never had"
         self.expect(not possible or node.state in possible, "resumes", how)
         machine.states = [(cluster.epoch, node.state)]
-        core.process = partial(self._on_event, machine, node, core.process)
-        core.skip_to = partial(self._on_event, machine, node, core.skip_to)
-        core._conclude = partial(self._on_decision, machine, node, core._conclude)
-        node._timers.run = partial(self._on_timers, node, _Stage(), node._timers.run)
+        monkeypatch = pytest.MonkeyPatch()  # The node is discarded, so nothing is undone.
+        monkeypatch.setattr(core, "process", partial(self._on_event, machine, node, core.process))
+        monkeypatch.setattr(core, "skip_to", partial(self._on_event, machine, node, core.skip_to))
+        monkeypatch.setattr(
+            core, "_conclude", partial(self._on_decision, machine, node, core._conclude)
+        )
+        monkeypatch.setattr(
+            node._timers, "run", partial(self._on_timers, node, _Stage(), node._timers.run)
+        )
 
     def _on_event(self, machine, node, process, event):
         result = process(event)

@@ -73,7 +73,7 @@ def rewrite_without(file, left_out):
             store.append(entry, Ledger(extent.origin, tree, leaf.epoch, leaf.following))
         head = store.end.head(SHA256)
         signatures = {bytes(key.verify_key): key.sign(head_text(head).encode()).signature}
-        store.checkpoint = str(SignedHead.by(head, signatures, {}))
+        pytest.MonkeyPatch().setattr(store, "checkpoint", str(SignedHead.by(head, signatures, {})))
         store.save()
 
 

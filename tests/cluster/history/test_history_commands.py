@@ -361,7 +361,7 @@ def test_the_last_whole_history_cannot_leave_and_a_lost_one_is_begun_again(
         lab.nodes[0].change(new.change)
         await begun(lab, 1)
         new.start()
-        lab.services[1].clients = lab.services[0].clients
+        monkeypatch.setattr(lab.services[1], "clients", lab.services[0].clients)
         await operators.open(0, 1)
         await lab.connected()
         assert "not whole yet at node 1" in await run("remove", folder, 0, status=4)

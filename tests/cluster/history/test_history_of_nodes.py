@@ -59,13 +59,15 @@ def test_a_node_that_jumps_or_joins_fetches_what_it_lacks(tmp_path, monkeypatch)
     assert not any(inputs(*[3] * 300).tobytes() in file.read_bytes() for file in files_of(folder))
 
 
-def test_one_node_gives_the_history_back_to_all_others_though_no_head_covers_it(tmp_path):
+def test_one_node_gives_the_history_back_to_all_others_though_no_head_covers_it(
+    tmp_path, monkeypatch
+):
     async def scenario(lab):
         for label in range(4):
             await lab.ask(*[label] * 600)
         end = await one_history(lab)
         await lab.kill(1, 2, 3)
-        lab.nodes[0].history.recorder.store.checkpoint = ""
+        monkeypatch.setattr(lab.nodes[0].history.recorder.store, "checkpoint", "")
         for number in 1, 2, 3:
             (lab.folder / f"node{number}" / HISTORY_FILE).unlink()
         with pytest.MonkeyPatch.context() as patch:  # Their journals do not reach back.
@@ -100,7 +102,7 @@ LIES = [
 ]
 
 
-def test_a_node_with_a_gap_takes_no_lie_of_a_peer(tmp_path):
+def test_a_node_with_a_gap_takes_no_lie_of_a_peer(tmp_path, monkeypatch):
     async def scenario(lab):
         for label in range(3):
             await lab.ask(*[label] * 600)
@@ -120,7 +122,7 @@ def test_a_node_with_a_gap_takes_no_lie_of_a_peer(tmp_path):
 
         await lab.kill(3)
         for node in lab.nodes.values():
-            node.history._transfer.serve = partial(answer, node)
+            monkeypatch.setattr(node.history._transfer, "serve", partial(answer, node))
         (lab.folder / "node3" / HISTORY_FILE).unlink()
         with pytest.MonkeyPatch.context() as patch:  # Its journal does not reach back.
             patch.setattr(keeper.Recorder, "next_sample", None)
@@ -175,7 +177,9 @@ def test_a_full_disk_stops_the_node_and_loses_no_answer(tmp_path):
     assert found >= sum(len(one.result().labels) for one in asked if one.done()) > 0
 
 
-def test_a_node_joins_after_pruning_and_the_history_still_extends_an_earlier_head(tmp_path):
+def test_a_node_joins_after_pruning_and_the_history_still_extends_an_earlier_head(
+    tmp_path, monkeypatch
+):
     create_single(tmp_path)
     heads = []
 
@@ -188,7 +192,7 @@ def test_a_node_joins_after_pruning_and_the_history_still_extends_an_earlier_hea
         settings.write_text(settings.read_text() + "history_gigabytes = 0.000092\n")
         await lab.services[0].reload()
         await lab.until(lambda: history.status().first_leaf)
-        history.pruner.limits = Retention()
+        monkeypatch.setattr(history.pruner, "limits", Retention())
         new = NewMember(lab, 1, (0,))
         lab.nodes[0].change(new.change)
         await begun(lab, 1)
@@ -208,11 +212,13 @@ def test_a_node_joins_after_pruning_and_the_history_still_extends_an_earlier_hea
     assert "were pruned" in audit_of(folder, heads[5]).doubt
 
 
-def test_a_node_with_another_history_gets_no_signature_and_is_reported(tmp_path):
+def test_a_node_with_another_history_gets_no_signature_and_is_reported(tmp_path, monkeypatch):
     async def scenario(lab):
         await one_history(lab)
         store = lab.nodes[2].history.recorder.store
-        store.end = store.end._replace(tree=store.end.tree._replace(peaks=(bytes(32),)))
+        monkeypatch.setattr(
+            store, "end", store.end._replace(tree=store.end.tree._replace(peaks=(bytes(32),)))
+        )
         await lab.ask(1)
         await lab.until(lambda: "differs from that of node 2" in lab.nodes[0].history.problem)
         await lab.until(lambda: lab.nodes[0].history.status().signed == 2)

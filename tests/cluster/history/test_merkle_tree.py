@@ -26,9 +26,11 @@ def root(begin, end):
 
 
 @pytest.fixture
-def store(tmp_path):
+def store(tmp_path, monkeypatch):
     with HistoryStore(tmp_path / "history.sqlite") as store:
-        store.end = ledger.opened(store.end, "origin", LEAVES[0], is_first=True)
+        monkeypatch.setattr(
+            store, "end", ledger.opened(store.end, "origin", LEAVES[0], is_first=True)
+        )
         for position, leaf in enumerate(LEAVES):
             entry = HistoryEntry(leaf_bytes(leaf), bytes(300), b"", b"index", position)
             store.append(entry, ledger.appended(SHA256, store.end, leaf))

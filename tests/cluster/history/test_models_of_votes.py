@@ -26,7 +26,8 @@ class Versioned(QuickModel):
     file = 1
 
     async def start(self):
-        self.version = self._latest.digest = self.version or str(self.file)
+        self.version = self.version or str(self.file)
+        pytest.MonkeyPatch().setattr(self._latest, "digest", self.version)
 
     async def classify(self, inputs):
         label = int(self.version)

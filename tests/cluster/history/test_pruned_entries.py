@@ -130,7 +130,7 @@ def pad(file, tiles):
         store.skip_to(tree)
         store.add_subtrees(hashes)
         store.append(members, store.end._replace(tree=with_leaves(tree, [members.leaf])))
-        store.checkpoint = ""
+        pytest.MonkeyPatch().setattr(store, "checkpoint", "")
         store.save()
 
 
@@ -152,7 +152,7 @@ def test_a_node_gets_the_upper_tiles_of_what_it_has_skipped_though_a_peer_lies(
                 serve(peer, frame)
 
         serve = lab.nodes[0].history._transfer.serve
-        lab.nodes[0].history._transfer.serve = lie
+        monkeypatch.setattr(lab.nodes[0].history._transfer, "serve", lie)
         await lab.ask(1)
         await one_history(lab)
         lab.start(3)

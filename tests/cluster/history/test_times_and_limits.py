@@ -49,11 +49,12 @@ def test_a_decision_has_one_time_although_a_node_was_away_and_a_leader_lies(tmp_
         def dated(parts):
             return with_time(parts, time.time() + lie) if lie and parts else parts
 
-        lab.nodes[1].history.clock.dated = dated
+        lying = pytest.MonkeyPatch()
+        lying.setattr(lab.nodes[1].history.clock, "dated", dated)
         for label in range(7):
             if label == 5:
                 await lab.kill(3)
-                del lab.nodes[1].history.clock.dated
+                lying.undo()
             began = time.time()
             await lab.ask(label)
             asked.append((began - TOLERANCE, time.time()))
@@ -89,7 +90,9 @@ class Machine:
             store, size, now = self.store, len(self.decided), self.true + self.wrong
             if decides:
                 leaf = Leaf(0, max(size - 1, 0), size, bytes(32), bytes(32))
-                store.end = ledger.opened(store.end, "origin", leaf, is_first=True)
+                pytest.MonkeyPatch().setattr(
+                    store, "end", ledger.opened(store.end, "origin", leaf, is_first=True)
+                )
                 entry = HistoryEntry(leaf_bytes(leaf), b"body", b"", b"index", now)
                 store.append(entry, ledger.appended(SHA256, store.end, leaf))
                 self.decided.append(self.true)

@@ -104,10 +104,11 @@ def test_a_repeated_input_is_answered_if_only_the_leader_remembers_it(tmp_path):
     run_lab(tmp_path, scenario)
 
 
-def test_a_long_request_does_not_wait_for_a_node_that_is_gone(tmp_path):
+def test_a_long_request_does_not_wait_for_a_node_that_is_gone(tmp_path, monkeypatch):
     async def scenario(lab):
-        lab.nodes[3]._sender.announce = lambda *_: None  # It ends before it releases the request.
-        lab.nodes[3]._requests.arrived = lambda *_: False
+        # It ends before it releases the request.
+        monkeypatch.setattr(lab.nodes[3]._sender, "announce", lambda *_: None)
+        monkeypatch.setattr(lab.nodes[3]._requests, "arrived", lambda *_: False)
         picture = np.ones((1, 100_000), np.uint8)
         name, _ = request_of(picture)
         lab.nodes[3].classify(picture)

@@ -76,7 +76,7 @@ def test_a_node_whose_peers_cannot_talk_to_each_other_is_unhealthy(tmp_path, cap
 
         for one, other in (1, 2), (2, 1):
             connections = lab.nodes[one].connections
-            connections.send = partial(hold, connections.send, other)
+            monkeypatch.setattr(connections, "send", partial(hold, connections.send, other))
         with monkeypatch.context() as patch:
             patch.setattr(loop, "_STALLED_AFTER", 0.2 - lab.models[0].timeout)
             await lab.until(lambda: is_healthy(lab.nodes[0]))  # Idle time does not count.
@@ -98,7 +98,7 @@ def test_a_single_node_is_unhealthy_until_it_has_loaded_its_model(tmp_path, caps
         lab, loaded = operators.lab, asyncio.Event()
         await lab.ask(3)
         await operators.stop(0)
-        lab.models[0].start = loaded.wait
+        monkeypatch.setattr(lab.models[0], "start", loaded.wait)
         await operators.start(lab.folder / "node0", 0)
         try:
             assert "It is still starting." in health_of(lab.nodes[0], ())["problems"]

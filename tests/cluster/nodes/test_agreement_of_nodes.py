@@ -110,8 +110,8 @@ def test_a_dead_leader_costs_one_change_of_ballot(
                 take(3, held.pop())
             return timers
 
-        node._handle_frame = hold  # type: ignore[method-assign]
-        node._timeouts.needed = release  # type: ignore[method-assign]
+        monkeypatch.setattr(node, "_handle_frame", hold)
+        monkeypatch.setattr(node._timeouts, "needed", release)
         lab.models[0].seconds = 0.05
         await lab.kill(1)
         for label in range(8):
@@ -423,16 +423,16 @@ def test_connections_from_outside_the_cluster_are_refused_and_delay_nobody(tmp_p
     run_lab(tmp_path, scenario)
 
 
-def test_nothing_leaves_a_node_whose_disk_has_failed_once(tmp_path: Path) -> None:
+def test_nothing_leaves_a_node_whose_disk_has_failed_once(tmp_path: Path, monkeypatch) -> None:
     async def scenario(lab: Lab) -> None:
         node, sent = lab.nodes[1], list[bytes]()
 
         def fail() -> None:
-            node._core._journal.flush = lambda: None  # type: ignore[method-assign]
-            node.connections.send = lambda *what: sent.append(what[1])  # type: ignore[method-assign]
+            monkeypatch.setattr(node._core._journal, "flush", lambda: None)
+            monkeypatch.setattr(node.connections, "send", lambda *what: sent.append(what[1]))
             raise ClusterError("the disk has failed")
 
-        node._core._journal.flush = fail  # type: ignore[method-assign]
+        monkeypatch.setattr(node._core._journal, "flush", fail)
         await asyncio.gather(*(lab.ask(label, at=0) for label in range(5)))
         with pytest.raises(ClusterError, match="the disk has failed"):
             await lab.until(lambda: False)

@@ -29,7 +29,7 @@ from poqi_cluster.node.loop import ClusterNode
 
 def possess(node: ClusterNode) -> None:
     """Make a node faulty: it does nothing by itself, and sends only what the test sends for it."""
-    node._next_step = lambda: False  # type: ignore[method-assign]
+    pytest.MonkeyPatch().setattr(node, "_next_step", lambda: False)
 
 
 def batch_of(node: ClusterNode, *parts: BatchPart) -> BatchFrame:
@@ -96,7 +96,9 @@ def test_wrong_sizes_do_not_move_labels_to_other_inputs(tmp_path: Path) -> None:
 
 
 @pytest.mark.usefixtures("_impatient")
-def test_a_node_signs_one_answer_for_a_batch_whatever_its_leader_announces(tmp_path: Path) -> None:
+def test_a_node_signs_one_answer_for_a_batch_whatever_its_leader_announces(
+    tmp_path: Path, monkeypatch
+) -> None:
     async def scenario(lab: Lab) -> None:
         liar = lab.nodes[0]
         possess(liar)
@@ -107,7 +109,7 @@ def test_a_node_signs_one_answer_for_a_batch_whatever_its_leader_announces(tmp_p
             if sender == 1 and isinstance(frame, MessageFrame) and frame.kind == "SignedPrediction":
                 signed.append(frame.message)
 
-        liar._handle_frame = listen  # type: ignore[method-assign]
+        monkeypatch.setattr(liar, "_handle_frame", listen)
         first, second = request_of(inputs(5)), request_of(inputs(6))
         for label, (name, data) in enumerate([first, second, first, second]):
             lab.models[1].answer = (label,)
@@ -147,6 +149,7 @@ def test_inputs_are_numbers(kind: str) -> None:
 
 def test_an_input_that_breaks_models_costs_its_own_client_an_answer_and_no_other(
     tmp_path: Path,
+    monkeypatch,
 ) -> None:
     async def classify(inputs: Inputs) -> Labels | str:
         await asyncio.sleep(0.02)
@@ -155,7 +158,7 @@ def test_an_input_that_breaks_models_costs_its_own_client_an_answer_and_no_other
 
     async def scenario(lab: Lab) -> None:
         for model in lab.models:
-            model.classify = classify  # type: ignore[method-assign]
+            monkeypatch.setattr(model, "classify", classify)
         async with asyncio.timeout(PATIENCE):
             broken, *_ = await asyncio.gather(
                 lab.nodes[2].classify(inputs(99)),

@@ -41,7 +41,7 @@ def heard_by(node):
         heard.append((sender, unpacked(data)))
         handle(sender, data)
 
-    node._handle_frame = note
+    pytest.MonkeyPatch().setattr(node, "_handle_frame", note)
     return heard
 
 
@@ -223,7 +223,7 @@ async def offer_entries(lab, random, count):
         )
         served.set()
 
-    liar.history._transfer.serve = serve
+    pytest.MonkeyPatch().setattr(liar.history._transfer, "serve", serve)
     for _ in range(count):
         served.clear()
         while not served.is_set():

@@ -241,14 +241,13 @@ def test_a_node_whose_new_core_acts_otherwise_does_not_contradict_itself(tmp_pat
             lab.start(3)
         node = lab.nodes[3]
         assert node.state.ballots.ballot == 1
-        for number in 0, 1, 2:  # They take no part until node 3 has voted again.
-            monkeypatch.setattr(lab.nodes[number]._batch, "vote", lambda: False)
-        lab.heal()
-        asked = node.classify(inputs(2))
-        await lab.until(lambda: node.state.prediction)
-        assert (node.state.sample, node.state.prediction.labels) == (1, (2,))
-        for number in 0, 1, 2:
-            del lab.nodes[number]._batch.vote
+        with monkeypatch.context() as patch:
+            for number in 0, 1, 2:  # They take no part until node 3 has voted again.
+                patch.setattr(lab.nodes[number]._batch, "vote", lambda: False)
+            lab.heal()
+            asked = node.classify(inputs(2))
+            await lab.until(lambda: node.state.prediction)
+            assert (node.state.sample, node.state.prediction.labels) == (1, (2,))
         assert (await asked).labels == (2,)
         lab.models[3].answer = None
         await lab.ask(3, at=3)

@@ -13,7 +13,7 @@ def test_large_requests_push_out_only_proofs_that_a_later_state_replaces(monkeyp
     kept, names = KeptForOthers(), []
     for sample in range(10):
         kept.add_proof(sample, bytes(500), sample + 1)
-    kept.needed_from = 5
+    monkeypatch.setattr(kept, "needed_from", 5)
     for number in range(30):
         inputs = np.full((1, 2_000), number, np.uint8)
         name, frame = request_of(inputs)

@@ -20,7 +20,9 @@ def test_a_wrong_time_fails_the_first_ballot_even_if_the_clocks_are_disputed(
     async def scenario(lab):
         await asyncio.sleep(1)
         wrong = time.time() + error
-        lab.nodes[0].history.clock.dated = lambda parts: parts and with_time(parts, wrong)
+        monkeypatch.setattr(
+            lab.nodes[0].history.clock, "dated", lambda parts: parts and with_time(parts, wrong)
+        )
         assert await seconds_to_answer(lab, 1, at=1) < 0.1
         assert lab.nodes[1].counts.ballots == is_refused
 

@@ -23,9 +23,9 @@ def request(source, client="ann", frame=b"frame", size=1):
 
 
 @pytest.mark.parametrize("order", [*permutations(range(3))])
-def test_a_request_is_dropped_when_the_last_node_that_wants_it_withdraws(pool, order):
+def test_a_request_is_dropped_when_the_last_node_that_wants_it_withdraws(pool, monkeypatch, order):
     dropped = []
-    pool.dropped = dropped.append
+    monkeypatch.setattr(pool, "dropped", dropped.append)
     assert [pool.add(NAME, request(source)) for source in (0, 0, 1)] == [True, False, False]
     assert pool.release([NAME], 2) == pool.release([NAME], 0) == []
     for place, source in enumerate(order):
@@ -65,8 +65,8 @@ def test_a_request_stays_held_only_if_it_is_held_each_time_that_it_comes(pool, h
 @pytest.mark.parametrize(
     ("slow", "owner"), [("", (0, "ann")), ("ann", (1, "bob")), ("ann bob", (0, "ann"))]
 )
-def test_a_quick_client_takes_over_the_request_of_a_slow_one(pool, slow, owner):
-    pool.model_queue.is_slow = lambda asked: asked.client in slow
+def test_a_quick_client_takes_over_the_request_of_a_slow_one(pool, monkeypatch, slow, owner):
+    monkeypatch.setattr(pool.model_queue, "is_slow", lambda asked: asked.client in slow)
     pool.add(NAME, request(0))
     pool.add(NAME, request(1, "bob"))
     waiting = pool.waiting(NAME)

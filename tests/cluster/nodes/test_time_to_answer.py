@@ -42,7 +42,7 @@ def signed_times(node):
         errors.append(abs(signed_time(decision.parts) - time.time()))
         record(decision, answers)
 
-    node.history.record = noted
+    pytest.MonkeyPatch().setattr(node.history, "record", noted)
     return errors
 
 
@@ -147,14 +147,18 @@ def test_a_leader_cannot_choose_the_time_after_many_failed_ballots(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-def test_clocks_that_all_differ_cannot_stop_a_cluster(tmp_path):
+def test_clocks_that_all_differ_cannot_stop_a_cluster(tmp_path, monkeypatch):
     """Each node hears other clocks, and so would refuse the time of every other leader."""
 
     async def scenario(lab):
         for number, node in lab.nodes.items():
             clock = node.history.clock
-            clock.now = lambda number=number: time.time() + 1000 * (number + 1)
-            clock._known = lambda: [time.time() + 100 * peer for peer in range(4)]
+            monkeypatch.setattr(
+                clock, "now", lambda number=number: time.time() + 1000 * (number + 1)
+            )
+            monkeypatch.setattr(
+                clock, "_known", lambda: [time.time() + 100 * peer for peer in range(4)]
+            )
         await seconds_to_answer(lab, 1, at=0)
         assert lab.nodes[0].counts.ballots >= 3
 
@@ -215,11 +219,11 @@ def test_models_that_take_longer_than_usual_are_waited_for_without_work(tmp_path
     run_simulated(tmp_path, scenario)
 
 
-def test_a_leader_cannot_make_nodes_abstain_by_leaving_out_their_new_models(tmp_path):
+def test_a_leader_cannot_make_nodes_abstain_by_leaving_out_their_new_models(tmp_path, monkeypatch):
     async def scenario(lab):
         await until_turn_of(lab, 3)
         faulty = FaultyPeer(lab)
-        lab.nodes[3]._declarations.attached_to = lambda parts: parts
+        monkeypatch.setattr(lab.nodes[3]._declarations, "attached_to", lambda parts: parts)
         for number in range(3):
             model = QuickModel()
             model.name = "another"
@@ -270,13 +274,15 @@ def test_a_peer_cannot_lengthen_timeouts_by_delaying_honest_votes(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-def test_useless_votes_clear_no_suspicion(tmp_path):
+def test_useless_votes_clear_no_suspicion(tmp_path, monkeypatch):
     async def scenario(lab):
         await with_models(lab, *[0.6] * 4)
         faulty = FaultyPeer(lab)
         faulty.habits["SignedPrediction"] = Habit("lies", HONEST)
-        faulty._lie = lambda old: faulty._signer.frame(
-            SignedPrediction(3, old.sample, Batch(7, (1,)))
+        monkeypatch.setattr(
+            faulty,
+            "_lie",
+            lambda old: faulty._signer.frame(SignedPrediction(3, old.sample, Batch(7, (1,)))),
         )
         times = [await seconds_to_answer(lab, label, at=0) for label in range(50)]
         assert median(times) < 0.65

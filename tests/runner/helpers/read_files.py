@@ -8,7 +8,6 @@ from ast import literal_eval
 from contextlib import redirect_stderr, redirect_stdout
 from pathlib import Path
 from typing import Any
-from unittest.mock import patch
 
 import pytest
 
@@ -44,7 +43,8 @@ def true_labels(answers: object, truth: Path | None = None, **arguments: object)
 
 def vote_of_a_certificate(answers: object, *truth: object, **arguments: object) -> poqi.Agreement:
     """Return what ``poqi.certify`` has read, without its proof for each number of models."""
-    with patch.object(worst_case, "forbidden_step_if_edited", return_value=None):
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(worst_case, "forbidden_step_if_edited", lambda *_, **__: None)
         return poqi.certify(answers, *truth, faults=0, **arguments).vote
 
 

@@ -1,7 +1,7 @@
 """A simulated run has the same result with and without the caches."""
 
 from dataclasses import replace
-from unittest.mock import patch
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -84,7 +84,8 @@ def test_a_run_is_the_same_with_and_without_the_cache(
 
     cached = run()
     assert run(is_plain=True) == cached, "the core has taken every step"
-    with patch.object(network, "MOST_CACHED", 40):
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(network, "MOST_CACHED", 40)
         assert run() == cached, "a cache that is full is begun anew"
 
 
@@ -106,7 +107,9 @@ def core_steps(samples: list[list[int]]) -> int:
         samples: a row for each sample, with the label that each node predicts.
     """
     labels = [list(node) for node in zip(*samples, strict=True)]
-    with patch.object(step_cache, "step", wraps=step_cache.step) as taken:
+    taken = Mock(wraps=step_cache.step)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(step_cache, "step", taken)
         run = run_of(PAPER, labels, NOBODY, SendingOrder())
     assert run.labels[:, -1].tolist() == [0] * len(labels)
     return taken.call_count

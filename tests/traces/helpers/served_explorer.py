@@ -8,7 +8,8 @@ from http.client import HTTPConnection
 from queue import Queue
 from socketserver import TCPServer
 from threading import Thread
-from unittest.mock import patch
+
+import pytest
 
 from poqi.main import main
 
@@ -72,7 +73,8 @@ def exploring(*arguments: str) -> Iterator[Explorer]:
             servers.put(None)
 
     thread = Thread(target=command)
-    with patch.object(TCPServer, "serve_forever", announce_and_serve):
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(TCPServer, "serve_forever", announce_and_serve)
         thread.start()
         server = servers.get()
     assert server is not None, "the command has ended without serving"
