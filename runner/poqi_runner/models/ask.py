@@ -69,8 +69,8 @@ def ask(
     classes: GivenClasses = (),
     cache: str | os.PathLike[str] = CACHE,
     batch_size: int | None = None,
-    label_col: str | None = None,
-    usecols: Sequence[str] = (),
+    label_col: str | int | None = None,
+    usecols: Sequence[str | int] = (),
     fresh: bool = False,
     device: str | None = None,
     prepare: GivenPreparation | None = None,
@@ -97,8 +97,10 @@ def ask(
         batch_size: the number of inputs in one call.  By default the quickest is sought.
             Chat models have no batches.
         label_col: a table's column with the true labels, unless it has a name such as ``label``.
+            For a data set, the key of a dict, or the position in a tuple.
         usecols: a table's columns with the inputs; by default all others, except those that
             give the true labels away.  A model always gets the columns that it was fitted on.
+            For a data set, keys or positions.
         fresh: True to run the models again, and to replace what the cache has.
         device: where models of torch, Hugging Face and ONNX run, such as ``"cuda:1"``.
         prepare: how models of torch and ONNX get images: a dict with ``resize``,
@@ -121,9 +123,11 @@ def ask(
         >>> result.answers.tolist()
         ['short', 'long']
     """
-    used = [usecols] if isinstance(usecols, str) else usecols
+    used = list(map(str, [usecols] if isinstance(usecols, str | int) else usecols))
     names = tuple(map(text_of, class_names(classes)))
-    columns = InputColumns(truth=label_col, used=used, classes=names)
+    columns = InputColumns(
+        truth=None if label_col is None else str(label_col), used=used, classes=names
+    )
     options = RunOptions(names, device, prepare, os.fspath(prompt), os.fspath(system))
     files = [Path(inputs)] if isinstance(inputs, str | os.PathLike) else []
     job = Job(options, Path(cache), batch_size, fresh, own_files=files)
@@ -195,8 +199,8 @@ def ask_in_turn(
             gc.collect()
     arrays = {name: own.arrays for name, own in done.items()}
     if inputs.label_names is not None and inputs.truth:
-        truth, reason = labels_of_data_set(inputs, arrays.values(), classes)
-        tell(Announcement({}, {}, [f"{reason}, so its labels are not used"] if reason else [], {}))
+        truth, warning = labels_of_data_set(inputs, arrays.values(), classes)
+        tell(Announcement({}, {}, [warning] if warning else [], {}))
         inputs = replace(inputs, truth=truth)
         arrays = {name: with_truth(own, truth) for name, own in arrays.items()}
     return AskedModels(

@@ -13,7 +13,6 @@ from pathlib import Path
 from warnings import catch_warnings
 
 from poqi_runner.models.cache.reads import Reads, is_installed, is_users
-from poqi_runner.models.data_sets.collation import only_input
 from poqi_runner.models.estimators.estimator import model_of_estimator
 from poqi_runner.models.model import LoadedModel, ModelLoadError, RunOptions
 from poqi_runner.models.names import ModelAddress, weights_of
@@ -82,8 +81,7 @@ def model_of_object(name: str, given: object, options: RunOptions) -> LoadedMode
             f"the model {name} is a class without weights; give an instance, or module:Class@FILE"
         )
     if callable(given):
-        calls = (lambda batch: given(only_input(batch)), lambda batch: given(batch[0]))
-        return LoadedModel(given, on_tensors=calls)
+        return LoadedModel(given, on_tensors=lambda call: given(*call.positional))
     if hasattr(given, "predict"):
         return model_of_estimator(given)
     raise ModelLoadError(f"the model {name} is not a function, but a {type(given).__name__}")

@@ -85,12 +85,21 @@ class Features(NamedTuple):
 
     Both are empty for a model that does not say, such as a function.  ``reads_texts`` is False for
     an estimator that lists no categories and takes no texts, so that 7 and 7.0 are one input.
+    ``parameters`` are those of a network's ``forward``; None if it was not loaded to see them.
     """
 
     names: tuple[str, ...] = ()
     width: int = 0
     is_estimator: bool = False
     reads_texts: bool = True
+    parameters: tuple[str, ...] | None = ()
+
+
+class NetworkCall(NamedTuple):
+    """The positional and the named arguments of one call."""
+
+    positional: tuple[object, ...]
+    named: Mapping[str, object] = {}
 
 
 class GivenRows(NamedTuple):
@@ -116,8 +125,9 @@ class LoadedModel:
         checkpoint: which weights the model has, if its file has several sets.
         on_rows: for an estimator, makes a function that answers inputs by their positions.
         labels: gives an estimator's ``classes``, and the ``type`` of what it has predicted.
-        on_tensors: the ways in which a torch loop can call the model on the arguments of a batch.
-        check_arguments: for a network, raises an error if no such way fits a dict's keys.
+        on_tensors: calls the model as a torch loop does; None if it takes no tensors.
+        forward: for a network, the method whose signature says what it takes.
+        prepare_image: for a network, prepares one image as ``function`` does.
         has_own_steps: True if the user has said how the model gets its images.
     """
 
@@ -132,8 +142,9 @@ class LoadedModel:
     checkpoint: str = ""
     on_rows: Callable[[GivenRows], Callable[[list[int]], object]] | None = None
     labels: Callable[[], Note] = dict
-    on_tensors: Sequence[Callable[[tuple[object, ...]], object]] = ()
-    check_arguments: Callable[[Collection[str]], None] | None = None
+    on_tensors: Callable[[NetworkCall], object] | None = None
+    forward: Callable[[object], object] | None = None
+    prepare_image: Callable[[object], object] | None = None
     has_own_steps: bool = False
 
     def __call__(self, inputs: InputBatch) -> object:

@@ -71,6 +71,7 @@ def ask_about(labels, form, cache, **options):
     return poqi.ask([rows_as_scores], items, cache=cache, **options)
 
 
+@pytest.mark.filterwarnings("ignore:.* does not get item")
 @pytest.mark.parametrize("form", FORMS)
 @pytest.mark.parametrize(
     ("labels", "classes", "reason"),
@@ -93,7 +94,7 @@ def test_what_cannot_be_a_class_is_no_true_label(form, labels, classes, reason, 
     assert poqi.agree(asked).labels.tolist() == [0, 1, 2, 0]
 
 
-@pytest.mark.filterwarnings("error")
+@pytest.mark.filterwarnings("error", "ignore:.* does not get item")
 @pytest.mark.parametrize("form", FORMS)
 @pytest.mark.parametrize(
     ("labels", "classes"),
@@ -122,7 +123,8 @@ def test_an_item_without_a_label_costs_all_labels(tmp_path):
 @pytest.mark.parametrize("second", [["pos", "neg"] * 2, [1, 0] * 2])
 def test_a_text_can_have_a_label_and_further_parts(second, tmp_path):
     items = Items([*zip(["a", "ab", "abc", "b"], second, range(4), strict=True)])
-    asked = poqi.ask([lambda texts: [second[0]] * len(texts)], items, cache=tmp_path)
+    with pytest.warns(UserWarning, match=r"does not get item\[2\]"):
+        asked = poqi.ask([lambda texts: [second[0]] * len(texts)], items, cache=tmp_path)
     assert asked.truth == second
 
 
@@ -282,7 +284,7 @@ def test_whole_batches_need_no_labels_but_the_same_number_of_arguments(torch_dat
     loader = torch_data.DataLoader([*ROWS], 3, collate_fn=np.negative)
     content = content_of(loader)
     places = [(batch.start, row) for batch, row in content.inputs]
-    assert (places, content.labels) == ([(0, 0), (0, 1), (0, 2), (3, 0)], [])
+    assert (places, content.labels) == ([(0, 0), (0, 1), (0, 2), (3, 0)], {})
     pairs = [*zip(ROWS, range(4), strict=True)]
     with pytest.raises(ValueError, match="differ in their form"):
         content_of(torch_data.DataLoader(pairs, 2, collate_fn=collate))

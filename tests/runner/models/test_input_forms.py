@@ -8,13 +8,15 @@ import pytest
 from stand_in_loader import Tensor
 
 from poqi_runner.models.asking.forms import CallInputs, InputForms
-from poqi_runner.models.data_sets.collation import LoopInputs, WholeBatch
+from poqi_runner.models.data_sets.collation import LoopInputs, WholeBatch, leaves_of, mapped
+from poqi_runner.models.data_sets.parts import ItemParts, Part
 from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.models.model import LoadedModel, UnansweredError
 
 ROW = np.arange(3.0)
 IMAGE = np.zeros((32, 32, 3), np.uint8)
-NETWORK = {"check_arguments": lambda keys: None}
+PREPARED = (1, 7)
+NETWORK = {"forward": lambda x: None, "prepare_image": lambda image: np.zeros(PREPARED[1:])}
 
 
 @pytest.fixture(autouse=True)
@@ -24,12 +26,20 @@ def torch(monkeypatch):
 
 def caller(arguments, respond, has_tensors=True, **traits):
     """Return a function that asks a model once; ``respond`` gets the name of each form."""
+
+    def on_tensors(call):
+        first = next(leaves_of(call), None)
+        return respond("prepared" if getattr(first, "shape", 0) == PREPARED else "tensors")
+
     model = LoadedModel(
         lambda batch: respond("usual" if isinstance(batch, str) else "bare"),
-        on_tensors=[lambda tensors: respond("tensors")],
+        on_tensors=on_tensors,
         **traits,
     )
-    forms = InputForms(model, InputSet([ROW], ["0"], loop=LoopInputs([arguments], has_tensors)))
+    first = arguments[0]
+    parts = ItemParts(mapped(lambda _: Part("item"), arguments), (), ())
+    loop = LoopInputs([arguments], has_tensors)
+    forms = InputForms(model, InputSet([first], ["0"], loop=loop, parts=parts))
     return lambda: forms.answer(CallInputs(lambda: "usual", [arguments]), str)
 
 
@@ -43,7 +53,7 @@ def tried_and_told(arguments, error=ValueError, **options):
 
     with pytest.raises(error) as told:
         caller(arguments, refuse, **options)()
-    return " ".join(tried), str(told.value)
+    return " ".join(dict.fromkeys(tried)), str(told.value)
 
 
 @pytest.mark.parametrize(
@@ -59,6 +69,9 @@ def tried_and_told(arguments, error=ValueError, **options):
         ((ROW, ROW), NETWORK | {"has_tensors": False}, "usual", "usual"),
         ((ROW,), NETWORK | {"has_own_steps": True}, "tensors usual", "usual"),
         ((IMAGE,), NETWORK | {"has_own_steps": True}, "usual", "usual"),
+        ((IMAGE, ROW), NETWORK, "tensors prepared", "tensors"),
+        (({"x": IMAGE}, ROW), NETWORK | {"has_own_steps": True}, "prepared", "prepared"),
+        ((IMAGE, ROW), NETWORK | {"has_tensors": False}, "prepared", "prepared"),
     ],
 )
 def test_a_network_gets_tensors_first_and_other_models_last(arguments, options, tried, told):
@@ -86,4 +99,4 @@ def test_a_model_keeps_to_the_first_form_that_it_has_answered():
 def test_a_whole_batch_is_passed_as_it_is_or_without_its_dict():
     request = CallInputs(list, WholeBatch(({"x": Tensor([[1, 2, 3]])},), start=0, size=3))
     assert request.values().tolist() == [[1, 2, 3]]
-    assert request.tensors()[0]["x"].numpy().tolist() == [[1, 2, 3]]
+    assert request.tensors().positional[0]["x"].numpy().tolist() == [[1, 2, 3]]

@@ -24,7 +24,7 @@ CLASSES = 3
 ITEMS = {
     "pair": lambda x, y, index: (x, y),
     "list": lambda x, y, index: [x, y],
-    "further parts": lambda x, y, index: (x, y, f"{index}.png", index),
+    "further parts": lambda x, y, index: (x, y, f"{index}.png"),
     "torchvision": lambda x, y, index: {"image": x, "label": y, "path": f"{index}.png"},
     "Hugging Face": lambda x, y, index: {"labels": y, "pixel_values": x},
     "numbers in a list": lambda x, y, index: (x.reshape(-1).tolist(), y),
@@ -464,7 +464,7 @@ def networks_of_two_inputs():
 
 
 @pytest.mark.torch
-@pytest.mark.filterwarnings("error")
+@pytest.mark.filterwarnings("error", "ignore:model does not get batch..idx..;")
 def test_a_network_gets_all_inputs_of_an_item(tmp_path):
     import torch
     from torch.utils.data import DataLoader, TensorDataset
@@ -530,6 +530,7 @@ any_type, of_floats = Brightness(), OfFloats()
 
 
 @pytest.mark.torch
+@pytest.mark.filterwarnings("ignore:model gets images of uint8")
 def test_pixels_are_prepared_only_where_the_users_loop_fails(tmp_path, own_folder):
     import torch
     from torch.utils.data import DataLoader

@@ -15,7 +15,7 @@ from poqi_runner.models.model import Features, LoadedModel, UnansweredError
 
 ROWS = [*np.array([[0, 5], [1, 5], [2, 5], [3, 5]])]
 LOOP = LoopInputs([(row,) for row in ROWS], has_tensors=False)
-NETWORK = {"check_arguments": lambda keys: None}
+NETWORK = {"forward": lambda x: None}
 
 
 def asked(model, cells=ROWS, positions=range(4), **details):

@@ -58,7 +58,7 @@ def test_a_list_with_other_forms_types_or_labels_is_one_batch(batch, items):
         ({"x": X}, None, ({"x": X},), None),
         (PACKED, PAIRS, (PACKED,), None),
         ((X.T, Y), None, (X.T,), [1, 0]),
-        ((X, {"boxes": X}), PAIRS, (X,), [[], []]),
+        ((X, {"boxes": X}), PAIRS, (X,), [({"boxes": X},)] * 2),
         ((X, LENGTHS, Y), PAIRS, (X, LENGTHS), [1, 0]),
         ((X, Y, LENGTHS, ["a", "b"]), PAIRS, (X, LENGTHS), [1, 0]),
         ((X, Y, LENGTHS), [PAIRS[0], Item((X[1], 0, 3))], (X,), [1, 0]),
@@ -69,7 +69,9 @@ def test_a_list_with_other_forms_types_or_labels_is_one_batch(batch, items):
     ],
 )
 def test_a_batch_is_split_into_arguments_and_labels(batch, items, arguments, labels):
-    assert_equal(read(batch, items)[:3], (arguments, 2, labels))
+    parts = read(batch, items)
+    first_labels = next(iter(parts.labels.values()), None)
+    assert_equal((parts.arguments, parts.size, first_labels), (arguments, 2, labels))
 
 
 def test_an_empty_dict_has_no_inputs():
@@ -112,10 +114,14 @@ def test_the_same_labels_in_another_order_show_a_collation_that_sorts(labels, it
 @pytest.mark.parametrize(
     ("batch", "items", "kept"),
     [
-        ((Tensor(X), Y + 5), PAIRS, [Item((X[0], 6)), Item((X[1], 5))]),
-        (([*X], Y), PAIRS, PAIRS),
+        ((Tensor(X), Y + 5), PAIRS, INPUTS),
+        (([*X], Y), PAIRS, INPUTS),
+        ({"image": X, "name": ["a", "b"], "y": Y}, PAIRS, INPUTS),
+        ({"image": X, "size": LENGTHS, "y": Y}, PAIRS, INPUTS),
+        ({"image": X, "mask": X, "y": Y}, PAIRS, None),
+        ({"image": X, "sizes": [1, 2, 3], "y": Y}, PAIRS, None),
         (X, INPUTS, INPUTS),
-        ((["a", "b"], Y), None, [Item(("a", 1)), Item(("b", 0))]),
+        ((["a", "b"], Y), None, [Item(("a",)), Item(("b",))]),
         ((["a", None], Y), None, None),
         ((["a", "b", "c"], Y), None, None),
         ((X * [[1], [2]], Y), PAIRS, None),

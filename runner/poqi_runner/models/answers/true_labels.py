@@ -12,6 +12,7 @@ from poqi_runner.models.answers.labels import Arrays, in_type_of_answers
 from poqi_runner.models.answers.tables import described, files_of, with_own_labels
 from poqi_runner.models.cache.outputs import about_in, note_in
 from poqi_runner.models.data_sets.items import why_no_classes_of
+from poqi_runner.models.data_sets.label_choice import LabelChoice, describe_rivals, describe_unused
 from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.models.model import are_unnamed
 from poqi_runner.reading.request import ReadRequest
@@ -51,7 +52,7 @@ def in_terms_of_answers(
 def labels_of_data_set(
     inputs: InputSet, files: Collection[Arrays], classes: Sequence[str]
 ) -> tuple[Sequence[str], str]:
-    """Return a data set's true labels as the models' ``files`` show them; or none, and why.
+    """Return a data set's true labels as the models' ``files`` show them; or none, and a warning.
 
     Its numbers become its own names of classes if the models use these, perhaps in another order.
     """
@@ -61,8 +62,12 @@ def labels_of_data_set(
         if np.ndim(arrays.get("scores", 0)) == 2
         and about_in(note_in(arrays)).get("kind", "") in ("", "classes")
     ]
-    if widths and min(widths) > 1 and (reason := why_no_classes_of(inputs.truth, max(widths))):
-        return (), reason
+    choice = inputs.label_choice or LabelChoice()
+    count = max(widths) if widths and min(widths) > 1 else 0
+    if count and (reason := why_no_classes_of(inputs.truth, count)):
+        return (), describe_unused(reason, next(iter(choice.parts), None))
+    if choice.indices and not _are_indices(choice, count, files):
+        return (), describe_rivals([*choice.parts[:1], *choice.indices])
     name_of = {str(number): name for number, name in enumerate(inputs.label_names or ())}
     if not name_of.keys() >= {*inputs.truth}:
         return inputs.truth, ""
@@ -74,6 +79,17 @@ def labels_of_data_set(
     words = {word.casefold() for own in votes if own.dtype.kind == "U" for word in own.tolist()}
     are_said = not words.isdisjoint(map(str.casefold, name_of.values()))
     return names if are_said else inputs.truth, ""
+
+
+def _are_indices(choice: LabelChoice, classes: int, files: Collection[Arrays]) -> bool:
+    """Return whether parts that differ for each input outnumber what the models can answer.
+
+    ``classes`` is the number of their scores; 0 if they have none.
+    """
+    if classes:
+        return len(choice.truth) > classes
+    answers = [len(np.unique(arrays["answers"])) for arrays in files if "answers" in arrays]
+    return not choice.has_fractions and len(choice.truth) > max(answers, default=0)
 
 
 def with_truth(arrays: Arrays, truth: Sequence[str]) -> dict[str, AnyArray]:

@@ -6,7 +6,7 @@ Chat models get a request for each input (:mod:`.chatting`), and all others are 
 
 import sys
 from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import redirect_stdout
 from pathlib import Path
 from time import perf_counter
@@ -14,6 +14,7 @@ from typing import NamedTuple, cast
 
 from poqi_runner.arrays import AnyArray
 from poqi_runner.models.asking.checks import Outlook, outlook_of
+from poqi_runner.models.asking.input_warnings import list_usual_parts, warn_of_left_out
 from poqi_runner.models.asking.pending import CHECKED, PendingInputs
 from poqi_runner.models.cache.authors import AuthorCount
 from poqi_runner.models.cache.outputs import CachedAnswers, ScoreRow
@@ -190,8 +191,16 @@ class AnsweringModel(ABC):
             )
         saved = cast("list[str]", self._file.about.get("warnings", []))
         warnings += [f"{name}: {warning}" for warning in saved]
+        warnings += (f"{name} {warning}" for warning in self._warn_of_inputs())
         warnings += unused_options(name, self._given, self._job.options, preparation, inputs)
         return warnings
+
+    def _warn_of_inputs(self) -> Iterator[str]:
+        """Yield in what the model has got its inputs otherwise than the user may think."""
+        inputs = self._pending.inputs
+        yield from warn_of_left_out(
+            inputs, [part.text for part in list_usual_parts(inputs, Features())]
+        )
 
     def _why_abstaining(self, position: int) -> str:
         """Say why an input on which the model has not failed has no answer; "" if unknown."""

@@ -11,12 +11,12 @@ import numpy as np
 from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.models.asking.batch_size import BatchSize
-from poqi_runner.models.asking.forms import CallInputs, InputForms
+from poqi_runner.models.asking.forms import InputForms, takes_forms
 from poqi_runner.models.asking.outages import control_inputs
 from poqi_runner.models.asking.pending import PendingInputs
 from poqi_runner.models.cache.authors import AuthorCount
 from poqi_runner.models.cache.outputs import Said, best_of, rows_of
-from poqi_runner.models.data_sets.collation import BatchRow, WholeBatch, form_of
+from poqi_runner.models.data_sets.collation import BatchRow, WholeBatch
 from poqi_runner.models.images.preparation import EIGHT_BITS
 from poqi_runner.models.model import (
     Features,
@@ -40,6 +40,7 @@ class Batches:
     """Caller of one model.
 
     Attributes:
+        forms: the forms in which it can get items; None if there is only the usual one.
         warnings: what the user should know about how the model has got its inputs.
     """
 
@@ -60,8 +61,8 @@ class Batches:
         if model.on_rows and (rows := pending.inputs.rows(self._beside)):
             self._call = cast("Callable[[InputBatch], object]", model.on_rows(rows))
             self._takes_positions = True
-        is_loop = pending.inputs.loop and not (self._takes_positions or self._beside)
-        self._forms = InputForms(model, pending.inputs) if is_loop else None
+        is_loop = takes_forms(model, pending.inputs) and not (self._takes_positions or self._beside)
+        self.forms = InputForms(model, pending.inputs) if is_loop else None
         # An estimator's rows are small and quick.
         self._size = BatchSize(size, step=8 if self._takes_positions else 2)
         self._watching = watching
@@ -115,9 +116,7 @@ class Batches:
             if isinstance(value, np.ndarray | np.generic):
                 form = None if self._model.resizes else (value.shape, value.dtype)
                 size += value.nbytes
-            loop_form: object = None
-            if self._forms and inputs.loop and inputs.loop.has_tensors:
-                loop_form = form_of(inputs.arguments_of(position))
+            loop_form = self.forms.describe_shape(position) if self.forms else None
             batches.setdefault((form, loop_form), {})[position] = value
             if size > _BATCH_BYTES:
                 break
@@ -157,8 +156,7 @@ class Batches:
             return values[part] if self._takes_positions else [*map(_copy, values[part])]
 
         def call(part: Part) -> dict[int, Said]:
-            source = [*map(pending.inputs.arguments_of, positions[part])] if self._forms else []
-            return self._said_about(positions[part], CallInputs(partial(batch_of, part), source))
+            return self._said_about(positions[part], partial(batch_of, part))
 
         for part, found in in_halves(call, len(values)):
             if not isinstance(found, Exception):
@@ -173,15 +171,15 @@ class Batches:
     def _answer_whole(self, batch: WholeBatch, answers: dict[bytes, Said]) -> None:
         """Ask about all inputs of a batch, which cannot be halved."""
         positions = [*range(batch.start, batch.start + batch.size)]
-        request = CallInputs(cast("Callable[[], InputBatch]", batch.without_torch), batch)
-        for _, found in in_halves(lambda _: self._said_about(positions, request), 1):
+        usual = cast("Callable[[], InputBatch]", batch.without_torch)
+        for _, found in in_halves(lambda _: self._said_about(positions, usual), 1):
             if isinstance(found, Exception):
                 self._pending.failures |= dict.fromkeys(positions, reason_of(found))
             else:
                 answers.update({self._pending.keys[at]: said for at, said in found.items()})
 
-    def _said_about(self, positions: list[int], request: CallInputs) -> dict[int, Said]:
-        """Call the model once, and return the answers that count."""
+    def _said_about(self, positions: list[int], usual: Callable[[], InputBatch]) -> dict[int, Said]:
+        """Call the model once, and return the answers that count; ``usual`` gives the inputs."""
 
         def checked(said: object) -> tuple[object, list[Said]]:
             return said, _said_in(said, len(positions), self._model)
@@ -189,17 +187,18 @@ class Batches:
         def checked_rows(said: object) -> tuple[object, list[Said]]:
             # A network's squeeze() drops the axis of a batch of one.
             is_row = isinstance(said, np.ndarray) and said.shape[:1] != (1,) and said.ndim < 2
-            is_network = self._model.check_arguments is not None
+            is_network = self._model.forward is not None
             return checked(
                 np.array([said]) if is_row and is_network and not positions[1:] else said
             )
 
         try:
             with self._watching(), listening() as heard:
-                if self._forms is None:
-                    said, rows = checked(self._call(request.usual()))
+                if self.forms is None:
+                    said, rows = checked(self._call(usual()))
                 else:
-                    said, rows = self._forms.answer(request, checked_rows)
+                    request = self.forms.request(positions, usual)
+                    said, rows = self.forms.answer(request, checked_rows)
         except SystemExit as error:
             raise RuntimeError(f"the model called exit({error.code})") from None
         except UnansweredError as error:

@@ -4,7 +4,8 @@ Its cached answers count while the files that it has read stay the same.  Where 
 it answers some inputs again.
 """
 
-from collections.abc import Mapping, Sequence
+import json
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from functools import cached_property
 from pathlib import Path
@@ -14,23 +15,38 @@ import numpy as np
 
 from poqi_common.progress import StepProgress
 from poqi_runner.arrays import AnyArray
+from poqi_runner.errors import setting
 from poqi_runner.models.asking.answering import AnsweringModel, Job
 from poqi_runner.models.asking.batches import Batches
 from poqi_runner.models.asking.checks import check_keys, features_of, identity_of
+from poqi_runner.models.asking.input_warnings import (
+    list_usual_parts,
+    warn_of_byte_images,
+    warn_of_left_out,
+)
 from poqi_runner.models.cache.outputs import CachedAnswers, Said, ScoreRow, best_of
 from poqi_runner.models.cache.reads import Dependencies, Reads
 from poqi_runner.models.cache.weights import WeightFiles, has_compiled_loader
+from poqi_runner.models.data_sets.collation import as_tensor_values, digest_of
+from poqi_runner.models.data_sets.parts import list_parts
 from poqi_runner.models.estimators.estimator import class_text
 from poqi_runner.models.functions import FreshImport, model_of_object
 from poqi_runner.models.inputs.input_set import InputSet, hash_of
 from poqi_runner.models.load import load_model
-from poqi_runner.models.model import Features, LoadedModel, UnansweredError
+from poqi_runner.models.model import Features, LoadedModel, ModelLoadError, UnansweredError
 from poqi_runner.models.names import ModelAddress, form_of
 from poqi_runner.models.networks.onnx import companions_of
 from poqi_runner.models.tabular.rows import hashes_of
+from poqi_runner.provenance import Json
+
+_USERS_FORMS = (None, "function")
+"""The forms of a model that can be an ``nn.Module`` of the user's: an object, and a name."""
 
 _RAW_PIXELS = "raw_pixels"
 """Key in the note about a network that may have answered images without their preparation."""
+
+_PARTS = "parts"
+"""Key in the note for the parts that the items ``have``, and those that the model ``gets``."""
 
 
 class CalledModel(AnsweringModel):
@@ -62,13 +78,35 @@ class CalledModel(AnsweringModel):
             # Release 0.7 has not noted whether the model is an estimator.
             if isinstance(saved, dict) and "is_estimator" in saved and not self._may_have_changed:
                 names, width = cast("list[str]", saved["names"]), cast("int", saved["width"])
-                flags = saved["is_estimator"], saved.get("reads_texts", True)
-                self._features = Features((*names,), width, *map(bool, flags))
+                # Releases up to 0.11 have not noted the parameters of a network.
+                parameters = saved.get("parameters", None if self._is_network() else [])
+                self._features = Features(
+                    tuple(names),
+                    width,
+                    bool(saved["is_estimator"]),
+                    bool(saved.get("reads_texts", True)),
+                    tuple(map(str, parameters)) if isinstance(parameters, list) else None,
+                )
             else:
                 self._features = features_of(
                     self._name, self._given, self._job.options, self._file.dependencies
                 )
         return self._features
+
+    def _find_parameters(self) -> Sequence[str]:
+        """Return the parameters of a network's ``forward``.  It is loaded if nothing tells them."""
+        if self._form not in _USERS_FORMS:
+            return ()
+        if self.features().parameters is None:
+            dependencies = self._file.dependencies
+            self._features = features_of(
+                self._name, self._given, self._job.options, dependencies, with_parameters=True
+            )
+        return self.features().parameters or ()
+
+    def _is_network(self) -> bool:
+        """Return whether the model has answered as an ``nn.Module`` of the user's."""
+        return self._form in _USERS_FORMS and bool(self._file.about.get("preparation"))
 
     def take(self, inputs: InputSet) -> None:
         """Receive the inputs."""
@@ -77,11 +115,48 @@ class CalledModel(AnsweringModel):
         # A network gets the same pixels unchanged as tensors, and prepared as an array or a file.
         if inputs.has_images and about.get("preparation") and self._pending.cached:
             self._may_have_changed |= self._gets_raw_pixels() or bool(about.get(_RAW_PIXELS))
+        # Only a call shows which of several parts the model gets.
+        if inputs.parts and inputs.parts.numeric[1:] and self._pending.cached:
+            self._may_have_changed |= self._recall_parts() is None
 
     def _gets_raw_pixels(self) -> bool:
         inputs = self._pending.inputs
-        has_tensors = inputs.loop is not None and inputs.loop.has_tensors
-        return self._form == "function" and has_tensors and inputs.has_images
+        return self._form == "function" and inputs.has_tensors and inputs.has_images
+
+    def _list_parts(self) -> list[Json]:
+        parts = self._pending.inputs.parts
+        names = [*list_parts(parts.arguments), *parts.keyed, *parts.numeric] if parts else []
+        return list(dict.fromkeys(part.text for part in names))
+
+    def _recall_parts(self) -> list[str] | None:
+        """Return the parts that the model gets of such items; None if the note does not say."""
+        noted = self._file.about.get(_PARTS)
+        if isinstance(noted, dict) and noted.get("have") == self._list_parts():
+            return cast("list[str]", noted["gets"])
+        return None
+
+    def _note_parts(self, model: LoadedModel) -> None:
+        inputs = self._pending.inputs
+        forms = self._batches.forms
+        # An input that fails again in a later run says nothing about the cached answers.
+        is_known = forms is not None and forms.answered is None and self._recall_parts() is not None
+        if inputs.parts is not None and not is_known:
+            parts = forms.chosen.parts if forms else list_usual_parts(inputs, model.features)
+            texts: list[Json] = [part.text for part in parts]
+            self._file.about[_PARTS] = {"have": self._list_parts(), "gets": texts}
+
+    def _warn_of_inputs(self) -> Iterator[str]:
+        inputs = self._pending.inputs
+        if (parts := self._recall_parts()) is not None:
+            yield from warn_of_left_out(inputs, parts)
+        own_steps = ModelAddress.of(self._given).options if isinstance(self._given, str) else {}
+        if (
+            self._is_network()
+            and self._file.answers
+            and not (self._job.options.prepare or own_steps)
+        ):
+            forms = self._batches.forms if self._was_loaded() else None
+            yield from warn_of_byte_images(inputs, is_raw=forms is not None and forms.chosen.is_raw)
 
     def _keys_for(self, inputs: InputSet) -> Sequence[bytes]:
         """Return the key of each input, and move answers there that have a key of an older form."""
@@ -115,6 +190,12 @@ class CalledModel(AnsweringModel):
                 keys = hashes_of(map(bytes.__add__, keys, hashes))
         elif isinstance(inputs.cells[0], list | tuple | dict) and self.features().is_estimator:
             keys = [hash_of(["row", content.hex()]) for content in keys]
+        parts = inputs.parts
+        if parts and parts.keyed and (spare := parts.select_keyed(self._find_parameters())):
+            keys = hashes_of(
+                key + digest_of(as_tensor_values(parts.pick_values(position, spare)))
+                for position, key in enumerate(keys)
+            )
         return keys
 
     def _has_doubts(self) -> bool:
@@ -144,7 +225,25 @@ class CalledModel(AnsweringModel):
             self._file.forget()
             self._begin_again(f"{who} answers otherwise" if self._pending.cached else "")
         self._may_have_changed = False
+        self._check_axes(range(len(self._pending.inputs)))
         super()._bring_up_to_date(imported)
+
+    def _check_axes(self, positions: Iterable[int]) -> None:
+        """Check the first answer among some inputs, before the model runs on in vain.
+
+        Raises:
+            ModelLoadError: its scores have more axes than a vote takes.
+        """
+        answers = (self._file.answers.get(self._pending.keys[at]) for at in positions)
+        said = next((said for said in answers if said is not None), None)
+        if isinstance(said, ScoreRow) and said.scores.ndim > 1:
+            self._file.forget()
+            shape = (len(self._pending.inputs), *said.scores.shape)
+            raise ModelLoadError(
+                f"{self._name} gives scores of the shape {shape}, but they must be (inputs, "
+                "classes); drop the other axes, or for masks run the models yourself, and vote "
+                f"with {setting('kind', 'masks')}"
+            )
 
     def _answers_as_before(self) -> bool:
         """Ask again about some inputs, as no digest shows whether the model has changed."""
@@ -167,7 +266,9 @@ class CalledModel(AnsweringModel):
         with StepProgress(len(waiting), "inputs") as progress:
             while done < len(waiting) and not self._pending.is_hopeless:
                 progress(done, f" for {self._name}")
-                done += self._batches.answer_next(waiting, done)
+                taken = self._batches.answer_next(waiting, done)
+                self._check_axes(waiting[done : done + taken])
+                done += taken
                 if self._is_replaced():
                     return False
                 self._save_if_due()
@@ -214,6 +315,7 @@ class CalledModel(AnsweringModel):
             about["preparation"] = self._model.preparation() or about.get("preparation", "")
             if about["preparation"] and self._gets_raw_pixels():
                 about[_RAW_PIXELS] = True
+            self._note_parts(self._model)
             self._note_warnings([*self._batches.warnings, *self._model.warnings()])
             if choice := self._model.checkpoint:
                 about["checkpoint"] = choice
@@ -222,7 +324,7 @@ class CalledModel(AnsweringModel):
             written = self._imported.reads.written if self._imported else ()
             about["weights"] = self._weights.digest(self._file.dependencies.files, written)
         if self._features is not None:
-            about["features"] = {**self._features._asdict(), "names": [*self._features.names]}
+            about["features"] = json.loads(json.dumps(self._features._asdict()))
         if self._form is None:
             about["name"] = f"a {type(self._given).__name__} in Python"
         return super()._save()

@@ -25,6 +25,7 @@ from poqi_runner.models.inputs.prompts import filled, prompt_of
 from poqi_runner.models.load import check_model, digest_of, load_model, naming_model
 from poqi_runner.models.model import Features, LoadedModel, ModelLoadError, RunOptions, are_unnamed
 from poqi_runner.models.names import ModelAddress, form_of, weights_of
+from poqi_runner.models.networks.forward import ForwardSignature
 from poqi_runner.models.networks.hub import HubModel, classes_in, kind_in, texts_in
 from poqi_runner.models.networks.torch import torch_device
 from poqi_runner.provenance import Note
@@ -126,21 +127,27 @@ def check_keys(name: str, model: LoadedModel, inputs: InputSet) -> None:
     Raises:
         ModelLoadError: it is unclear which of their keys it takes.
     """
-    if model.check_arguments is None or inputs.loop is None or inputs.loop.are_named:
+    if model.forward is None or inputs.loop is None or inputs.are_named:
         return
     if isinstance(first := inputs.arguments_of(0)[0], dict):
         try:
-            model.check_arguments([*first])
+            ForwardSignature(model.forward).check_keys(list(first))
         except ValueError as error:
             raise ModelLoadError(f"{name}: {error}") from None
 
 
 def features_of(
-    name: str, model: object, options: RunOptions, dependencies: Dependencies
+    name: str,
+    model: object,
+    options: RunOptions,
+    dependencies: Dependencies,
+    *,
+    with_parameters: bool = False,
 ) -> Features:
     """Return the columns that a model takes, and note in ``dependencies`` what loading it reads.
 
-    A model that cannot be loaded names none; that error comes when it is checked or asked.
+    A model that cannot be loaded names none; that error comes when it is checked or asked.  A
+    network with a file of weights is loaded only ``with_parameters``.
     """
     with suppress(DataError):
         if not isinstance(model, str):
@@ -148,7 +155,10 @@ def features_of(
         if fields := ModelAddress.of(model).fields:
             return Features(fields, is_estimator=form_of(model) in ("function", "joblib"))
         module = module_of(model)
-        if module and (weights_of(model) or is_plain_function(model)):
+        if module and weights_of(model):
+            if not with_parameters:
+                return Features(parameters=None)
+        elif module and is_plain_function(model):
             return Features()
         if module or form_of(model) in ("joblib", "onnx", "server"):
             with FreshImport(module) as imported, redirect_stdout(sys.stderr):

@@ -7,6 +7,7 @@ an array, a tensor, a number or a text, or a list or dict of such.
 import hashlib
 import sys
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from os import PathLike
@@ -82,6 +83,22 @@ def plain(value: object) -> object:
     return mapped(_plain_leaf, value)
 
 
+def plain_with_singles(value: object) -> object:
+    """Convert as :func:`plain` does, but let a number of single precision keep that."""
+
+    def convert(leaf: object) -> object:
+        converted = _plain_leaf(leaf)
+        is_single = str(getattr(leaf, "dtype", "")) in (*_SINGLE_OR_LESS, "float32")
+        return np.float32(converted) if is_single and isinstance(converted, float) else converted
+
+    return mapped(convert, value)
+
+
+def without_singles(value: object) -> object:
+    """Convert the result of :func:`plain_with_singles` to that of :func:`plain`."""
+    return mapped(lambda leaf: leaf.item() if isinstance(leaf, np.generic) else leaf, value)
+
+
 def _plain_leaf(value: object) -> object:
     if is_tensor(value) or isinstance(value, np.ndarray | np.generic):
         # Tensors would come out as float64, which takes twice the memory.
@@ -135,7 +152,7 @@ def digest_of(value: object) -> bytes:
         DataError: it has something else than arrays, numbers and texts.
     """
     digest = hashlib.sha256(repr(form_of(value)).encode(errors="surrogatepass"))
-    for leaf in leaves_of(value):
+    for leaf in leaves_of(without_singles(value)):
         if isinstance(leaf, np.ndarray) and not leaf.dtype.hasobject:
             digest.update(leaf.tobytes())
         elif isinstance(leaf, np.ndarray):
@@ -166,6 +183,24 @@ def only_input(arguments: Arguments) -> object:
     """Return the first argument, and of a dict with one key its value."""
     first = arguments[0]
     return next(iter(first.values())) if isinstance(first, Mapping) and len(first) == 1 else first
+
+
+def with_arrays(record: Mapping[str, object], keys: Iterable[str]) -> dict[str, object]:
+    """Keep those of the ``keys`` that a record has, with its lists of numbers as arrays."""
+    kept = {key: record[key] for key in keys if key in record}
+    for key, value in kept.items():
+        with suppress(ValueError):  # Lists can differ in length.
+            kept[key] = np.asarray(value) if is_array(value) else value
+    return kept
+
+
+def as_tensor_values(value: object) -> object:
+    """Convert an image or a list of numbers to an array, with the type that torch would choose."""
+    if isinstance(value, list) and is_array(value):
+        with suppress(ValueError):  # Lists can differ in length.
+            array = np.asarray(plain(value))
+            return array.astype(np.float32) if array.dtype == np.float64 else array
+    return value if isinstance(value, np.ndarray) else plain_with_singles(value)
 
 
 @dataclass(frozen=True, eq=False)
@@ -214,9 +249,7 @@ class LoopInputs(NamedTuple):
     Attributes:
         arguments: those of each input; empty if the inputs are rows of whole batches.
         has_tensors: False if they are Pillow images, on which such a loop fails.
-        are_named: True if the user has chosen the keys of a dict.
     """
 
     arguments: Sequence[Arguments]
     has_tensors: bool = True
-    are_named: bool = False

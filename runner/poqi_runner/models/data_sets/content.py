@@ -20,12 +20,25 @@ from poqi_runner.models.data_sets.collation import (
     leaves_of,
 )
 from poqi_runner.models.data_sets.items import Item, item_of, number_of_arguments
+from poqi_runner.models.data_sets.label_choice import LabelColumns, may_be_label
 from poqi_runner.models.data_sets.loaders import LoaderPass, OwnBatch, is_loader, is_of_torch
 from poqi_runner.models.data_sets.own_batches import DictKeys, SplitBatch, split
+from poqi_runner.models.data_sets.parts import (
+    Part,
+    PartValues,
+    find_position,
+    find_positions,
+    name_parts,
+    unpack_dicts,
+)
 from poqi_runner.models.images.pictures import is_picture
 
 _COPIES = 2
 """How often the inputs are in memory while they are joined into one array."""
+
+_DIFFERENT_FORMS = (
+    "the batches of the DataLoader differ in their form; let each be (inputs, labels)"
+)
 
 
 class DataSetContent(NamedTuple):
@@ -34,13 +47,19 @@ class DataSetContent(NamedTuple):
     Attributes:
         inputs: an array if all inputs are arrays of one shape and type; otherwise a list.
         further: the other arguments of each input, such as its mask; empty for whole batches.
-        labels: what each input has in the place of a label; empty if none has anything there.
+        labels: the parts that stand where a label can stand, with a value for each input.
+        parts: the name of each argument.
+        spare: the other parts of each input, or of its whole batch.
+        all_parts: the parts of an item by their positions; empty for the user's own batches.
         pictures: the keys of the inputs that had Pillow images; None for the inputs themselves.
     """
 
     inputs: Sequence[object]
     further: Sequence[Arguments]
-    labels: Sequence[object]
+    labels: LabelColumns
+    parts: Sequence[Part] = ()
+    spare: Sequence[PartValues] = ()
+    all_parts: Sequence[Part] = ()
     pictures: frozenset[object] = frozenset()
     warnings: Sequence[str] = ()
 
@@ -92,10 +111,11 @@ def read_data_set(given: object, keys: DictKeys) -> DataSetContent:
     """
     if not is_loader(given):
         total = len(given) if isinstance(given, Sized) else 0
-        return _content_of(_read(([item_of(item)] for item in _items_of(given)), total, keys))
+        single_items = ([item_of(item)] for item in _items_of(given))
+        return _join_steps(_read(single_items, total, keys), keys)
     one_pass = LoaderPass(given)
     steps = _read(one_pass, 0, keys)
-    content = _content_of(steps)
+    content = _join_steps(steps, keys)
     is_sorted = any(step.is_sorted for step in steps if isinstance(step, SplitBatch))
     return content._replace(warnings=[*one_pass.warnings(len(content.inputs), is_sorted=is_sorted)])
 
@@ -126,7 +146,10 @@ def _read(
                 continue
             kept.append(read)
             count += inputs
-            size += sum(getattr(leaf, "nbytes", 0) for leaf in leaves_of(read))
+            held = (
+                (read.arguments, read.spare, read.items) if isinstance(read, SplitBatch) else read
+            )
+            size += sum(getattr(leaf, "nbytes", 0) for leaf in leaves_of(held))
             if size * max(total / count, 1) > most:
                 raise DataError(
                     f"the inputs of the data set need more than {most >> 20:,} MiB, which is too "
@@ -136,35 +159,92 @@ def _read(
     return kept
 
 
-def _content_of(steps: Sequence[list[Item] | SplitBatch]) -> DataSetContent:
+def _join_steps(steps: Sequence[list[Item] | SplitBatch], keys: DictKeys) -> DataSetContent:
     """Take single inputs if all steps have them, and otherwise whole batches.
 
     Raises:
         DataError: the steps have different forms.
     """
-    parts = [step.items if isinstance(step, SplitBatch) else step for step in steps]
-    if None not in parts:
-        return _of_items([item for items in parts for item in items or ()])
     batches = [step for step in steps if isinstance(step, SplitBatch)]
-    if len(batches) < len(steps) or len({len(batch.arguments) for batch in batches}) > 1:
-        raise DataError(
-            "the batches of the DataLoader differ in their form; let each be (inputs, labels)"
-        )
+    if len(batches) < len(steps) or not steps:
+        return _split_items([item for step in steps for item in _as_items(step)], keys)
+    if len({len(batch.arguments) for batch in batches}) > 1:
+        raise DataError(_DIFFERENT_FORMS)
+    # A batch that lacks a part counts as one with something else in its place.
+    labels = {
+        part: [label for batch in batches for label in batch.labels.get(part, [()] * batch.size)]
+        for part in dict.fromkeys(part for batch in batches for part in batch.labels)
+    }
+    if all(batch.items is not None for batch in batches):
+        items = [item for batch in batches for item in batch.items or ()]
+        inputs = _joined([item.parts[0] for item in items])
+        first = batches[0].arguments[0]
+        part = batches[0].parts[0]
+        part = part.select(next(iter(first))) if isinstance(first, Mapping) else part
+        pictures = frozenset(key for item in items for key in item.pictures)
+        spare = [values for batch in batches for values in batch.split_spare()]
+        return DataSetContent(inputs, [()] * len(items), labels, [part], spare, pictures=pictures)
     rows: list[object] = []
     for batch in batches:
         whole = WholeBatch(batch.arguments, len(rows), batch.size)
         rows += [BatchRow(whole, row) for row in range(batch.size)]
-    return DataSetContent(rows, (), [label for batch in batches for label in batch.labels or ()])
+    spare = [batch.spare for batch in batches for _ in range(batch.size)]
+    return DataSetContent(rows, (), labels, batches[0].parts, spare)
 
 
-def _of_items(items: Sequence[Item]) -> DataSetContent:
+def _as_items(step: list[Item] | SplitBatch) -> list[Item]:
+    """Return the items of a step.
+
+    Raises:
+        DataError: it is a batch that has more than their unchanged inputs and their labels.
+    """
+    if not isinstance(step, SplitBatch):
+        return step
+    if step.items is None or len(step.spare) > 1:
+        raise DataError(_DIFFERENT_FORMS)
+    rows = zip(step.items, *step.labels.values(), strict=True)
+    return [cast("Item", item)._replace(parts=(*item.parts, *labels)) for item, *labels in rows]
+
+
+def _split_items(items: Sequence[Item], keys: DictKeys) -> DataSetContent:
+    """Tell the arguments of items from their other parts.
+
+    Raises:
+        DataError: that is unclear, or an item lacks a part that the user has named.
+    """
     if not items:
-        return DataSetContent([], (), ())
-    count = number_of_arguments(items)
+        return DataSetContent([], (), {})
+    width = max(len(item.parts) for item in items)
+    fields = items[0].fields if len(items[0].fields) == width else ()
+    parts = name_parts("item", width, fields) if width > 1 else [Part("item")]
+    place = find_position(keys.label, parts)
+    used = find_positions(keys.used, parts)
+    used = used or [at for at in range(number_of_arguments(items)) if at != place] or [1]
+    if any(len(item.parts) <= max(used) for item in items):
+        raise DataError(f"some items of the data set lack {parts[max(used)].text}")
+    others = [at for at in range(width) if at not in used]
+    spare = [
+        unpack_dicts((parts[at], item.parts[at]) for at in others if at < len(item.parts))
+        for item in items
+    ]
+    places = others if place is None else [at for at in others if at == place]
+    # An item that lacks a part counts as one with something else in its place.
+    labels = {
+        parts[at]: [item.parts[at] if at < len(item.parts) else () for item in items]
+        for at in places
+    }
+    labels |= {
+        part: [values.get(part, ()) for values in spare]
+        for part in spare[0]
+        if part not in parts and may_be_label(part, keys.label)
+    }
     return DataSetContent(
-        _joined([item.parts[0] for item in items]),
-        [item.parts[1:count] for item in items],
-        [label for item in items for label in item.parts[count : count + 1]],
+        _joined([item.parts[used[0]] for item in items]),
+        [tuple(item.parts[at] for at in used[1:]) for item in items],
+        labels,
+        [parts[at] for at in used],
+        spare,
+        parts,
         frozenset(key for item in items for key in item.pictures),
     )
 

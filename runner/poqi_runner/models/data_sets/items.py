@@ -8,7 +8,7 @@ from typing import NamedTuple
 import numpy as np
 
 from poqi_runner.errors import DataError
-from poqi_runner.models.data_sets.collation import is_array, plain
+from poqi_runner.models.data_sets.collation import is_array, plain, plain_with_singles
 from poqi_runner.models.estimators.estimator import class_text
 from poqi_runner.models.images.pictures import ENDINGS, is_picture
 
@@ -21,10 +21,12 @@ class Item(NamedTuple):
     Attributes:
         parts: the input and what follows it, without tensors and images.
         pictures: the keys of the input that had Pillow images; None if the input itself was one.
+        fields: the names of the parts, if the item is a named tuple.
     """
 
     parts: tuple[object, ...]
     pictures: tuple[object, ...] = ()
+    fields: tuple[str, ...] = ()
 
 
 def item_of(given: object) -> Item:
@@ -43,11 +45,13 @@ def item_of(given: object) -> Item:
         record = {
             key: fspath(cell) if isinstance(cell, PathLike) else cell for key, cell in first.items()
         }
-        parts = (record, *parts[1:])
-    parts = tuple(map(plain, parts))
+        first = plain_with_singles(record)
+    else:
+        first = plain(first)
+    parts = (first, *map(plain_with_singles, parts[1:])) if parts else ()
     if not parts or (len(parts) > 2 and isinstance(parts[0], int | float)):
         raise _unclear_parts(len(parts))
-    return Item(parts, pictures)
+    return Item(parts, pictures, getattr(given, "_fields", ()))
 
 
 def _parts_of(item: object) -> tuple[object, ...]:
@@ -87,14 +91,14 @@ def number_of_arguments(items: Sequence[Item]) -> int:
 
 def is_single(label: object) -> bool:
     """Return whether a plain value is one number or text."""
-    if isinstance(label, np.ndarray):
+    if isinstance(label, np.ndarray | np.generic):
         return label.size == 1
     return isinstance(label, str | int | float | PathLike | None)
 
 
 def text_of_label(label: object) -> str:
     """Write a label that :func:`is_single` as a text; "" if it is missing."""
-    value = label.item() if isinstance(label, np.ndarray) else label
+    value = label.item() if isinstance(label, np.ndarray | np.generic) else label
     return "" if value is None or value != value else class_text(value)
 
 

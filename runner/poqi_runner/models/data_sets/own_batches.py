@@ -4,12 +4,12 @@ The items of a batch tell that by their content.  Shapes cannot: a batch can hav
 axis, and a list of two can be two items as well as inputs and labels.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import NamedTuple, cast
 
 import numpy as np
 
-from poqi_runner.errors import DataError
+from poqi_runner.errors import DataError, setting
 from poqi_runner.models.data_sets.collation import (
     Arguments,
     copied,
@@ -19,38 +19,74 @@ from poqi_runner.models.data_sets.collation import (
     is_tensor,
     only_input,
     plain,
+    plain_with_singles,
 )
 from poqi_runner.models.data_sets.items import Item, is_single, item_of, text_of_label
+from poqi_runner.models.data_sets.label_choice import LabelColumns, may_be_label
 from poqi_runner.models.data_sets.loaders import OwnBatch
+from poqi_runner.models.data_sets.parts import (
+    Part,
+    PartValues,
+    find_position,
+    find_positions,
+    name_parts,
+    unpack_dicts,
+)
 
 
 class DictKeys(NamedTuple):
-    """How a dict is read.
+    """How the parts of an item or a batch are told apart.
 
     Attributes:
-        used: the keys of the inputs, if the user names them.
+        used: the keys or positions of the inputs, if the user names them.
         label_among: returns the key of the true label among some keys, or None.
+        label: the key or position of the true label, if the user names it.
     """
 
     used: Sequence[str]
     label_among: Callable[[Sequence[str]], str | None]
+    label: str | None = None
 
 
 class SplitBatch(NamedTuple):
-    """A batch without its labels.
+    """A batch in its parts.
 
     Attributes:
         size: the number of its inputs.
-        labels: what it has in the place of labels, one for each input; None if it has nothing.
-        items: its inputs with their labels, if the collation has only put them together.
+        labels: the parts that stand where labels can stand, with a value for each input.
+        parts: the name of each argument.
+        spare: all parts that are not arguments, as the batch has them.
+        items: its inputs one by one, if the collation has only put them together.
         is_sorted: True if the labels show that the collation has changed the order.
     """
 
     arguments: Arguments
     size: int
-    labels: list[object] | None
+    labels: LabelColumns
+    parts: Sequence[Part]
+    spare: PartValues
     items: list[Item] | None = None
     is_sorted: bool = False
+
+    def split_spare(self) -> list[PartValues]:
+        """Return the spare parts of each of the ``items``.  Only those with a key are passed on."""
+        columns = {
+            part: list(map(plain_with_singles, cast("Iterable[object]", value)))
+            for part, value in self.spare.items()
+            if part.key
+        }
+        return [
+            {**self.spare, **{part: column[row] for part, column in columns.items()}}
+            for row in range(self.size)
+        ]
+
+
+class _Roles(NamedTuple):
+    """The arguments of a batch, its other parts, and those among these that can be labels."""
+
+    arguments: dict[Part, object]
+    others: dict[Part, object]
+    labels: list[Part]
 
 
 def split(own: OwnBatch, keys: DictKeys) -> SplitBatch | list[Item]:
@@ -61,28 +97,47 @@ def split(own: OwnBatch, keys: DictKeys) -> SplitBatch | list[Item]:
     """
     batch, items = own
     if isinstance(batch, list | tuple) and _has_entry_for_each_item(batch, items):
-        return [*map(item_of, batch)]
-    known = _labels_of(items or [], keys)
+        return list(map(item_of, batch))
+    known = _find_item_labels(items or [], keys)
     are_pairs = all(len(item.parts) <= 2 for item in items or ())
-    arguments, part = _arguments_and_labels(batch, known, keys, are_pairs=are_pairs)
-    labels = None if part is None else _rows_of(part)
-    if labels is not None:
-        size = len(labels)
+    roles = _find_roles(batch, known, keys, are_pairs=are_pairs)
+    arguments = tuple(roles.arguments.values())
+    rows = {part: _rows_of(roles.others[part]) for part in roles.labels}
+    first_labels = next(iter(rows.values()), None)
+    if first_labels is not None:
+        size = len(first_labels)
     elif items is not None:
         size = len(items)
     else:
         size = len(_rows_of(_first_array(arguments[0])) or ())
-    if part is not None and labels is None:
-        labels = [[]] * size  # Such as a dict of targets, which is no class
-    texts = _texts_of(labels)
-    is_sorted = bool(texts and known and texts != known and sorted(texts) == sorted(known))
-    rows = _unchanged_items(arguments, size, items)
-    if rows is not None and labels is not None:
-        rows = [
-            row._replace(parts=(row.parts[0], label))
-            for row, label in zip(rows, labels, strict=True)
-        ]
-    return SplitBatch(cast("Arguments", copied(arguments)), size, labels, rows, is_sorted)
+    # What has no value for each input, such as a dict of targets, is no class.
+    labels = {
+        part: values
+        if values is not None and len(values) == size
+        else [(roles.others[part],)] * size
+        for part, values in rows.items()
+    }
+    texts = _texts_of(first_labels)
+    is_sorted = texts not in known and _has_labels(first_labels, known)
+    spare = unpack_dicts(roles.others.items())
+    labels |= {
+        part: values
+        for part, value in spare.items()
+        if part not in roles.others and may_be_label(part, keys.label)
+        if (values := _rows_of(value)) is not None and len(values) == size
+    }
+    # Only the network knows on which axis an array that it takes by its key has the inputs.
+    stays_whole = any(part.key and not _is_column(value, size) for part, value in spare.items())
+    unchanged = None if stays_whole else _unchanged_items(arguments, size, items)
+    return SplitBatch(
+        cast("Arguments", copied(arguments)),
+        size,
+        labels,
+        list(roles.arguments),
+        cast("PartValues", copied(spare)),
+        unchanged,
+        is_sorted,
+    )
 
 
 def _has_entry_for_each_item(batch: Sequence[object], items: list[Item] | None) -> bool:
@@ -103,58 +158,91 @@ def _has_entry_for_each_item(batch: Sequence[object], items: list[Item] | None) 
     return True
 
 
-def _labels_of(items: list[Item], keys: DictKeys) -> list[str] | None:
-    """Return the labels that items had before the collation; None if they had none."""
-    labels = []
+def _find_item_labels(items: list[Item], keys: DictKeys) -> list[list[str]]:
+    """Return what the items had before the collation in each part that can be a label."""
+    rows = []
     for item in items:
         first, *others = item.parts
-        if isinstance(first, dict) and not others and (key := keys.label_among([*first])):
-            others = [first[key]]
-        labels += [part for part in others if is_single(part)][:1]
-    return _texts_of(labels) if labels and len(labels) == len(items) else None
+        if isinstance(first, dict) and not others:
+            key = keys.label_among(list(first))
+            others = [first[key]] if key in first else []
+        rows.append([text_of_label(part) for part in others if is_single(part)])
+    return list(map(list, zip(*rows, strict=False)))
 
 
-def _arguments_and_labels(
-    batch: object, known: list[str] | None, keys: DictKeys, *, are_pairs: bool
-) -> tuple[Arguments, object]:
-    """Return the arguments of a batch, and the part with its labels, or None.
+def _find_roles(
+    batch: object, known: list[list[str]], keys: DictKeys, *, are_pairs: bool
+) -> _Roles:
+    """Tell the parts of a batch apart.
 
     If the items ``are_pairs``, the collation has made all further parts for the model, as lengths.
 
     Raises:
-        DataError: it is unclear where they are.
+        DataError: it is unclear where the inputs are.
     """
+    whole = Part("batch")
     if isinstance(batch, Mapping):
-        record, label = _record_and_label(batch, keys)
-        return (record,), label
+        return _find_roles_in_dict(whole, batch, keys)
     if is_tensor(batch) or isinstance(batch, np.ndarray) or hasattr(batch, "batch_sizes"):
-        return (batch,), None
+        return _Roles({whole: batch}, {}, [])
     if not isinstance(batch, list | tuple):
         raise DataError(
             f"a batch of the DataLoader is a {type(batch).__name__}; its collate_fn must return "
             "inputs, (inputs, labels) or a dict"
         )
-    place = 1
-    if len(batch) > 2:
-        places = [at for at in range(1, len(batch)) if _has_labels(batch[at], known)]
-        # Lengths can equal the labels by chance, so a part in the same order is the likelier.
-        places.sort(key=lambda at: _texts_of(_rows_of(batch[at])) != known)
-        if not places:
-            raise DataError(
-                f"a batch of the DataLoader has {len(batch)} parts, and it is unclear which are "
-                "the inputs; let its collate_fn return (inputs, labels), or a dict with the names "
-                "of the model's arguments"
-            )
-        place = places[0]
-    first = _record_and_label(batch[0], keys)[0] if isinstance(batch[0], Mapping) else batch[0]
-    further = (*batch[1:place], *(batch[place + 1 :] if are_pairs else ()))
-    return (first, *filter(is_array, further)), batch[place] if batch[1:] else None
+    parts = name_parts("batch", len(batch), getattr(batch, "_fields", ()))
+    place = find_position(keys.label, parts)
+    used = find_positions(keys.used, parts)
+    is_only_label = place is not None or are_pairs
+    if place is None and not used:
+        place = _find_label_position(batch, known)
+    if not used:
+        last = len(batch) if are_pairs else place or 0
+        further = [at for at in range(1, last) if is_array(batch[at])]
+        used = [at for at in (0, *further) if at != place] or [1]
+    others = {parts[at]: batch[at] for at in range(len(batch)) if at not in used}
+    labels = [parts[at] for at in range(len(batch)) if at == place and at not in used]
+    if place is None or not is_only_label:
+        labels += [part for part in others if part not in labels]
+    roles = _Roles({parts[at]: batch[at] for at in used}, others, labels)
+    if used[0] == 0 and isinstance(batch[0], Mapping):
+        inner = _find_roles_in_dict(parts[0], batch[0], _drop_positions(keys, parts))
+        return _Roles(
+            roles.arguments | inner.arguments, others | inner.others, roles.labels + inner.labels
+        )
+    return roles
 
 
-def _record_and_label(
-    batch: Mapping[str, object], keys: DictKeys
-) -> tuple[dict[str, object], object]:
-    """Return the inputs in a dict, and its labels or None.
+def _drop_positions(keys: DictKeys, parts: Sequence[Part]) -> DictKeys:
+    """Return what the user says about the dict in the first of some parts."""
+    used = [name for name in keys.used if find_position(name, parts) is None]
+    if find_position(keys.label, parts) is None:
+        return keys._replace(used=used)
+    return DictKeys(used, lambda _: None)
+
+
+def _find_label_position(batch: Sequence[object], known: list[list[str]]) -> int:
+    """Return the position of the first part of a batch that has labels of its items.
+
+    Raises:
+        DataError: there is none.
+    """
+    if len(batch) <= 2:
+        return 1
+    rows = {at: _rows_of(batch[at]) for at in range(1, len(batch))}
+    if not any(_has_labels(values, known[:1]) for values in rows.values()):
+        raise DataError(
+            f"a batch of the DataLoader has {len(batch)} parts, and it is unclear which are the "
+            f"inputs; give their positions with {setting('usecols')}, and that of the labels with "
+            f"{setting('label_col')}"
+        )
+    places = [at for at in rows if _has_labels(rows[at], known)]
+    # Lengths can equal the labels by chance, so a part in the same order is the likelier.
+    return min(places, key=lambda at: _texts_of(rows[at]) not in known)
+
+
+def _find_roles_in_dict(whole: Part, batch: Mapping[str, object], keys: DictKeys) -> _Roles:
+    """Tell the keys of a batch apart.
 
     Raises:
         DataError: it lacks a key that the user has named.
@@ -163,13 +251,22 @@ def _record_and_label(
     if missing := [key for key in (*keys.used, label) if key is not None and key not in batch]:
         raise DataError(f"a batch of the DataLoader has no key {missing[0]!r}")
     record = {key: value for key, value in batch.items() if key != label}
-    used = keys.used or input_keys(record) or [*record]
-    return {key: record[key] for key in used}, None if label is None else batch[label]
+    used = keys.used or input_keys(record) or list(record)
+    others = {whole.select(key): batch[key] for key in batch if key not in used}
+    labels = [] if label is None else [whole.select(label)]
+    labels += [part for part in others if part not in labels and may_be_label(part, keys.label)]
+    return _Roles({whole: {key: record[key] for key in used}}, others, labels)
 
 
-def _has_labels(part: object, known: list[str] | None) -> bool:
-    texts = _texts_of(_rows_of(part))
-    return bool(texts and known and sorted(texts) == sorted(known))
+def _is_column(value: object, size: int) -> bool:
+    """Return whether a part of a batch has one number or text for each input."""
+    rows = _rows_of(value)
+    return rows is not None and len(rows) == size and all(map(is_single, rows))
+
+
+def _has_labels(values: list[object] | None, known: list[list[str]]) -> bool:
+    texts = _texts_of(values)
+    return bool(texts) and sorted(texts or ()) in map(sorted, known)
 
 
 def _rows_of(part: object) -> list[object] | None:

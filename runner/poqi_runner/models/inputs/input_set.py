@@ -8,7 +8,7 @@ import json
 import os
 import re
 from array import array
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
@@ -29,6 +29,7 @@ from poqi_runner.models.data_sets.collation import (
     Arguments,
     BatchRow,
     LoopInputs,
+    as_tensor_values,
     digest_of,
     input_keys,
     is_array,
@@ -36,6 +37,8 @@ from poqi_runner.models.data_sets.collation import (
     only_input,
     plain,
     usual_keys,
+    with_arrays,
+    without_singles,
 )
 from poqi_runner.models.data_sets.content import (
     DataSetContent,
@@ -44,8 +47,10 @@ from poqi_runner.models.data_sets.content import (
     is_item,
     read_data_set,
 )
-from poqi_runner.models.data_sets.items import is_single, text_of_label, why_no_classes
+from poqi_runner.models.data_sets.items import is_single
+from poqi_runner.models.data_sets.label_choice import LabelChoice, LabelColumns, choose_label
 from poqi_runner.models.data_sets.own_batches import DictKeys
+from poqi_runner.models.data_sets.parts import ItemParts, Part, find_position
 from poqi_runner.models.estimators.estimator import class_text
 from poqi_runner.models.images.pictures import (
     ENDINGS,
@@ -56,6 +61,7 @@ from poqi_runner.models.images.pictures import (
 )
 from poqi_runner.models.images.preparation import image_in
 from poqi_runner.models.inputs.files import READERS, lines_of, naming_file, values_in
+from poqi_runner.models.inputs.item_parts import RecordKeys, describe_parts, list_label_columns
 from poqi_runner.models.inputs.leaks import Leaks, leaks_among
 from poqi_runner.models.inputs.needs import ColumnNeeds
 from poqi_runner.models.inputs.prompts import PromptRow
@@ -77,7 +83,7 @@ from poqi_runner.models.tabular.rows import (
     labels_of,
     marshalled,
 )
-from poqi_runner.reading.names import ColumnRole, role_by_name
+from poqi_runner.reading.names import TRUE_ROLES, ColumnRole, role_by_name
 
 if TYPE_CHECKING:
     from poqi_runner.models.tabular.frames import InputFrame
@@ -89,6 +95,8 @@ _TEXT = ".txt"
 
 _STORED = {"bytes", "path"}
 """Fields of a cell in which Hugging Face stores a file."""
+
+_NO_KEYS = RecordKeys()
 
 
 @dataclass(frozen=True)
@@ -135,6 +143,10 @@ class InputSet(Mapping[str, str | bytes]):
         fields: the columns that are inputs; None if there is no table.
         loop: the inputs as a torch loop passes them; None unless they are tensors or a data set.
         label_names: for a data set, its names for the numbers among the true labels, or none.
+        record_keys: for records, what their keys were taken for.
+        label_choice: for a data set, the parts of its items from which ``truth`` was chosen.
+        parts: the other parts of the items; None unless there are items with arrays, or a data set.
+        has_pillow_images: True if the cells are the pixels of Pillow images.
     """
 
     cells: Sequence[object] | Inputs
@@ -156,11 +168,16 @@ class InputSet(Mapping[str, str | bytes]):
     fields: tuple[str, ...] | None = None
     loop: LoopInputs | None = None
     label_names: tuple[str, ...] | None = None
+    record_keys: RecordKeys = _NO_KEYS
+    label_choice: LabelChoice | None = None
+    parts: ItemParts | None = None
+    has_pillow_images: bool = False
 
     def __getstate__(self) -> dict[str, object]:
         # A stored result opens without pandas and torch.
         cells = [*map(str, self.cells)] if self.has_whole_batches else self.cells
-        return {**vars(self), "cells": cells, "frame": None, "given": None, "loop": None}
+        left_out = dict.fromkeys(("frame", "given", "loop", "label_choice", "parts"))
+        return {**vars(self), "cells": cells, **left_out}
 
     def __setstate__(self, state: dict[str, object]) -> None:
         vars(self).update({"columns": {}}, **state)  # Release 0.5 has stored none.
@@ -212,11 +229,45 @@ class InputSet(Mapping[str, str | bytes]):
         return GivenRows(self.given, self.frame, self.fields, value) if is_whole else None
 
     def arguments_of(self, position: int) -> Arguments:
-        """Return what a torch loop passes for an input, or for its whole batch."""
-        assert self.loop is not None
+        """Return what a torch loop passes for an input, or for its whole batch.
+
+        Raises:
+            DataError: its file cannot be read.
+        """
         if self.has_whole_batches:
             return cast("BatchRow", self.cells[position]).batch.arguments
-        return self.loop.arguments[position]
+        if self.loop is not None:
+            return self.loop.arguments[position]
+        value = self.value(position, is_deep=True)
+        keys = self.parts.arguments[0] if self.parts else None
+        if not isinstance(keys, dict):
+            return (value,)
+        record = value if isinstance(value, dict) else dict.fromkeys(keys, value)
+        return ({key: as_tensor_values(record[key]) for key in keys if key in record},)
+
+    @property
+    def has_tensors(self) -> bool:
+        """True if a torch loop can pass the inputs as they are; it fails on files and on Pillow."""
+        if self.loop is not None:
+            return self.loop.has_tensors
+        return self.parts is not None and isinstance(self.cells[0], dict | str)
+
+    @property
+    def has_byte_images(self) -> bool:
+        """True if the user has given images as arrays or tensors of ``uint8``."""
+        if self.has_pillow_images or self.fields == () or (self.loop and not self.has_tensors):
+            return False
+        first = self.arguments_of(0)[0] if self.has_tensors else self.cells[0]
+        values = first.values() if isinstance(first, Mapping) else [first]
+        images = (image_in(self._pick_one_input(value)) for value in values)
+        return any(image is not None and image.dtype == np.uint8 for image in images)
+
+    def _pick_one_input(self, value: object) -> object:
+        """Return a value as it is, or its first row if it is of a whole batch."""
+        if not self.has_whole_batches:
+            return value
+        rows = plain(value)
+        return rows[0] if isinstance(rows, list | tuple | np.ndarray) else None
 
     @property
     def has_whole_batches(self) -> bool:
@@ -226,10 +277,9 @@ class InputSet(Mapping[str, str | bytes]):
     @property
     def has_images(self) -> bool:
         """True if the inputs are images, judging by the first."""
-        cell = only_input(self.arguments_of(0)) if self.loop else self.cells[0]
-        if self.has_whole_batches:
-            rows = plain(cell)
-            cell = rows[0] if isinstance(rows, list | tuple | np.ndarray) else None
+        has_arguments = self.loop is not None or self.has_tensors
+        cell = only_input(self.arguments_of(0)) if has_arguments else self.cells[0]
+        cell = self._pick_one_input(cell)
         if isinstance(cell, Path):
             return cell.suffix.lower() != _TEXT
         return isinstance(cell, bytes) or image_in(cell) is not None
@@ -382,6 +432,8 @@ def read_input_set(
         found = _of_object(given, columns)
         if is_tensor(given) and len(found) and found.has_images:
             found = _with_tensors(found)
+        elif found.parts is None:
+            found = _describe_python_records(found, columns)
         if names := class_names_of(given):  # Such as a data set of Hugging Face
             found = replace(found, label_names=names)
     if not len(found):
@@ -612,58 +664,108 @@ def _of_data_set(given: object, columns: InputColumns) -> InputSet:
     """Take the inputs and the true labels of a ``Dataset``, a ``DataLoader`` or a list of items."""
 
     def label_among(keys: Sequence[str]) -> str | None:
-        return columns.truth or _column_of_truth([*map(str, keys)], None)
+        return columns.truth or _column_of_truth(list(map(str, keys)), None)
 
-    content = read_data_set(given, DictKeys(columns.used, label_among))
-    found = _inputs_of_data_set(content, columns, label_among)
-    labels, warnings = content.labels, [*found.warnings, *content.warnings]
-    if not labels and found.truth and found.revealing:  # They are a field of the items.
-        labels = found.columns[found.revealing[0]]
-    if isinstance(given, list) and not all(map(is_single, content.labels)):
+    content = read_data_set(given, DictKeys(columns.used, label_among, columns.truth))
+    if not len(content.inputs):
+        return InputSet([], [])
+    inputs = _inputs_of_data_set(content, _select_own_columns(columns, content))
+    are_single = [all(map(is_single, labels)) for labels in content.labels.values()]
+    if isinstance(given, list) and are_single and not any(are_single):
         raise DataError(
             "the list has not one label for each input; give a list of (input, label), and for "
-            "batches their DataLoader"
+            f"batches their DataLoader; name further inputs with {setting('usecols')}"
         )
-    if labels:
-        # An item without a label counts as one with something else in its place.
-        reason = why_no_classes([*labels, *[()] * (len(found) - len(labels))], columns.classes)
-        warnings += [f"{reason}, so its labels are not used"] if reason else []
-        found = replace(found, truth=() if reason else [*map(text_of_label, labels)])
-    return replace(found, warnings=(*warnings,), label_names=class_names_of(given))
+    keys = inputs.record_keys
+    choice = choose_label(_list_label_columns(content, keys, columns), columns.classes)
+    return replace(
+        inputs,
+        truth=choice.truth,
+        warnings=(*inputs.warnings, *content.warnings, *choice.warnings),
+        are_named=bool(columns.used),
+        label_names=class_names_of(given),
+        label_choice=choice,
+        parts=describe_parts(content, keys, choice.parts, columns.used, columns.truth),
+    )
 
 
-def _inputs_of_data_set(
-    content: DataSetContent,
-    columns: InputColumns,
-    label_among: Callable[[Sequence[str]], str | None],
-) -> InputSet:
+def _select_own_columns(columns: InputColumns, content: DataSetContent) -> InputColumns:
+    """Leave out what the user says about other parts than the first argument of an item."""
+    used = [name for name in columns.used if find_position(name, content.all_parts) is None]
+    is_elsewhere = find_position(columns.truth, content.all_parts) is not None or any(
+        part.key == columns.truth for part in content.labels
+    )
+    if not content.all_parts:  # The user's own batches are already read by these names.
+        return replace(columns, used=(), truth=None)
+    return replace(columns, used=used, truth=None if is_elsewhere else columns.truth)
+
+
+def _inputs_of_data_set(content: DataSetContent, columns: InputColumns) -> InputSet:
     """Take the inputs of a data set, each also as the user's loop passes it."""
-    inputs, are_named = content.inputs, bool(columns.used)
-    first = next(iter(inputs), "")
+    values = content.inputs
+    first = values[0]
     if isinstance(first, BatchRow):
-        return InputSet(inputs, _counted(len(inputs)), loop=LoopInputs((), are_named=are_named))
+        return InputSet(values, _counted(len(values)), loop=LoopInputs(()))
     keys: Sequence[str] = ()
-    if isinstance(first, dict) and any(map(is_array, first.values())):
-        label = label_among([key for key in first if key not in columns.used])
-        keys = columns.used or input_keys({key: first[key] for key in first if key != label})
-    arrays = [key for key in keys if is_array(cast("dict[str, object]", first).get(key))]
-    found = _of_object(inputs, replace(columns, arrays=arrays))
-    if isinstance(next(iter(found.cells), ""), str | bytes | Path) and not any(content.further):
-        return found
     if isinstance(first, dict):
-        inputs = [_for_network(cast("dict[str, object]", cell), keys) for cell in found.cells]
-    arguments = [(value, *others) for value, others in zip(inputs, content.further, strict=True)]
-    has_tensors = content.pictures.isdisjoint([None, *keys])
-    return replace(found, loop=LoopInputs(arguments, has_tensors, are_named))
+        keys = _find_input_keys(first, columns)
+        arrays = [key for key in keys if is_array(first.get(key))]
+        inputs = _of_object(list(map(without_singles, values)), replace(columns, arrays=arrays))
+        if isinstance(inputs.cells[0], dict):
+            inputs = replace(inputs, record_keys=inputs.record_keys._replace(for_network=keys))
+            records = cast("Sequence[dict[str, object]]", values)
+            values = [with_arrays(record, keys or inputs.record_keys.used) for record in records]
+        else:
+            values = [dict.fromkeys(inputs.record_keys.used, cell) for cell in inputs.cells]
+    else:
+        inputs = _of_object(values, columns)
+    if isinstance(inputs.cells[0], str | bytes | Path) and not any(content.further):
+        return inputs
+    arguments = [(value, *others) for value, others in zip(values, content.further, strict=True)]
+    return replace(inputs, loop=LoopInputs(arguments, content.pictures.isdisjoint([None, *keys])))
 
 
-def _for_network(record: dict[str, object], keys: Sequence[str]) -> dict[str, object]:
-    """Keep the ``keys`` of a record, or all if there are none, with its lists as arrays."""
-    kept = _with_fields(record, keys or [*record])
-    for key, value in kept.items():
-        with suppress(ValueError):  # Lists can differ in length.
-            kept[key] = np.asarray(value) if is_array(value) else value
-    return kept
+def _find_input_keys(record: Mapping[str, object], columns: InputColumns) -> Sequence[str]:
+    """Return the keys that a network gets in any case; none if it gets all inputs."""
+    if not any(map(is_array, record.values())):
+        return ()
+    free = [str(key) for key in record if key not in columns.used]
+    label = columns.truth or _column_of_truth(free, None)
+    return columns.used or input_keys({key: record[key] for key in record if key != label})
+
+
+def _describe_python_records(inputs: InputSet, columns: InputColumns) -> InputSet:
+    """Treat dicts with arrays or images as items, such as those of a data set of Hugging Face."""
+    records, keys = inputs.given, inputs.record_keys
+    if not isinstance(records, list) or not keys.used:
+        return inputs
+    if inputs.fields and not any(map(is_array, records[0].values())):
+        return inputs
+    count = len(records)
+    content = DataSetContent(records, [()] * count, {}, [Part("item")], [{}] * count)
+    if isinstance(inputs.cells[0], dict):
+        keys = keys._replace(
+            for_network=_find_input_keys(inputs.cells[0], replace(columns, truth=keys.label or ""))
+        )
+    labels = _list_label_columns(content, keys, columns)
+    choice = LabelChoice(inputs.truth, list(labels))
+    if len(labels) > 1:
+        choice = choose_label(labels, columns.classes)
+    return replace(
+        inputs,
+        truth=choice.truth,
+        warnings=(*inputs.warnings, *choice.warnings),
+        parts=describe_parts(content, keys, choice.parts, columns.used, columns.truth),
+    )
+
+
+def _list_label_columns(
+    content: DataSetContent, keys: RecordKeys, columns: InputColumns
+) -> LabelColumns:
+    needs = columns.needs
+    called = [key for key in keys.used if role_by_name(str(key)) in TRUE_ROLES]
+    stated = [*columns.used, *needs.fitted(called), *needs.prompted(called)] if called else []
+    return list_label_columns(content, keys, columns.truth, stated)
 
 
 def _with_tensors(found: InputSet) -> InputSet:
@@ -723,7 +825,9 @@ def _of_object(
         if not any(isinstance(one, np.ndarray | str) for one in values):
             if (numbers := np.asarray(values)).dtype.kind in "biuf":
                 return replace(_of_object(numbers, columns), given=None if path else own)
-    return InputSet(values, _counted(len(values)), meaning="values", given=own)
+    names = _counted(len(values))
+    has_pillow = any(map(is_picture, entries[:1]))
+    return InputSet(values, names, meaning="values", given=own, has_pillow_images=has_pillow)
 
 
 def _is_image_tensor(value: object) -> bool:
@@ -807,6 +911,7 @@ def _of_records(
         revealing=tuple(one for one in (truth, *leaks.withheld) if one and one not in used),
         are_named=bool(columns.used),
         warnings=leaks.warnings,
+        record_keys=RecordKeys(used, truth, sample, leaks.withheld),
         former=tuple(map(with_inputs_in, former)),
     )
 
@@ -898,7 +1003,7 @@ def _inputs_in(
 def _column_of_names(records: Sequence[dict[str, object]], fields: list[str]) -> str | None:
     """Return the first field that is called like a name, and differs in all records."""
     named = (one for one in fields if role_by_name(one) is ColumnRole.SAMPLE)
-    named = (name for name in named if not isinstance(records[0].get(name), np.ndarray))
+    named = (name for name in named if not is_array(records[0].get(name)))
     return next((one for one in named if len({*_texts(records, one)} - {""}) == len(records)), None)
 
 

@@ -1,20 +1,15 @@
 """How a torch loop calls a network on the arguments of a batch, judging by its ``forward``."""
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
-from inspect import Signature, signature
-from typing import NamedTuple
+from inspect import Parameter, Signature, signature
 
 from poqi_common.words import listed
 from poqi_runner.errors import setting
 from poqi_runner.models.data_sets.collation import Arguments, usual_keys
+from poqi_runner.models.model import NetworkCall
 
-
-class NetworkCall(NamedTuple):
-    """The positional and the named arguments of one call."""
-
-    positional: Arguments
-    named: Mapping[str, object] = {}
+_BY_NAME = (Parameter.POSITIONAL_OR_KEYWORD, Parameter.KEYWORD_ONLY)
 
 
 class ForwardSignature:
@@ -25,47 +20,73 @@ class ForwardSignature:
         with suppress(TypeError, ValueError):  # A scripted network has none.
             self._signature = signature(forward)
 
+    @property
+    def parameters(self) -> tuple[str, ...]:
+        """The parameters that can be passed by their names, in their order."""
+        parameters = self._signature.parameters.values() if self._signature else ()
+        return tuple(parameter.name for parameter in parameters if parameter.kind in _BY_NAME)
+
     def check_keys(self, keys: Collection[str]) -> None:
         """Check that a dict with these keys has one input, the usual ones, or the parameters.
 
         Raises:
             ValueError: it has not.
         """
-        if len(keys) > 1 and not usual_keys(keys) and not self._parameters_among(keys):
+        names = [key for key in keys if key in self.parameters]
+        has_parameters = bool(names) and self._takes(NetworkCall((), dict.fromkeys(names)))
+        if len(keys) > 1 and not usual_keys(keys) and not has_parameters:
             raise ValueError(
                 f"the items have the keys {listed([*map(str, keys)])}, and it is unclear which the "
                 f"network takes; name them with {setting('usecols')}"
             )
 
-    def usual_call(self, arguments: Arguments) -> NetworkCall:
-        """Pass as many arguments as the network takes, and those in a dict by their names."""
-        first = arguments[0]
-        if isinstance(first, Mapping):
-            if names := self._parameters_among(first):
-                return NetworkCall((), {name: first[name] for name in names})
-            if len(first) > 1 and self._takes(NetworkCall((), first)):
-                return NetworkCall((), first)
-            arguments = (*first.values(),)
-        calls = (NetworkCall(arguments[:count]) for count in range(len(arguments), 1, -1))
-        return next(filter(self._takes, calls), NetworkCall(arguments[:1]))
+    def usual_call(
+        self, given: NetworkCall, fields: Sequence[str] = (), *, are_named: bool = False
+    ) -> NetworkCall:
+        """Pass by name what the network names, and of the others as many as it takes.
 
-    def other_call(self, arguments: Arguments) -> NetworkCall:
+        ``given`` has the arguments, and the spare parts that the network names.  ``fields`` are
+        the names that the arguments have in a named tuple.  Keys that ``are_named`` by the user
+        also go to ``**kwargs``.
+        """
+        first, *further = given.positional
+        if isinstance(first, Mapping):
+            named = {key: first[key] for key in first if key in self.parameters}
+            all_keys = NetworkCall((), {**first, **given.named})
+            wants_all = not named or (are_named and not further)
+            if len(first) > 1 and wants_all and self._takes(all_keys):
+                return all_keys
+            others = (*(first[key] for key in first if key not in named), *further)
+        else:
+            others, named = self._split_fields(given.positional, fields)
+        named = {**given.named, **named}
+        calls = (NetworkCall(others[:count], named) for count in range(len(others), -1, -1))
+        fitting = (call for call in calls if (call.positional or named) and self._takes(call))
+        return next(fitting, NetworkCall(others[:1], named))
+
+    def _split_fields(
+        self, arguments: Arguments, fields: Sequence[str]
+    ) -> tuple[Arguments, dict[str, object]]:
+        """Keep arguments in their places, up to the first that is a parameter in another place."""
+        places = {name: place for place, name in enumerate(self.parameters)}
+        moved = [place for place, name in enumerate(fields) if places.get(name, place) != place]
+        if not moved:
+            return arguments, {}
+        later = dict(zip(fields[moved[0] :], arguments[moved[0] :], strict=True))
+        return arguments[: moved[0]], {name: later[name] for name in later if name in places}
+
+    def other_call(self, given: NetworkCall) -> NetworkCall:
         """Pass a dict as one argument, or a list as several.
 
         Raises:
             TypeError: the input is neither.
         """
-        first = arguments[0]
+        first = given.positional[0]
         if isinstance(first, Mapping):
-            return NetworkCall((first,))
+            return NetworkCall((first,), given.named)
         if isinstance(first, list | tuple):
-            return NetworkCall((*first,))
+            return NetworkCall(tuple(first), given.named)
         raise TypeError("the input is neither a dict nor a list")
-
-    def _parameters_among(self, keys: Collection[str]) -> list[str]:
-        """Return the keys that are parameters; none unless they are enough for a call."""
-        names = [key for key in keys if self._signature and key in self._signature.parameters]
-        return names if self._takes(NetworkCall((), dict.fromkeys(names))) else []
 
     def _takes(self, call: NetworkCall) -> bool:
         if self._signature is None:

@@ -6,7 +6,6 @@ from contextlib import contextmanager, suppress
 from copy import deepcopy
 from dataclasses import replace
 from difflib import get_close_matches
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeGuard, cast
 
@@ -16,20 +15,22 @@ from poqi_common.words import listed
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 from poqi_runner.formats.frames import without_tensors
-from poqi_runner.models.data_sets.collation import Arguments, mapped
+from poqi_runner.models.data_sets.collation import mapped
 from poqi_runner.models.images.preparation import STEPS, ImagePreparer, UsualSteps, image_in
 from poqi_runner.models.images.published import of_torchvision, usual_steps_of
 from poqi_runner.models.model import (
+    Features,
     InputBatch,
     LoadedModel,
     ModelLoadError,
+    NetworkCall,
     RunOptions,
     TableRow,
     distinct_classes,
 )
 from poqi_runner.models.names import ModelAddress
 from poqi_runner.models.networks.checkpoints import weights_in, with_weights, without_wrappers
-from poqi_runner.models.networks.forward import ForwardSignature, NetworkCall
+from poqi_runner.models.networks.forward import ForwardSignature
 from poqi_runner.models.options import check_taken
 
 if TYPE_CHECKING:
@@ -113,13 +114,14 @@ def load_torchvision(model: str, options: RunOptions) -> LoadedModel:
         logits = torch.as_tensor(said)
         return (logits.softmax(1) if logits.shape[1] > 1 else logits[:, 0].sigmoid()).numpy()
 
-    def on_tensors(arguments: Arguments) -> object:
-        return probabilities(loaded.on_tensors[0](arguments))
+    def on_tensors(call: NetworkCall) -> object:
+        assert loaded.on_tensors is not None
+        return probabilities(loaded.on_tensors(call))
 
     return replace(
         loaded,
         function=lambda inputs: probabilities(loaded(inputs)),
-        on_tensors=[on_tensors],
+        on_tensors=on_tensors,
         classes=classes,
         kind="classes",
         checkpoint=choice,
@@ -195,8 +197,12 @@ def model_of_network(
         is_half = value.dtype == torch.float32 and first.dtype in (torch.float16, torch.bfloat16)
         return value.to(device, first.dtype if is_half else None)
 
-    def as_loop(way: Callable[[Arguments], NetworkCall], arguments: Arguments) -> object:
-        positional, named = way(cast("Arguments", mapped(placed, arguments)))
+    def prepare_image(value: object) -> object:
+        image = torch.as_tensor(prepared(value)).numpy()
+        return image.astype(np.float64) if first.dtype == torch.float64 else image
+
+    def as_loop(call: NetworkCall) -> object:
+        positional, named = cast("NetworkCall", mapped(placed, call))
         is_fixed = batch_size and len(positional) == 1 and not named
         said = run_tensor(positional[0]) if is_fixed else run(*positional, **named)
         images.note("inputs: as they are")
@@ -204,11 +210,12 @@ def model_of_network(
         is_single = rows.dtype.kind == "f" and getattr(said, "dtype", None) != torch.float64
         return rows.astype(np.float32) if is_single else rows
 
-    forward = ForwardSignature(network.forward)
     return LoadedModel(
         classify,
-        on_tensors=[partial(as_loop, forward.usual_call), partial(as_loop, forward.other_call)],
-        check_arguments=forward.check_keys,
+        features=Features(parameters=ForwardSignature(network.forward).parameters),
+        on_tensors=as_loop,
+        forward=network.forward,
+        prepare_image=prepare_image,
         has_own_steps=images.is_changed,
         resizes=True,
         preparation=images.description,

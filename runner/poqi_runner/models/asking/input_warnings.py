@@ -1,0 +1,51 @@
+"""Warnings that a model has got its inputs otherwise than the user may think."""
+
+from collections.abc import Collection, Iterator
+
+from poqi_common.errors import IN_COMMAND
+from poqi_common.words import first_of
+from poqi_runner.errors import setting
+from poqi_runner.models.data_sets.parts import Part
+from poqi_runner.models.inputs.input_set import InputSet
+from poqi_runner.models.model import Features
+from poqi_runner.models.tabular.columns import ColumnFinder
+
+_MOST_LISTED = 12
+
+
+def list_usual_parts(inputs: InputSet, features: Features) -> list[Part]:
+    """Return the parts of an item that a model gets if it takes no tensors."""
+    if inputs.parts is None:
+        return []
+    beside = [part for part in inputs.parts.keyed if part.key in inputs.prompted]
+    parts = [*inputs.parts.usual, *beside]
+    fitted = set(map(ColumnFinder([part.key for part in parts]), features.names))
+    return [part for part in parts if part.key in fitted] or parts
+
+
+def warn_of_left_out(inputs: InputSet, passed: Collection[str]) -> Iterator[str]:
+    """Yield a warning if the items have other arrays or numbers than the ``passed`` parts."""
+    numeric = inputs.parts.numeric if inputs.parts else ()
+    if left_out := [part.text for part in numeric if part.text not in passed]:
+        advice = f"give the positions or keys of all its inputs with {setting('usecols')}"
+        if inputs.are_named:
+            advice = f"it does not take all that {setting('usecols')} names"
+        elif not inputs.truth:
+            advice += f", and that of a true label with {setting('label_col')}"
+        yield f"does not get {first_of(left_out, _MOST_LISTED)}; {advice}"
+
+
+def warn_of_byte_images(inputs: InputSet, *, is_raw: bool) -> Iterator[str]:
+    """Yield how a network has got images of ``uint8``, which fit both their range and 0 to 1."""
+    if not inputs.has_byte_images:
+        return
+    raw = "gets images of uint8 as they are, from 0 to 255"
+    if not inputs.has_images:  # Only a single image can be prepared.
+        yield f"{raw}; to choose their range, convert them to floats in the data set"
+        return
+    form = raw if is_raw else "gets images of uint8 scaled, from 0 to 1"
+    yield f"{form}; choose with {_spell_scale(255)} for 0 to 1, or {_spell_scale(1)} for 0 to 255"
+
+
+def _spell_scale(scale: int) -> str:
+    return f"--prepare scale={scale}" if IN_COMMAND.get() else f"prepare={{'scale': {scale}}}"

@@ -1,0 +1,84 @@
+"""Which part of a data set's items has their true labels.  If two could have them, none does."""
+
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple, TypeAlias
+
+from poqi_common.words import joined
+from poqi_runner.errors import setting
+from poqi_runner.models.data_sets.items import text_of_label, why_no_classes, why_no_classes_of
+from poqi_runner.models.data_sets.parts import Part, has_numbers
+
+LabelColumns: TypeAlias = Mapping[Part, Sequence[object]]
+"""Each part that stands where a label can stand -> its value for each input."""
+
+
+class LabelChoice(NamedTuple):
+    """What has become of the parts that stand where a label can stand.
+
+    Attributes:
+        truth: the true label of each input; empty if no part was taken.
+        parts: the parts that are dealt with: the labels and their copies, or what a warning names.
+        indices: the parts that were passed over only because they differ for each input.
+        has_fractions: True if one of these has fractions, as the targets of a regression do.
+    """
+
+    truth: Sequence[str] = ()
+    parts: Sequence[Part] = ()
+    indices: Sequence[Part] = ()
+    has_fractions: bool = False
+    warnings: Sequence[str] = ()
+
+
+def may_be_label(part: Part, named: str | None) -> bool:
+    """Return whether a key of a dict is the one that the user has ``named``, or like ``label``."""
+    return part.is_called_label if named is None else part.key == named
+
+
+def choose_label(columns: LabelColumns, classes: Sequence[str]) -> LabelChoice:
+    """Take the one part that can have the true labels.  ``classes`` are the user's."""
+    reasons = {part: why_no_classes(values, classes) for part, values in columns.items()}
+    texts = {part: list(map(text_of_label, columns[part])) for part in columns if not reasons[part]}
+    possible = [part for part in texts if any(texts[part])] or list(texts)
+    if not possible:
+        return _refuse_first(columns, reasons)
+    # Until the models show how many classes there are, the part with the fewest values stands in.
+    count = len(classes) or min(len(set(texts[part])) for part in possible)
+    indices = [part for part in possible if why_no_classes_of(texts[part], count)]
+    first, *others = [part for part in possible if part not in indices] or possible
+    if not all(_is_copy(columns[first], columns[part]) for part in others):
+        return LabelChoice(warnings=[describe_rivals([first, *others])])
+    if classes:
+        return LabelChoice(texts[first], [first, *others])
+    numbers = [text for part in indices if has_numbers(columns[part]) for text in texts[part]]
+    return LabelChoice(texts[first], [first, *others], indices, "." in "".join(numbers))
+
+
+def _refuse_first(columns: LabelColumns, reasons: Mapping[Part, str]) -> LabelChoice:
+    for part, values in columns.items():
+        named = part if has_numbers(values) else None
+        return LabelChoice(parts=[part], warnings=[describe_unused(reasons[part], named)])
+    return LabelChoice()
+
+
+def _is_copy(labels: Sequence[object], others: Sequence[object]) -> bool:
+    """Return whether two parts are equal, or if one has a name for each number of the other."""
+    pairs = set(zip(map(text_of_label, labels), map(text_of_label, others), strict=True))
+    if has_numbers(labels) == has_numbers(others):
+        return all(label == other for label, other in pairs)
+    return all(len(set(column)) == len(pairs) < len(labels) for column in zip(*pairs, strict=True))
+
+
+def describe_rivals(parts: Sequence[Part]) -> str:
+    """Say that each of several parts can have the true labels."""
+    return (
+        f"{joined([part.text for part in parts])} can each be the true label, so none is taken; "
+        f"give its position or key with {setting('label_col')}"
+    )
+
+
+def describe_unused(reason: str, part: Part | None) -> str:
+    """Say why what a ``part`` has in the place of labels is not used."""
+    warning = f"{reason}, so its labels are not used"
+    if part is None:
+        return warning
+    return f"{warning}; if {part.text} is an input, name all inputs with {setting('usecols')}"

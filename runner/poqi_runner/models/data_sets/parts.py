@@ -1,0 +1,131 @@
+"""The parts of an item or a batch by name, so that each is used or the user is told of it.
+
+A part is an argument (:mod:`.collation`), the true label, or *spare*.  A spare part reaches only a
+network whose ``forward`` names its key.
+"""
+
+import re
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple, TypeAlias
+
+import numpy as np
+
+from poqi_runner.errors import DataError
+from poqi_runner.models.data_sets.collation import Arguments, is_tensor, leaves_of
+from poqi_runner.models.images.pictures import is_picture
+from poqi_runner.reading.names import TRUE_ROLES, role_by_name
+
+
+@dataclass(frozen=True)
+class Part:
+    """One part of all items.
+
+    Attributes:
+        text: how Python selects it, such as ``item[2]`` or ``item['meta']``.
+        key: its key in a dict, or its field in a named tuple; "" if it has only a position.
+    """
+
+    text: str
+    key: str = ""
+
+    def select(self, key: object) -> "Part":
+        """Return the part under a key of this dict."""
+        return Part(f"{self.text}[{key!r}]", str(key))
+
+    @property
+    def is_called_label(self) -> bool:
+        """True if its key is one such as ``label`` or ``target``."""
+        return role_by_name(self.key) in TRUE_ROLES
+
+
+PartValues: TypeAlias = Mapping[Part, object]
+"""Some parts of one item or batch, with their values."""
+
+
+class ItemParts(NamedTuple):
+    """The parts of the items that are not their true labels.
+
+    Attributes:
+        arguments: the arguments of an input, with a :class:`Part` in place of each value.
+        usual: the parts that a model gets if it takes no tensors.
+        numeric: the parts with arrays or numbers, which no model may lack without a warning.
+        keyed: the spare parts that a network can take by their keys.
+        values: the parts of each input, or of its whole batch; empty if none is ``keyed``.
+    """
+
+    arguments: Arguments
+    usual: Sequence[Part]
+    numeric: Sequence[Part]
+    keyed: Sequence[Part] = ()
+    values: Sequence[PartValues] = ()
+
+    def select_keyed(self, parameters: Collection[str]) -> list[Part]:
+        """Return the spare parts that a network with these parameters gets."""
+        return [part for part in self.keyed if part.key in parameters]
+
+    def pick_values(self, position: int, parts: Iterable[Part]) -> dict[str, object]:
+        """Return those of some spare parts that an input has, by their keys."""
+        values = {part.key: self.values[position].get(part) for part in parts}
+        return {key: value for key, value in values.items() if value is not None}
+
+
+def name_parts(noun: str, count: int, fields: Sequence[str] = ()) -> list[Part]:
+    """Name the ``count`` parts of an item or a batch; a named tuple has ``fields``."""
+    if fields:
+        return [Part(f"{noun}.{field}", field) for field in fields]
+    return [Part(f"{noun}[{position}]") for position in range(count)]
+
+
+def find_position(name: str | None, parts: Sequence[Part]) -> int | None:
+    """Return the position of the part that the user names by its number or its field, or None.
+
+    Raises:
+        DataError: there is no part with that number.
+    """
+    if name is None or len(parts) < 2:
+        return None
+    if not re.fullmatch("-?[0-9]+", name):
+        return next((position for position, part in enumerate(parts) if part.key == name), None)
+    if not -len(parts) <= int(name) < len(parts):
+        raise DataError(f"there is no part {name}, only {parts[0].text} to {parts[-1].text}")
+    return int(name) % len(parts)
+
+
+def find_positions(names: Sequence[str], parts: Sequence[Part]) -> list[int]:
+    """Return the positions of the inputs that the user names; none if all names are keys of a dict.
+
+    Raises:
+        DataError: there is no part with such a number.
+    """
+    positions = [find_position(name, parts) for name in names]
+    if all(position is None for position in positions):
+        return []
+    return list(dict.fromkeys(position or 0 for position in positions))  # Keys are in the first.
+
+
+def unpack_dicts(values: Iterable[tuple[Part, object]]) -> dict[Part, object]:
+    """Return parts with their values; each key of a dict without a name is a part of its own."""
+    unpacked: dict[Part, object] = {}
+    for part, value in values:
+        if isinstance(value, Mapping) and not part.key:
+            unpacked |= {part.select(key): inner for key, inner in value.items()}
+        else:
+            unpacked[part] = value
+    return unpacked
+
+
+def has_numbers(value: object) -> bool:
+    """Return whether there is an array, an image or a number anywhere in a value."""
+    return any(map(_is_numeric, leaves_of(value)))
+
+
+def _is_numeric(leaf: object) -> bool:
+    if isinstance(leaf, np.ndarray | np.generic):
+        return leaf.dtype.kind not in "US"
+    return isinstance(leaf, int | float) or is_tensor(leaf) or is_picture(leaf)
+
+
+def list_parts(arguments: object) -> list[Part]:
+    """Return the parts in arguments that have these in place of values."""
+    return [leaf for leaf in leaves_of(arguments) if isinstance(leaf, Part)]
