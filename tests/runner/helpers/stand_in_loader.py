@@ -94,4 +94,7 @@ class DataLoader:
 
     def __iter__(self):
         for indices in self.batch_sampler:
-            yield self.collate_fn([self.dataset[index] for index in indices])
+            if hasattr(self.dataset, "__getitems__"):
+                yield self.collate_fn(self.dataset.__getitems__(indices))
+            else:
+                yield self.collate_fn([self.dataset[index] for index in indices])

@@ -553,6 +553,29 @@ def test_records_of_python_with_two_labels_have_none_and_a_function_gets_them_wh
     assert "item['target'] and item['label'] can each be the true label" in result.said
 
 
+class Fetching(Items):
+    def __getitems__(self, indices):
+        return self.fetch(indices)
+
+
+@pytest.mark.parametrize("size", [2, 3, 4])
+@pytest.mark.parametrize(
+    ("fetch", "own", "truth"),
+    [
+        (lambda at: [META[at], LABEL[at]], lambda batch: batch, TRUTH),
+        (lambda at: [META[at], LABEL[at].tolist()], tuple, TRUTH),
+        (lambda at: [META[at]], list, None),
+        (lambda at: [[META[index], LABEL[index]] for index in at], collate, TRUTH),
+        (lambda at: list(META[at]), list, None),
+    ],
+)
+def test_a_list_of_getitems_is_a_batch_or_its_items(fetch, own, truth, size, library):
+    data = Fetching(META)
+    data.fetch = fetch
+    result = ask(library.function, library.data.DataLoader(data, size, collate_fn=own))
+    assert (are_close(result.scores, library.scores(META)), result.truth) == (True, truth)
+
+
 def test_scores_with_further_axes_are_refused_after_one_batch():
     calls = []
 

@@ -6,7 +6,7 @@ from contextlib import suppress
 from copy import copy
 from itertools import islice, pairwise
 from operator import index
-from typing import NamedTuple, Protocol, SupportsIndex, TypeGuard, cast
+from typing import NamedTuple, Protocol, SupportsIndex, TypeAlias, TypeGuard, cast
 
 from poqi_runner.errors import DataError
 from poqi_runner.models.data_sets.collation import is_array
@@ -69,12 +69,26 @@ class LoaderPass:
             vars(twin)[name] = _WatchedSampler(getattr(loader, name), self._drawn)
         if collates:
             is_default = loader.collate_fn is torch_data.default_collate
-            vars(twin)["collate_fn"] = _Collation(None if is_default else loader.collate_fn)
-            yield from cast("Iterable[list[Item] | OwnBatch]", twin)
+            fetches_batches = self._has_indices and hasattr(loader.dataset, "__getitems__")
+            collate = None if is_default else loader.collate_fn
+            vars(twin)["collate_fn"] = _Collation(collate, fetches_batches)
+            yield from self._choose_readings(cast("Iterable[_Step]", twin))
             return
         for step, item in enumerate(twin):
             has_several = self._has_indices and is_array(self._drawn[step])
             yield OwnBatch(item) if has_several or _is_batch(item) else [item_of(item)]
+
+    def _choose_readings(self, steps: Iterable["_Step"]) -> Iterator[list[Item] | OwnBatch]:
+        """Tell by the first step whether ``__getitems__`` gives items, or the parts of a batch."""
+        are_parts = False
+        for number, step in enumerate(steps):
+            if not isinstance(step, _FetchedList):
+                yield step
+                continue
+            if number == 0:
+                count = len(cast("Sized", self._drawn[0]))
+                are_parts = step.rows == count and (step.entries != count or not step.are_alike)
+            yield step.as_parts if are_parts else step.as_items
 
     def warnings(self, count: int, *, is_sorted: bool) -> Iterator[str]:
         """Yield how the ``count`` inputs of this pass differ from those of the data set.
@@ -133,24 +147,56 @@ class _WatchedSampler:
         return step
 
 
+class _FetchedList(NamedTuple):
+    """Both readings of a list from ``__getitems__``; a worker does not know the batch's size.
+
+    Attributes:
+        entries: the length of the list.
+        rows: the length of its last entry.
+        are_alike: True if the entries are of one kind, as items are.
+    """
+
+    as_items: list[Item] | OwnBatch
+    as_parts: OwnBatch
+    entries: int
+    rows: int
+    are_alike: bool
+
+
+_Step: TypeAlias = list[Item] | OwnBatch | _FetchedList
+
+
 class _Collation(NamedTuple):
     """Function that a loader, or its worker, calls in place of the user's ``own`` collation."""
 
     own: Callable[[Sequence[object]], object] | None
+    fetches_batches: bool
 
-    def __call__(self, items: Sequence[object]) -> list[Item] | OwnBatch:
+    def __call__(self, items: Sequence[object]) -> _Step:
         if self.own is None:
-            return [*map(item_of, items)]
+            return list(map(item_of, items))
         if not isinstance(items, list):  # The data set has fetched a whole batch.
             return OwnBatch(self.own(items))
+        entries = list(items)
         known = None
         # A collation can change the items, and can take what PoQI cannot.  Many skip None.
         with suppress(DataError):
             known = [item_of(item) for item in items if item is not None]
-        given = {*map(id, items)}
         batch = self.own(items)
         if batch is None:
             return []
-        if isinstance(batch, Sequence) and given.issuperset(map(id, batch)):
-            return [*map(item_of, batch)]
-        return OwnBatch(batch, known)
+        step: list[Item] | OwnBatch = OwnBatch(batch, known)
+        if isinstance(batch, Sequence) and set(map(id, entries)).issuperset(map(id, batch)):
+            step = list(map(item_of, batch))
+        last = entries[-1] if entries else None
+        if not (self.fetches_batches and (isinstance(last, list) or is_array(last))):
+            return step
+        are_alike = len(set(map(_describe_kind, entries))) == 1
+        return _FetchedList(
+            step, OwnBatch(batch), len(entries), len(cast("Sized", last)), are_alike
+        )
+
+
+def _describe_kind(entry: object) -> object:
+    begins_with_text = isinstance(entry, list) and any(isinstance(v, str) for v in entry[:1])
+    return type(entry), getattr(entry, "ndim", 0), begins_with_text
