@@ -9,7 +9,7 @@ from stand_in_loader import Tensor
 
 from poqi_runner.models.asking.forms import CallInputs, InputForms
 from poqi_runner.models.data_sets.collation import LoopInputs, WholeBatch, leaves_of, mapped
-from poqi_runner.models.data_sets.parts import ItemParts, Part
+from poqi_runner.models.data_sets.parts import ItemPart, ItemParts
 from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.models.model import LoadedModel, UnansweredError
 
@@ -37,7 +37,7 @@ def caller(arguments, respond, has_tensors=True, **traits):
         **traits,
     )
     first = arguments[0]
-    parts = ItemParts(mapped(lambda _: Part("item"), arguments), (), ())
+    parts = ItemParts(mapped(lambda _: ItemPart("item"), arguments), (), ())
     loop = LoopInputs([arguments], has_tensors)
     forms = InputForms(model, InputSet([first], ["0"], loop=loop, parts=parts))
     return lambda: forms.answer(CallInputs(lambda: "usual", [arguments]), str)

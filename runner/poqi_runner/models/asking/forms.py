@@ -25,7 +25,7 @@ from poqi_runner.models.data_sets.collation import (
     only_input,
     plain,
 )
-from poqi_runner.models.data_sets.parts import ItemParts, Part, list_parts
+from poqi_runner.models.data_sets.parts import ItemPart, ItemParts, list_parts
 from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.models.model import (
     InputBatch,
@@ -46,7 +46,7 @@ _WAYS_OF_A_FUNCTION: Sequence[_Way] = (
     lambda given: NetworkCall(given.positional[:1]),
 )
 
-_ONE_PART = ItemParts((Part("item"),), (), ())
+_ONE_PART = ItemParts((ItemPart("item"),), (), ())
 
 
 class CallInputs(NamedTuple):
@@ -94,7 +94,7 @@ def _replace_input(arguments: Arguments, value: object) -> Arguments:
     return (dict.fromkeys(first, value) if isinstance(first, Mapping) else value, *further)
 
 
-class Form(NamedTuple):
+class CallForm(NamedTuple):
     """One way to call a model.
 
     Attributes:
@@ -103,7 +103,7 @@ class Form(NamedTuple):
     """
 
     call: Callable[[CallInputs], object]
-    parts: Sequence[Part]
+    parts: Sequence[ItemPart]
     is_raw: bool = False
 
 
@@ -131,26 +131,26 @@ class InputForms:
         self._inputs = inputs
         self._parts = inputs.parts or _ONE_PART
         self._spare = self._parts.select_keyed(model.features.parameters or ())
-        self.answered: Form | None = None
+        self.answered: CallForm | None = None
         self._forms, self._told = self._list_forms()
         """The forms in their order, and the one whose error the user is told if all fail."""
 
     @property
-    def chosen(self) -> Form:
+    def chosen(self) -> CallForm:
         """The form that the model has answered; until then, the one whose error is told."""
         return self.answered or self._told
 
-    def _list_forms(self) -> tuple[list[Form], Form]:
+    def _list_forms(self) -> tuple[list[CallForm], CallForm]:
         model, inputs, parts = self._model, self._inputs, self._parts
         first, *further = parts.arguments
         has_several = bool(further or self._spare or list_parts(first)[1:])
-        usual = Form(
+        usual = CallForm(
             lambda request: model(request.usual()), list_usual_parts(inputs, model.features)
         )
         bare = []
         is_record = isinstance(first, dict) and isinstance(inputs.cells[0], dict | BatchRow)
         if is_record and not has_several:
-            bare = [Form(lambda request: model(request.values()), list_parts(first))]
+            bare = [CallForm(lambda request: model(request.values()), list_parts(first))]
         calls = self._list_tensor_forms()
         is_prepared = model.has_own_steps and inputs.has_images
         loop = calls if inputs.has_tensors and not is_prepared else []
@@ -164,7 +164,7 @@ class InputForms:
             return [*records, *loop], loop[0]
         return [*records, *loop, *bare, usual], (*bare, usual)[0]
 
-    def _list_tensor_forms(self) -> list[Form]:
+    def _list_tensor_forms(self) -> list[CallForm]:
         """Return the ways in which a torch loop can call the model."""
         run = self._model.on_tensors
         if run is None or "torch" not in sys.modules:
@@ -176,23 +176,25 @@ class InputForms:
             usual = partial(forward.usual_call, fields=fields, are_named=self._inputs.are_named)
             ways = (usual, forward.other_call)
 
-        def make_form(way: _Way) -> Form:
+        def make_form(way: _Way) -> CallForm:
             # The same call on the names of the parts shows which of them the model gets.
             names = NetworkCall(self._parts.arguments, {part.key: part for part in self._spare})
             with suppress(TypeError):  # Only values show whether the first part is a list.
-                return Form(call_with(way), list_parts(way(names)), is_raw=True)
-            return Form(call_with(way), list_parts([names.positional[0], names.named]), is_raw=True)
+                return CallForm(call_with(way), list_parts(way(names)), is_raw=True)
+            return CallForm(
+                call_with(way), list_parts([names.positional[0], names.named]), is_raw=True
+            )
 
         def call_with(way: _Way) -> Callable[[CallInputs], object]:
             return lambda request: run(way(request.tensors()))
 
         return list(map(make_form, ways))
 
-    def _prepare_first(self, form: Form) -> Form:
+    def _prepare_first(self, form: CallForm) -> CallForm:
         """Return a form that prepares the image, and passes the other parts as they are."""
         prepare = self._model.prepare_image
         assert prepare is not None
-        return Form(lambda request: form.call(request.prepare_images(prepare)), form.parts)
+        return CallForm(lambda request: form.call(request.prepare_images(prepare)), form.parts)
 
     def request(self, positions: Sequence[int], usual: Callable[[], InputBatch]) -> CallInputs:
         """Return some inputs of one shape, or all of a whole batch, for one call."""

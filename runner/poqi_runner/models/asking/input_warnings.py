@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator
 from poqi_common.errors import IN_COMMAND
 from poqi_common.words import first_of
 from poqi_runner.errors import setting
-from poqi_runner.models.data_sets.parts import Part
+from poqi_runner.models.data_sets.parts import ItemPart
 from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.models.model import Features
 from poqi_runner.models.tabular.columns import ColumnFinder
@@ -13,7 +13,7 @@ from poqi_runner.models.tabular.columns import ColumnFinder
 _MOST_LISTED = 12
 
 
-def list_usual_parts(inputs: InputSet, features: Features) -> list[Part]:
+def list_usual_parts(inputs: InputSet, features: Features) -> list[ItemPart]:
     """Return the parts of an item that a model gets if it takes no tensors."""
     if inputs.parts is None:
         return []

@@ -24,7 +24,7 @@ from poqi_runner.models.data_sets.label_choice import LabelColumns, may_be_label
 from poqi_runner.models.data_sets.loaders import LoaderPass, OwnBatch, is_loader, is_of_torch
 from poqi_runner.models.data_sets.own_batches import DictKeys, SplitBatch, split
 from poqi_runner.models.data_sets.parts import (
-    Part,
+    ItemPart,
     PartValues,
     find_position,
     find_positions,
@@ -57,9 +57,9 @@ class DataSetContent(NamedTuple):
     inputs: Sequence[object]
     further: Sequence[Arguments]
     labels: LabelColumns
-    parts: Sequence[Part] = ()
+    parts: Sequence[ItemPart] = ()
     spare: Sequence[PartValues] = ()
-    all_parts: Sequence[Part] = ()
+    all_parts: Sequence[ItemPart] = ()
     pictures: frozenset[object] = frozenset()
     warnings: Sequence[str] = ()
 
@@ -216,7 +216,7 @@ def _split_items(items: Sequence[Item], keys: DictKeys) -> DataSetContent:
         return DataSetContent([], (), {})
     width = max(len(item.parts) for item in items)
     fields = items[0].fields if len(items[0].fields) == width else ()
-    parts = name_parts("item", width, fields) if width > 1 else [Part("item")]
+    parts = name_parts("item", width, fields) if width > 1 else [ItemPart("item")]
     place = find_position(keys.label, parts)
     used = find_positions(keys.used, parts)
     used = used or [at for at in range(number_of_arguments(items)) if at != place] or [1]

@@ -6,9 +6,9 @@ from typing import NamedTuple, TypeAlias
 from poqi_common.words import joined
 from poqi_runner.errors import setting
 from poqi_runner.models.data_sets.items import text_of_label, why_no_classes, why_no_classes_of
-from poqi_runner.models.data_sets.parts import Part, has_numbers
+from poqi_runner.models.data_sets.parts import ItemPart, has_numbers
 
-LabelColumns: TypeAlias = Mapping[Part, Sequence[object]]
+LabelColumns: TypeAlias = Mapping[ItemPart, Sequence[object]]
 """Each part that stands where a label can stand -> its value for each input."""
 
 
@@ -23,13 +23,13 @@ class LabelChoice(NamedTuple):
     """
 
     truth: Sequence[str] = ()
-    parts: Sequence[Part] = ()
-    indices: Sequence[Part] = ()
+    parts: Sequence[ItemPart] = ()
+    indices: Sequence[ItemPart] = ()
     has_fractions: bool = False
     warnings: Sequence[str] = ()
 
 
-def may_be_label(part: Part, named: str | None) -> bool:
+def may_be_label(part: ItemPart, named: str | None) -> bool:
     """Return whether a key of a dict is the one that the user has ``named``, or like ``label``."""
     return part.is_called_label if named is None else part.key == named
 
@@ -53,7 +53,7 @@ def choose_label(columns: LabelColumns, classes: Sequence[str]) -> LabelChoice:
     return LabelChoice(texts[first], [first, *others], indices, "." in "".join(numbers))
 
 
-def _refuse_first(columns: LabelColumns, reasons: Mapping[Part, str]) -> LabelChoice:
+def _refuse_first(columns: LabelColumns, reasons: Mapping[ItemPart, str]) -> LabelChoice:
     for part, values in columns.items():
         named = part if has_numbers(values) else None
         return LabelChoice(parts=[part], warnings=[describe_unused(reasons[part], named)])
@@ -68,7 +68,7 @@ def _is_copy(labels: Sequence[object], others: Sequence[object]) -> bool:
     return all(len(set(column)) == len(pairs) < len(labels) for column in zip(*pairs, strict=True))
 
 
-def describe_rivals(parts: Sequence[Part]) -> str:
+def describe_rivals(parts: Sequence[ItemPart]) -> str:
     """Say that each of several parts can have the true labels."""
     return (
         f"{joined([part.text for part in parts])} can each be the true label, so none is taken; "
@@ -76,7 +76,7 @@ def describe_rivals(parts: Sequence[Part]) -> str:
     )
 
 
-def describe_unused(reason: str, part: Part | None) -> str:
+def describe_unused(reason: str, part: ItemPart | None) -> str:
     """Say why what a ``part`` has in the place of labels is not used."""
     warning = f"{reason}, so its labels are not used"
     if part is None:

@@ -25,7 +25,7 @@ from poqi_runner.models.data_sets.items import Item, is_single, item_of, text_of
 from poqi_runner.models.data_sets.label_choice import LabelColumns, may_be_label
 from poqi_runner.models.data_sets.loaders import OwnBatch
 from poqi_runner.models.data_sets.parts import (
-    Part,
+    ItemPart,
     PartValues,
     find_position,
     find_positions,
@@ -63,7 +63,7 @@ class SplitBatch(NamedTuple):
     arguments: Arguments
     size: int
     labels: LabelColumns
-    parts: Sequence[Part]
+    parts: Sequence[ItemPart]
     spare: PartValues
     items: list[Item] | None = None
     is_sorted: bool = False
@@ -84,9 +84,9 @@ class SplitBatch(NamedTuple):
 class _Roles(NamedTuple):
     """The arguments of a batch, its other parts, and those among these that can be labels."""
 
-    arguments: dict[Part, object]
-    others: dict[Part, object]
-    labels: list[Part]
+    arguments: dict[ItemPart, object]
+    others: dict[ItemPart, object]
+    labels: list[ItemPart]
 
 
 def split(own: OwnBatch, keys: DictKeys) -> SplitBatch | list[Item]:
@@ -180,7 +180,7 @@ def _find_roles(
     Raises:
         DataError: it is unclear where the inputs are.
     """
-    whole = Part("batch")
+    whole = ItemPart("batch")
     if isinstance(batch, Mapping):
         return _find_roles_in_dict(whole, batch, keys)
     if is_tensor(batch) or isinstance(batch, np.ndarray) or hasattr(batch, "batch_sizes"):
@@ -213,7 +213,7 @@ def _find_roles(
     return roles
 
 
-def _drop_positions(keys: DictKeys, parts: Sequence[Part]) -> DictKeys:
+def _drop_positions(keys: DictKeys, parts: Sequence[ItemPart]) -> DictKeys:
     """Return what the user says about the dict in the first of some parts."""
     used = [name for name in keys.used if find_position(name, parts) is None]
     if find_position(keys.label, parts) is None:
@@ -241,7 +241,7 @@ def _find_label_position(batch: Sequence[object], known: list[list[str]]) -> int
     return min(places, key=lambda at: _texts_of(rows[at]) not in known)
 
 
-def _find_roles_in_dict(whole: Part, batch: Mapping[str, object], keys: DictKeys) -> _Roles:
+def _find_roles_in_dict(whole: ItemPart, batch: Mapping[str, object], keys: DictKeys) -> _Roles:
     """Tell the keys of a batch apart.
 
     Raises:

@@ -18,7 +18,7 @@ from poqi_runner.reading.names import TRUE_ROLES, role_by_name
 
 
 @dataclass(frozen=True)
-class Part:
+class ItemPart:
     """One part of all items.
 
     Attributes:
@@ -29,9 +29,9 @@ class Part:
     text: str
     key: str = ""
 
-    def select(self, key: object) -> "Part":
+    def select(self, key: object) -> "ItemPart":
         """Return the part under a key of this dict."""
-        return Part(f"{self.text}[{key!r}]", str(key))
+        return ItemPart(f"{self.text}[{key!r}]", str(key))
 
     @property
     def is_called_label(self) -> bool:
@@ -39,7 +39,7 @@ class Part:
         return role_by_name(self.key) in TRUE_ROLES
 
 
-PartValues: TypeAlias = Mapping[Part, object]
+PartValues: TypeAlias = Mapping[ItemPart, object]
 """Some parts of one item or batch, with their values."""
 
 
@@ -47,7 +47,7 @@ class ItemParts(NamedTuple):
     """The parts of the items that are not their true labels.
 
     Attributes:
-        arguments: the arguments of an input, with a :class:`Part` in place of each value.
+        arguments: the arguments of an input, with a :class:`ItemPart` in place of each value.
         usual: the parts that a model gets if it takes no tensors.
         numeric: the parts with arrays or numbers, which no model may lack without a warning.
         keyed: the spare parts that a network can take by their keys.
@@ -55,29 +55,29 @@ class ItemParts(NamedTuple):
     """
 
     arguments: Arguments
-    usual: Sequence[Part]
-    numeric: Sequence[Part]
-    keyed: Sequence[Part] = ()
+    usual: Sequence[ItemPart]
+    numeric: Sequence[ItemPart]
+    keyed: Sequence[ItemPart] = ()
     values: Sequence[PartValues] = ()
 
-    def select_keyed(self, parameters: Collection[str]) -> list[Part]:
+    def select_keyed(self, parameters: Collection[str]) -> list[ItemPart]:
         """Return the spare parts that a network with these parameters gets."""
         return [part for part in self.keyed if part.key in parameters]
 
-    def pick_values(self, position: int, parts: Iterable[Part]) -> dict[str, object]:
+    def pick_values(self, position: int, parts: Iterable[ItemPart]) -> dict[str, object]:
         """Return those of some spare parts that an input has, by their keys."""
         values = {part.key: self.values[position].get(part) for part in parts}
         return {key: value for key, value in values.items() if value is not None}
 
 
-def name_parts(noun: str, count: int, fields: Sequence[str] = ()) -> list[Part]:
+def name_parts(noun: str, count: int, fields: Sequence[str] = ()) -> list[ItemPart]:
     """Name the ``count`` parts of an item or a batch; a named tuple has ``fields``."""
     if fields:
-        return [Part(f"{noun}.{field}", field) for field in fields]
-    return [Part(f"{noun}[{position}]") for position in range(count)]
+        return [ItemPart(f"{noun}.{field}", field) for field in fields]
+    return [ItemPart(f"{noun}[{position}]") for position in range(count)]
 
 
-def find_position(name: str | None, parts: Sequence[Part]) -> int | None:
+def find_position(name: str | None, parts: Sequence[ItemPart]) -> int | None:
     """Return the position of the part that the user names by its number or its field, or None.
 
     Raises:
@@ -92,7 +92,7 @@ def find_position(name: str | None, parts: Sequence[Part]) -> int | None:
     return int(name) % len(parts)
 
 
-def find_positions(names: Sequence[str], parts: Sequence[Part]) -> list[int]:
+def find_positions(names: Sequence[str], parts: Sequence[ItemPart]) -> list[int]:
     """Return the positions of the inputs that the user names; none if all names are keys of a dict.
 
     Raises:
@@ -104,9 +104,9 @@ def find_positions(names: Sequence[str], parts: Sequence[Part]) -> list[int]:
     return list(dict.fromkeys(position or 0 for position in positions))  # Keys are in the first.
 
 
-def unpack_dicts(values: Iterable[tuple[Part, object]]) -> dict[Part, object]:
+def unpack_dicts(values: Iterable[tuple[ItemPart, object]]) -> dict[ItemPart, object]:
     """Return parts with their values; each key of a dict without a name is a part of its own."""
-    unpacked: dict[Part, object] = {}
+    unpacked: dict[ItemPart, object] = {}
     for part, value in values:
         if isinstance(value, Mapping) and not part.key:
             unpacked |= {part.select(key): inner for key, inner in value.items()}
@@ -126,6 +126,6 @@ def _is_numeric(leaf: object) -> bool:
     return isinstance(leaf, int | float) or is_tensor(leaf) or is_picture(leaf)
 
 
-def list_parts(arguments: object) -> list[Part]:
+def list_parts(arguments: object) -> list[ItemPart]:
     """Return the parts in arguments that have these in place of values."""
-    return [leaf for leaf in leaves_of(arguments) if isinstance(leaf, Part)]
+    return [leaf for leaf in leaves_of(arguments) if isinstance(leaf, ItemPart)]

@@ -50,7 +50,7 @@ from poqi_runner.models.data_sets.content import (
 from poqi_runner.models.data_sets.items import is_single
 from poqi_runner.models.data_sets.label_choice import LabelChoice, LabelColumns, choose_label
 from poqi_runner.models.data_sets.own_batches import DictKeys
-from poqi_runner.models.data_sets.parts import ItemParts, Part, find_position
+from poqi_runner.models.data_sets.parts import ItemPart, ItemParts, find_position
 from poqi_runner.models.estimators.estimator import class_text
 from poqi_runner.models.images.pictures import (
     ENDINGS,
@@ -742,7 +742,7 @@ def _describe_python_records(inputs: InputSet, columns: InputColumns) -> InputSe
     if inputs.fields and not any(map(is_array, records[0].values())):
         return inputs
     count = len(records)
-    content = DataSetContent(records, [()] * count, {}, [Part("item")], [{}] * count)
+    content = DataSetContent(records, [()] * count, {}, [ItemPart("item")], [{}] * count)
     if isinstance(inputs.cells[0], dict):
         keys = keys._replace(
             for_network=_find_input_keys(inputs.cells[0], replace(columns, truth=keys.label or ""))

@@ -6,7 +6,7 @@ from typing import NamedTuple, cast
 from poqi_runner.models.data_sets.collation import Arguments, BatchRow
 from poqi_runner.models.data_sets.content import DataSetContent
 from poqi_runner.models.data_sets.label_choice import LabelColumns, may_be_label
-from poqi_runner.models.data_sets.parts import ItemParts, Part, has_numbers, list_parts
+from poqi_runner.models.data_sets.parts import ItemPart, ItemParts, has_numbers, list_parts
 
 
 class RecordKeys(NamedTuple):
@@ -34,7 +34,7 @@ def list_label_columns(
 
     ``named`` is the user's choice, and ``stated`` are the keys that a model names as its inputs.
     """
-    columns: dict[Part, Sequence[object]] = {}
+    columns: dict[ItemPart, Sequence[object]] = {}
     if keys.label is not None:
         records = cast("Sequence[dict[str, object]]", content.inputs)
         rivals = [key for key in keys.used if key not in stated]
@@ -51,7 +51,7 @@ def list_label_columns(
 def describe_parts(
     content: DataSetContent,
     keys: RecordKeys,
-    labels: Collection[Part],
+    labels: Collection[ItemPart],
     used: Sequence[str],
     label_col: str | None,
 ) -> ItemParts:
@@ -81,7 +81,7 @@ def describe_parts(
     return ItemParts(arguments, usual, numeric, keyed, rows if keyed else ())
 
 
-def _name_arguments(content: DataSetContent, keys: RecordKeys) -> tuple[Arguments, list[Part]]:
+def _name_arguments(content: DataSetContent, keys: RecordKeys) -> tuple[Arguments, list[ItemPart]]:
     """Return the arguments with parts in place of values, and the parts that a function gets."""
     whole, *further = content.parts
     first = content.inputs[0]
@@ -93,7 +93,7 @@ def _name_arguments(content: DataSetContent, keys: RecordKeys) -> tuple[Argument
     return (record, *further), list(map(whole.select, keys.used))
 
 
-def _list_values(content: DataSetContent) -> Iterator[dict[Part, object]]:
+def _list_values(content: DataSetContent) -> Iterator[dict[ItemPart, object]]:
     """Yield all parts of each input, or of its whole batch, with their values."""
     whole, *further = content.parts
     for position, first in enumerate(content.inputs):
@@ -101,7 +101,7 @@ def _list_values(content: DataSetContent) -> Iterator[dict[Part, object]]:
             first, *others = first.batch.arguments
         else:
             others = list(content.further[position])
-        values: dict[Part, object] = {whole: first}
+        values: dict[ItemPart, object] = {whole: first}
         if isinstance(first, Mapping):
             values = {whole.select(key): value for key, value in first.items()}
         yield {**values, **dict(zip(further, others, strict=True)), **content.spare[position]}
