@@ -17,22 +17,18 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from poqi.arguments.readings import select_readings_for_classes
-from poqi.experimenting.running import run_experiment
+from poqi.experimenting.running import open_store
 from poqi.options.common import add_readings_options, whole_number_from
+from poqi_common.core_edits import edited_rules
 from poqi_common.errors import CommandError, Exit
 from poqi_common.resources import cores
 from poqi_common.terminal import print_warnings
 from poqi_core import ConfigError
 from poqi_core.readings import Readings
 from poqi_runner.errors import DataError
-from poqi_runner.paper.experiments import (
-    SEEDS,
-    VARIANTS,
-    design_of,
-    runs_without_digest,
-    source_of,
-    variants_of,
-)
+from poqi_runner.experiments.schedule import run_all
+from poqi_runner.paper.earlier_runs import EarlierRuns, runs_without_digest, variants_of
+from poqi_runner.paper.experiments import SEEDS, VARIANTS, design_of, source_of
 from poqi_runner.paper.tables import DataSetResult, tables_page
 from poqi_runner.reading.bundled import SHIPPED, shipped_outputs
 
@@ -86,10 +82,11 @@ def run(arguments: argparse.Namespace) -> int:
     try:
         for source in [source_of(path, arguments.samples) for path in arguments.outputs]:
             design = design_of(source, variants, arguments.seeds, every_attack=arguments.all)
-            experiment = run_experiment(
-                source.ensemble, design, folder=folder, workers=arguments.workers
-            )
-            results.append(DataSetResult(source, design, experiment))
+            store = open_store(source.ensemble, folder)
+            earlier = EarlierRuns(arguments.output, source, design)
+            load_earlier = (lambda *_: None) if edited_rules() else earlier.load
+            runs = run_all(source.ensemble, design, store, arguments.workers, load_earlier)
+            results.append(DataSetResult(source, design, runs, earlier.releases))
     except (DataError, ConfigError) as error:
         raise CommandError(str(error)) from None
     except KeyboardInterrupt:
@@ -106,9 +103,12 @@ def _folder_for_runs(given: Path) -> Path | None:
     """Return the folder of ``--output``; None, for the cache, if it is an earlier release's."""
     if not runs_without_digest(given):
         return given
+    use = "for figures of this release alone, name a new --output"
+    if edited_rules():
+        use = "they are not used, as your rules are edited"
     note = (
-        f"the runs in {given} are of an earlier release, and do not say by which rules they were "
-        "made; they stay as they are, and new ones are kept in PoQI's cache"
+        f"the runs in {given} are of an earlier release; {use}.  They stay as they are, and new "
+        "ones are kept in PoQI's cache"
     )
     print_warnings("paper tables", [note])
     return None

@@ -1,7 +1,4 @@
-"""The way from an experiment's design to its result, for all three callers.
-
-These are :func:`poqi.experiment`, ``poqi experiment`` and ``poqi paper tables``.
-"""
+"""The way from an experiment's design to its result, and the place where its runs are stored."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -34,7 +31,7 @@ def run_experiment(
     Raises:
         DataError: a user's code fails, or a run cannot be stored.
     """
-    runs = run_all(ensemble, design, _store(ensemble, folder), workers)
+    runs = run_all(ensemble, design, open_store(ensemble, folder), workers)
     outputs = ensemble.outputs
     certified = certify(runs)
     rows = tuple(rows_of(design, runs, certified.shares, outputs.names))
@@ -44,7 +41,8 @@ def run_experiment(
     )
 
 
-def _store(ensemble: Ensemble, folder: Path | None) -> RunStore | None:
+def open_store(ensemble: Ensemble, folder: Path | None) -> RunStore | None:
+    """Return the store in ``folder``, or in the user's cache folder; None if no run can be kept."""
     core = running_code()
     if core is None:  # A rule was replaced from outside, as in a notebook, so no digest says all.
         return None

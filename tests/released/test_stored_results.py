@@ -12,6 +12,7 @@ import numpy as np
 import pytest
 
 import poqi
+from poqi.commands import paper_tables
 from poqi.main import main
 from poqi_runner.reading.bundled import read_outputs
 
@@ -31,19 +32,23 @@ def test_outputs_are_evaluated_and_labels_replace_earlier_ones(
     assert [{**new, **old} for new, old in zip(after, before, strict=True)] == after
 
 
-def test_a_run_of_the_tables_stays_as_it_is_but_is_not_taken_for_todays_rules(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+@pytest.mark.parametrize("edits", [(), ("step.py:step",)])
+def test_a_run_of_the_tables_gives_its_figures_unless_the_rules_are_edited(
+    edits: tuple[str, ...], tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch
 ) -> None:
+    monkeypatch.setattr(paper_tables, "edited_rules", lambda: edits)
     (stored,) = (STORED / "tables").iterdir()
     run = json.loads(stored.read_text())
-    of_other_rules = json.dumps({**run, "accuracy": dict.fromkeys(run["accuracy"], [0.1234] * 4)})
-    (tmp_path / stored.name).write_text(of_other_rules)
+    marked = json.dumps({**run, "accuracy": dict.fromkeys(run["accuracy"], [0.1234] * 4)})
+    (tmp_path / stored.name).write_text(marked)
     asked = f"paper tables --seeds 1 --workers 1 --outputs {STORED / 'outputs.npz'}"
     assert main([*asked.split(), "--output", str(tmp_path)]) == 0
     printed = capsys.readouterr()
-    assert "do not say by which rules they were made" in printed.err
-    assert re.search(rf"PoQI +\| here .* {100 * run['accuracy']['poqi'][0]:.1f}", printed.out)
-    assert [file.read_text() for file in tmp_path.iterdir()] == [of_other_rules]
+    assert ("not used, as your rules are edited" in printed.err) == bool(edits)
+    assert ("stored runs that PoQI 0.1.0 made" in printed.out) == (not edits)
+    for row in "PoQI", "Majority Voting":
+        assert re.search(rf"{row} +\| here .* {100.0 if edits else 12.34}", printed.out)
+    assert [file.read_text() for file in tmp_path.iterdir()] == [marked]
 
 
 def test_a_folder_of_an_earlier_release_goes_on_with_the_rows_that_it_had(

@@ -3,9 +3,7 @@
 Source: Papaioannou, Mygdalis, Pitas, "Proof of Quality Inference (PoQI)", section IV.
 """
 
-import json
 from collections.abc import Mapping
-from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -31,12 +29,6 @@ VARIANTS: Mapping[str, Readings] = {
 }
 """Name of a protocol variant -> its readings."""
 
-_EARLIER_VARIANTS = {
-    **{name: readings for name, readings in VARIANTS.items() if name != AS_PUBLISHED},
-    "PoQI, hardened": with_changes(HARDENED, {"outcome": "vote"}),
-}
-"""The variants of the releases before 0.4."""
-
 _RULES_OF_THE_PAPER = (
     BaselineMethod("Weighted Average", "weighted_average"),
     BaselineMethod("Majority Voting", "majority"),
@@ -50,24 +42,11 @@ _ROBUST_RULES = (
 """Further aggregation rules, for the tables of every attack."""
 
 
-def runs_without_digest(folder: Path) -> list[Path]:
-    """Return the runs of releases up to 0.10, which do not say by which rules they were made."""
-    return [*folder.glob(f"{'[0-9a-f]' * 64}.json")]
-
-
-def variants_of(folder: Path) -> Mapping[str, Readings]:
-    """Return the variants for a folder of runs; other ones if a release before 0.4 began it."""
-    for path in runs_without_digest(folder):
-        with suppress(OSError, ValueError, TypeError, KeyError):
-            if "tie_break" not in json.loads(path.read_bytes())["decided_by"]:
-                return _EARLIER_VARIANTS
-    return VARIANTS
-
-
 class EvaluatedFile(NamedTuple):
     """File that ``poqi paper outputs`` has written, with the samples that are used."""
 
     data_set: str
+    path: Path
     ensemble: Ensemble
 
 
@@ -86,7 +65,7 @@ def source_of(path: Path, samples: int | None) -> EvaluatedFile:
         raise DataError(f"--samples must be from 1 to {available}, not {samples}")
     request = ReadRequest((OUTPUTS_SCHEMA,), unwanted=(), first=samples)
     outputs = read(path, request).labelled().labelled_scores()
-    return EvaluatedFile(data_set, Ensemble(outputs, most_faults(outputs.nodes)))
+    return EvaluatedFile(data_set, path, Ensemble(outputs, most_faults(outputs.nodes)))
 
 
 def _make_protocol(title: str, readings: Readings) -> ProtocolMethod:

@@ -1,15 +1,15 @@
 """The results of the experiments as Markdown tables, with the published figures beside them."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import product
 from statistics import mean, stdev
 from typing import NamedTuple
 
-from poqi_common.words import counted
+from poqi_common.words import counted, joined
 from poqi_runner.experiments.design import Design
 from poqi_runner.experiments.measurement import Measurement
 from poqi_runner.experiments.methods import ProtocolMethod
-from poqi_runner.experiments.result import Experiment
+from poqi_runner.experiments.schedule import Runs
 from poqi_runner.paper.experiments import EvaluatedFile
 from poqi_runner.paper.published import AS_PUBLISHED, DATA_SETS, NETWORKS, TABLE_I, TABLE_II
 from poqi_runner.simulation.attacks import ATTACKS
@@ -38,17 +38,27 @@ class _Row(NamedTuple):
 
 
 class DataSetResult(NamedTuple):
-    """The experiment on one data set.  All of them have the same methods."""
+    """The experiment on one data set.  All of them have the same methods.
+
+    Attributes:
+        releases: the earlier releases that made some of the runs.
+    """
 
     source: EvaluatedFile
     design: Design
-    experiment: Experiment
+    all_runs: Runs
+    releases: Collection[str] = ()
+
+    @property
+    def nodes(self) -> Sequence[str]:
+        """The names of the networks."""
+        return self.source.ensemble.outputs.names
 
     def runs(
         self, row: _Row, faulty: tuple[int, ...] = (), attack: str = "random"
     ) -> Sequence[Measurement]:
         """Return the result of a row's method for each seed."""
-        return self.experiment.runs[row.method, attack, faulty]
+        return self.all_runs[row.method, attack, faulty]
 
 
 def tables_page(results: Sequence[DataSetResult], *, every_attack: bool) -> str:
@@ -83,12 +93,17 @@ def _notes(results: Sequence[DataSetResult]) -> Iterator[str]:
     protocols = _protocols(results[0].design)
     profile = _profile(protocols[0].title)
     yield f"- PoQI here is the {profile}.  An undecided sample counts as wrong."
-    for source, _, experiment in results:
+    for result in results:
+        source = result.source
         quorums = [protocol.make_config(source.ensemble).quorum for protocol in protocols]
         name, quorum = DATA_SETS[source.data_set], ", ".join(map(str, quorums))
-        yield f"- {name} here: {experiment.samples:,} samples, quorum {quorum}, and from N1 on"
-        yield f"  {', '.join(experiment.nodes)}."
-    seeds = max(row.seeds for result in results for row in result.experiment.rows)
+        samples = source.ensemble.outputs.samples
+        yield f"- {name} here: {samples:,} samples, quorum {quorum}, and from N1 on"
+        yield f"  {', '.join(result.nodes)}."
+        if result.releases:
+            releases = joined(sorted(result.releases))
+            yield f"- {name} here has figures of stored runs that PoQI {releases} made."
+    seeds = max(len(runs) for result in results for runs in result.all_runs.values())
     if seeds > 1:
         yield f"- With liars, a figure here is the mean of {seeds} seeds."
     yield "- A dash is a liar, or what was not measured."
@@ -97,10 +112,10 @@ def _notes(results: Sequence[DataSetResult]) -> Iterator[str]:
 
 def _table_i(results: Sequence[DataSetResult], rows: Sequence[_Row]) -> str:
     here: dict[str, dict[str, str]] = {title: {} for title in NETWORKS.values()}
-    for source, _, experiment in results:
-        for network, share in zip(
-            experiment.nodes, source.ensemble.baselines.weights.tolist(), strict=True
-        ):
+    for result in results:
+        source = result.source
+        accuracies = source.ensemble.baselines.weights.tolist()
+        for network, share in zip(result.nodes, accuracies, strict=True):
             here.setdefault(NETWORKS.get(network, network), {})[source.data_set] = _percent([share])
     for row in rows:
         here[row.title] = {
@@ -121,7 +136,7 @@ def _tables_ii(results: Sequence[DataSetResult], rows: Sequence[_Row]) -> Iterat
     lying = [result for result in results if any(result.design.placements)]
     runs = [(result, faulty) for result in lying for faulty in result.design.placements]
     sizes = [(len(NETWORKS), len(faulty)) for _, faulty in TABLE_II]
-    sizes += [(len(result.experiment.nodes), len(faulty)) for result, faulty in runs]
+    sizes += [(len(result.nodes), len(faulty)) for result, faulty in runs]
     for nodes, liars in dict.fromkeys(sizes):
         lines = []
         for row in rows:
@@ -131,7 +146,7 @@ def _tables_ii(results: Sequence[DataSetResult], rows: Sequence[_Row]) -> Iterat
                     cells = _by_node(printed, nodes, faulty)
                     lines.append([row.title, "published", DATA_SETS[data_set], *cells])
             for result, faulty in runs:
-                if (len(result.experiment.nodes), len(faulty)) == (nodes, liars):
+                if (len(result.nodes), len(faulty)) == (nodes, liars):
                     shares = zip(*(run.by_node for run in result.runs(row, faulty)), strict=True)
                     cells = _by_node((_percent([mean(its)]) for its in shares), nodes, faulty)
                     lines.append([row.title, "here", DATA_SETS[result.source.data_set], *cells])
@@ -160,8 +175,8 @@ def _every_attack(result: DataSetResult, rows: Sequence[_Row]) -> Iterator[str]:
         differing.append(where + [_percent([run.differ for run in own]) for own in runs.values()])
         for row, own in runs.items():
             if own[0].decided_by:
-                shares = ([run.decided_by[way] for run in own] for way in _WAYS_TO_DECIDE.values())
-                decided_by.append([*where, row.title, *map(_percent, shares)])
+                shares = (_format_way(own, way) for way in _WAYS_TO_DECIDE.values())
+                decided_by.append([*where, row.title, *shares])
     name = DATA_SETS[result.source.data_set]
     head = ["attack", "liars", *(row.title for row in rows)]
     spread = "± the standard deviation over the seeds"
@@ -172,6 +187,13 @@ def _every_attack(result: DataSetResult, rows: Sequence[_Row]) -> Iterator[str]:
         ["attack", "liars", "rule", *_WAYS_TO_DECIDE],
         decided_by,
     )
+
+
+def _format_way(runs: Sequence[Measurement], way: str) -> str:
+    """Format the share of a way to decide; a dash if an earlier release did not count it."""
+    if any(way not in run.decided_by for run in runs):
+        return "-"
+    return _percent([run.decided_by[way] for run in runs])
 
 
 def _accuracy(runs: Sequence[Measurement]) -> str:
