@@ -55,11 +55,18 @@ class Scope:
     answer: QuestionResult = _NO_SEARCH
 
     @property
+    def examined_results(self) -> list[PropertyResult]:
+        """The results, without those that are vacuous before any proof or search."""
+        return [
+            result for result in self.answer.results if result.method is not CheckMethod.VACUOUS
+        ]
+
+    @property
     def has_holds(self) -> bool:
         """True if a search or an argument, not an assumption, says that a property holds."""
         return any(
             result.verdict is Verdict.HOLDS and result.method is not CheckMethod.ASSUMED
-            for result in self.answer.results
+            for result in self.examined_results
         )
 
     @property

@@ -37,6 +37,7 @@ LEFT_TO_CI = "those that PoQI's test suite plays on these rules were not repeate
 
 _SEARCHED = {
     CheckMethod.ASSUMED: "nothing, as the network's assumption settles it",
+    CheckMethod.VACUOUS: "nothing, as the protocol leaves nothing to break",
     **dict.fromkeys(
         (CheckMethod.PROOF, CheckMethod.DUTIES),
         "the outcome of every set of predictions on which nodes can agree, on one node",
@@ -195,7 +196,7 @@ def describe_search(scope: Scope, extent: str = "every run within these bounds")
     if answer.exhausted not in (None, Resource.PROPERTIES):
         return f"in part: {_describe_progress(answer, answer.exhausted)}"
     by_method: dict[str, list[str]] = {}
-    for result in answer.results:
+    for result in scope.examined_results or answer.results:
         by_method.setdefault(_describe_method(answer, result, extent), []).append(result.name)
     if len(by_method) == 1:
         return next(iter(by_method))
@@ -336,7 +337,7 @@ def _describe_abstentions(scope: Scope) -> str:
     """Say whether honest nodes abstain, if the protocol allows that."""
     if not scope.question.allows_abstentions:
         return ""
-    results = scope.answer.results
+    results = scope.examined_results
     without = [result.name for result in results if result.omits_abstentions]
     if not without:
         return ", and abstentions"

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import NamedTuple
 
-from poqi_checker.poqi_protocol.planner import delivery, first_runs, proof, termination
+from poqi_checker.poqi_protocol.planner import delivery, first_runs, proof, termination, vacuous
 from poqi_checker.poqi_protocol.planner.all_cases import (
     INTEGRITY,
     by_one_node,
@@ -92,6 +92,7 @@ COMPOSED = MethodRow("the engine composed", _has_views, obstacle_to_composed, by
 _by_first_runs = partial(first_runs.by_random_runs, is_composed=COMPOSED.applies)
 
 METHODS = (
+    MethodRow("vacuity", vacuous.is_vacuous, _none, vacuous.by_vacuity),
     MethodRow(
         "the network's assumption", _is_about_losses, delivery.obstacle, delivery.by_assumption
     ),

@@ -5,12 +5,12 @@ search finds that no run gets far enough (``Property.occurs``).
 """
 
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import NamedTuple
 
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Finding, PropertyResult, Status
 from poqi_checker.verdict import Verdict
+from poqi_core.config import Config
 from poqi_core.properties import EVERY_PROPERTY, Property
 
 
@@ -52,10 +52,23 @@ def holds(
 ) -> PropertyResult:
     """Return the verdict that ``entry`` holds; ``findings`` has its result in each instance."""
     vacuity = _vacuity_of(entry, findings)
-    result = PropertyResult(entry.name, Verdict.HOLDS, method=method)
     if vacuity is None:
-        return result
-    return replace(result, vacuous=True, reason=vacuity.reason, needs_samples=vacuity.needs_samples)
+        return PropertyResult(entry.name, Verdict.HOLDS, method=method)
+    return build_vacuous_result(entry, vacuity, method)
+
+
+def build_vacuous_result(
+    entry: Property, vacuity: Vacuity, method: CheckMethod | None
+) -> PropertyResult:
+    """Return the verdict that ``entry`` holds only vacuously."""
+    return PropertyResult(
+        entry.name,
+        Verdict.HOLDS,
+        vacuous=True,
+        method=method,
+        reason=vacuity.reason,
+        needs_samples=vacuity.needs_samples,
+    )
 
 
 def _vacuity_of(entry: Property, findings: Mapping[Instance, Finding]) -> Vacuity | None:
@@ -77,20 +90,35 @@ def _vacuity_of(entry: Property, findings: Mapping[Instance, Finding]) -> Vacuit
     return Vacuity(f"in each case, {', or '.join(distinct)}")
 
 
+def _is_built_in(config: Config, entry: Property) -> bool:
+    """Return whether ``entry`` is built in; what is known of those is not known of their names."""
+    return any(entry == built_in.for_protocol(config) for built_in in EVERY_PROPERTY)
+
+
+def by_protocol(config: Config, samples: int, entry: Property) -> Vacuity | None:
+    """Return why ``entry`` cannot fail in that many ``samples``, in any case; None if it may."""
+    if not _is_built_in(config, entry):
+        return None
+    name = entry.name
+    if samples == 1 and name == "integrity" and config.readings.stop_after_decision == "yes":
+        return Vacuity("with one sample a node ends at its first decision", needs_samples=True)
+    if samples == 1 and name == "same-label":
+        return Vacuity("one sample leaves nothing to compare", needs_samples=True)
+    if name in ("validity", "participation") and config.has_ballots:
+        return Vacuity("no node broadcasts its prediction; it goes to the leader alone")
+    return None
+
+
 def by_bounds(instance: Instance, entry: Property) -> Vacuity | None:
     """Return why the bounds of ``instance`` leave ``entry`` nothing to break; None if they do."""
     config, name = instance.config, entry.name
-    if all(entry != built_in.for_protocol(config) for built_in in EVERY_PROPERTY):
-        return None  # What follows is known of the built-in properties, not of their names.
-    if len(instance.predicted) == 1:
-        if name in _ORDERS:
-            return Vacuity("with one sample it says no more than agreement", needs_samples=True)
-        if name == "integrity" and config.readings.value("stop_after_decision") == "yes":
-            return Vacuity("with one sample a node ends at its first decision", needs_samples=True)
-        if name == "same-label":
-            return Vacuity("one sample leaves nothing to compare", needs_samples=True)
-    if name in ("validity", "participation") and config.has_ballots:
-        return Vacuity("no node broadcasts its prediction; it goes to the leader alone")
+    if not _is_built_in(config, entry):
+        return None
+    samples = len(instance.predicted)
+    if samples == 1 and name in _ORDERS:
+        return Vacuity("with one sample it says no more than agreement", needs_samples=True)
+    if (vacuity := by_protocol(config, samples, entry)) is not None:
+        return vacuity
     if name == "acceptance" and not config.uses_evidence and instance.views < config.conflict_after:
         return Vacuity(f"a conflict needs {config.conflict_after} views")
     forges = instance.fault.forges and instance.byzantine

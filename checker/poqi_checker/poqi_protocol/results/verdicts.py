@@ -37,6 +37,7 @@ class CheckMethod(Enum):
     """How a verdict was reached; the method that settles a property names it."""
 
     ASSUMED = "the network is assumed to deliver every message"
+    VACUOUS = "the protocol leaves it nothing to break, so nothing was proved or searched"
     RANDOM_RUN = "a random run violates it"
     RUN_AFTER_SEARCH = "a random run violates it, though a search or an argument said that it holds"
     PROOF = "agreement on evidence is proved, and the outcome of all evidence was computed"
@@ -55,6 +56,7 @@ _ENGINES = {
     CheckMethod.ASSUMED: "assumed",
     CheckMethod.RANDOM_RUN: "directed",
     CheckMethod.RUN_AFTER_SEARCH: "random",
+    CheckMethod.VACUOUS: "proof",  # As released, when such a property waited for the proof.
     CheckMethod.PROOF: "proof",
     CheckMethod.DUTIES: "proof",
     **dict.fromkeys(
@@ -133,8 +135,9 @@ class PropertyResult:
 
     @property
     def covers_all_ballots(self) -> bool:
-        """True if the method is a proof, which no bound on the ballots of a sample limits."""
-        return self.method in (CheckMethod.PROOF, CheckMethod.BROADCAST, CheckMethod.DUTIES)
+        """True if the method is an argument that no bound on the ballots of a sample limits."""
+        proofs = CheckMethod.PROOF, CheckMethod.BROADCAST, CheckMethod.DUTIES
+        return self.method in (*proofs, CheckMethod.VACUOUS)
 
     @property
     def steps(self) -> int | None:
