@@ -105,3 +105,22 @@ def test_an_edit_is_noted_only_if_it_has_cost_a_search_by_views(question, method
     rules.obstacle = "views leak"
     said = [note.partition(" (")[0] for note in failure_notes(question, answer)]
     assert said == ["views leak, so all nodes were explored at once"] * is_noted
+
+
+@pytest.mark.parametrize(
+    ("options", "states", "has_numba", "is_advised"),
+    [
+        ({"engine": "full"}, 200_000, False, True),
+        ({"engine": "full"}, 199_999, False, False),
+        ({"engine": "full"}, 200_000, True, False),
+        ({"engine": "full", "network": "rounds"}, 200_000, False, False),
+        ({"engine": "reduced"}, 200_000, False, False),
+    ],
+)
+def test_a_search_that_would_gain_from_numba_says_so(
+    options, states, has_numba, is_advised, monkeypatch
+) -> None:
+    monkeypatch.setattr(notes, "find_spec", lambda name: object() if has_numba else None)
+    question = asked(**options)
+    text = " ".join(failure_notes(question, found(question, states=states)))
+    assert ("poqi[fast]" in text) == is_advised

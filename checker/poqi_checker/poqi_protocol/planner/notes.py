@@ -6,6 +6,7 @@ search runs without that reduction, and a note tells the user.
 """
 
 from collections.abc import Iterator, Set
+from importlib.util import find_spec
 from typing import NamedTuple
 
 from poqi_checker.budget import Resource
@@ -21,12 +22,16 @@ from poqi_checker.poqi_protocol.planner.shortest import FEW_NODES
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Obstacle, QuestionResult
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
+from poqi_common.errors import install_hint
 from poqi_common.words import joined
 
 _REMEDY_FOR_STEP = (
     "for a proof, the rules must avoid this step (docs/contributing/rules.md says where labels and "
     "rewards may change); if the step is meant, there is no proof, and poqi simulate tests them"
 )
+
+_STATES_WORTH_COMPILING = 200_000
+"""From this many states on, a search of every interleaving takes longer than its compilation."""
 
 
 class _Note(NamedTuple):
@@ -41,6 +46,13 @@ def failure_notes(question: Question, answer: QuestionResult) -> Iterator[str]:
     on_rules = list(_notes_on_rules(question, answer))
     yield from (note.text for note in on_rules)
     yield from _notes_on_obstacles(answer, {note.explains for note in on_rules})
+    if _would_gain_from_numba(question, answer):
+        yield f"--engine fast is the same search, compiled; to get it, {install_hint('fast')}"
+
+
+def _would_gain_from_numba(question: Question, answer: QuestionResult) -> bool:
+    is_compilable = question.engine == "full" and question.network == "asynchronous"
+    return is_compilable and answer.states >= _STATES_WORTH_COMPILING and not find_spec("numba")
 
 
 def _notes_on_obstacles(answer: QuestionResult, explained: Set[str | None]) -> Iterator[str]:
