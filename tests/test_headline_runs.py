@@ -61,7 +61,7 @@ def forged_relays(run, steps) -> Iterator[Received]:
 
 def test_the_runs_give_the_authors_no_easy_objection(tmp_path, capsys, monkeypatch) -> None:
     monkeypatch.setenv("COLUMNS", "1000")
-    assert main(["compare", "--paper"]) == 0
+    assert main(["compare", "--paper", "--verbose"]) == 0
     lines = capsys.readouterr().out.splitlines()
     agreement, order, participation = (
         line[7:] for line in lines if line.startswith("  poqi check")

@@ -117,8 +117,8 @@ class Counterexample:
 class CheckResult:
     """Result of :func:`poqi.check` or :func:`poqi.simulate`: verdicts and counterexamples.
 
-    It is true only if every property holds, and none of ``four_properties`` is violated.  ``print``
-    shows the verdicts with their scope.
+    It is true only if every property holds, also in ``four_properties``.  ``print`` shows the
+    verdicts with their scope.
 
     Attributes:
         verdicts: property name -> ``holds``, ``violated`` or ``undetermined``.
@@ -133,6 +133,8 @@ class CheckResult:
         four_properties: if the question had only ``nodes``, ``faults``, ``profile`` and
             ``readings``, the result for the paper's four properties with two samples; else None.
         heading: beside ``four_properties``, the line that says what ``verdicts`` are about.
+        not_checked: those of ``four_properties`` whose question is too large.  They are
+            ``undetermined`` there, but do not count for the truth of this result.
     """
 
     verdicts: Mapping[str, str]
@@ -145,6 +147,7 @@ class CheckResult:
     seed: int | None = None
     four_properties: "CheckResult | None" = None
     heading: str = ""
+    not_checked: tuple[str, ...] = ()
 
     def __setstate__(self, stored: dict[str, object]) -> None:
         vars(self).update(stored)
@@ -161,10 +164,12 @@ class CheckResult:
     @property
     def holds(self) -> bool | None:
         """True if all properties hold, False if one is violated, None if the search gave up."""
-        if self.four_properties is not None and self.four_properties.holds is False:
-            return False
+        verdicts = list(self.verdicts.values())
+        if self.four_properties is not None:
+            four = self.four_properties.verdicts
+            verdicts += [four[name] for name in four if name not in self.not_checked]
         return {Verdict.HOLDS: True, Verdict.VIOLATED: False, Verdict.UNDETERMINED: None}[
-            Verdict.of_all(map(Verdict, self.verdicts.values()))
+            Verdict.of_all(map(Verdict, verdicts))
         ]
 
     @property
@@ -300,7 +305,7 @@ def check(
 
     Example:
         >>> import poqi
-        >>> result = poqi.check(nodes=4, faults=1, properties=["agreement", "termination"])
+        >>> result = poqi.check(4, 1, ["agreement", "termination"], samples=1, labels=3)
         >>> result
         <CheckResult violated: termination; holds for one sample: agreement>
         >>> bool(result)
@@ -453,4 +458,5 @@ def _build_plain_result(report: PlainReport, command: str) -> CheckResult:
         descriptions=report.four.describe_verdicts() | report.describe_usual_verdicts(),
         four_properties=replace(_build_result(report.four, command), heading=report.four_heading),
         heading=report.usual_heading,
+        not_checked=tuple(report.unchecked),
     )

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple, NotRequired, TypeAlias, TypedDict
 
+from poqi.checking.gaps import JsonFollowUp, spell_follow_ups
 from poqi.checking.scope_table import scope_table
 from poqi_common.terminal import fitted, table
 from poqi_common.words import counted, joined
@@ -22,6 +23,7 @@ class JsonReport(TypedDict):
     results: Sequence[JsonResult]
     scope: str
     notes: NotRequired[Sequence[str]]
+    follow_ups: NotRequired[Sequence[JsonFollowUp]]
     limits: NotRequired[Mapping[str, str]]
     heading: NotRequired[str]
     samples: NotRequired[int]
@@ -72,7 +74,7 @@ class Comparison:
                 yield Change(name, before, after, name)
 
     def _changes_of_the_four(self) -> Iterator[Change]:
-        """Yield the changes among the four properties; their time limit makes none."""
+        """Yield the changes among the four properties; a limit makes none."""
         old, new = self.before.get("four_properties"), self.after.get("four_properties")
         if old is None or new is None:
             return
@@ -102,6 +104,8 @@ class Comparison:
             lines.append(f"With {samples}, your rules violate {joined(violated)}.")
         for report in reports:
             lines += _caveats(report)
+        for report in reports:
+            lines += spell_follow_ups(report.get("follow_ups", ()))
         if is_verbose:
             sides = {"unchanged": self.before, "yours": self.after}
             for side, report in sides.items():
@@ -174,6 +178,7 @@ def _caveats(report: JsonReport) -> Iterator[str]:
     for name, result in _by_name(report).items():
         verdict = read_verdict(result)
         has_caveat = verdict == "undetermined" or (verdict == "holds" and result.get("reason"))
+        has_caveat = has_caveat or result.get("violated_with_two_samples")
         if has_caveat and "description" in result:
             yield f"{name}{where}: {result['description']}"
     yield from (f"note: {note}" for note in report.get("notes", ()))

@@ -1,13 +1,13 @@
 """The paper's four properties for the published and the repaired protocol, side by side."""
 
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import TypeAlias
 
 import poqi_traces
-from poqi.checking.gaps import spell_check
-from poqi.checking.paper_question import SAMPLES, question_of_the_paper
+from poqi.checking.gaps import find_follow_ups, group_follow_ups, spell_follow_ups, spell_violation
+from poqi.checking.paper_question import SAMPLES, find_split_run, question_of_the_paper
 from poqi.checking.requests import PaperComparisonRequest
 from poqi.checking.scope import Scope
 from poqi.checking.scope_table import scope_table
@@ -24,7 +24,6 @@ from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError, parse_patterns
 from poqi_checker.poqi_protocol.planner.notes import failure_notes
-from poqi_checker.poqi_protocol.planner.timely_liars import predictions_that_split
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
 from poqi_checker.progress import Progress, SearchProgress
 from poqi_checker.question import MOST_INSTANCES, Question, TooManyInstancesError
@@ -48,9 +47,6 @@ _MEANINGS = {
     "participation": "honest nodes act on what an honest node broadcasts",
 }
 """The paper's properties and a stronger one, in words that fit both protocols."""
-
-_STATES_FOR_A_SPLIT = 10_000
-"""The work in which a check must find a violation in the predictions that split the nodes."""
 
 _MOST_NAMED = 7
 """The most nodes with which ``name_sample=yes`` is checked too; its violations are rarer."""
@@ -131,9 +127,10 @@ class PaperComparison:
         for published, repaired in pairs:
             name = published.name
             rows.append([_spell_out(name), published.summary, repaired.summary, _MEANINGS[name]])
-        *of_the_paper, stronger = table(rows).splitlines()
-        heading = "Stronger than validity, and not in the paper:"
-        return [title, "", *of_the_paper, "", heading, stronger]
+        lines = table(rows).splitlines()
+        if self.published.question.properties[-1].name not in OF_THE_PAPER:
+            lines[-1:-1] = ["", "Stronger than validity, and not in the paper:"]
+        return [title, "", *lines]
 
     def _explain_verdicts(self) -> Iterator[str]:
         for heading, scope in self._columns.items():
@@ -143,9 +140,16 @@ class PaperComparison:
                     name += f" ({heading})"
                 if entry.result.predictions is not None:
                     yield f"{name}: {_describe_violation(entry.result)}."
-                    yield f"  {_spell_command(scope, entry.result)}"
+                    yield f"  {spell_violation(scope.profile, scope.question, entry.result)}"
                 elif entry.detail:
                     yield f"{name}: {entry.describe()}."
+        follow_ups = group_follow_ups(
+            follow_up
+            for scope in self._columns.values()
+            for result in scope.answer.results
+            for follow_up in find_follow_ups(scope.profile, scope.question, result)
+        )
+        yield from spell_follow_ups(follow_ups)
 
     def _describe_named_samples(self) -> str:
         """Say which violations end if messages name their sample, and which remain."""
@@ -153,13 +157,15 @@ class PaperComparison:
         for scope in self.if_named:
             parts = []
             for verdict, verbs in _VERBS.items():
-                names = [
-                    _spell_out(result.name)
+                results = [
+                    result
                     for result in scope.answer.results
                     if (result.verdict, result.vacuous) == verdict
                 ]
-                if names:
-                    parts.append(f"{joined(names)} {verbs[len(names) > 1]}")
+                if results:
+                    names = joined([_spell_out(result.name) for result in results])
+                    bounds = "" if results[0].vacuous else results[0].bounds
+                    parts.append(f"{names} {verbs[len(results) > 1]} {bounds}".rstrip())
             case = f"With {scope.question.nodes} nodes" if sentences else _IF_NAMED
             sentences.append(f"{case}, {'; '.join(parts)}.")
         return " ".join(sentences)
@@ -214,27 +220,13 @@ def _describe_violation(result: PropertyResult) -> str:
     return sentence[0].lower() + sentence[1:].removesuffix(".")
 
 
-def _spell_command(scope: Scope, result: PropertyResult) -> str | None:
-    """Return the command that prints a run in which a property is violated."""
-    if result.predictions is None:
-        return None
-    question = scope.question
-    options = ["-n", str(question.nodes), "-f", str(question.faults)]
-    if scope.profile != "paper":
-        options += ["--profile", scope.profile]
-    if question.config.names_samples:
-        options += ["--reading", "name_sample=yes"]
-    options += ["--network", "rounds", "--predictions", ",".join(result.predictions)]
-    return f"{spell_check(options, result.name)} --first"
-
-
 def _list_fields(scope: Scope) -> dict[str, object]:
     results = {
         result.name: {
             "verdict": result.verdict.value,
             "vacuous": result.vacuous,
             "reason": result.reason if result.predictions is None else _describe_violation(result),
-            "command": _spell_command(scope, result),
+            "command": spell_violation(scope.profile, scope.question, result),
         }
         for result in scope.answer.results
     }
@@ -255,7 +247,11 @@ def compare_with_repair(request: PaperComparisonRequest) -> PaperComparison:
     started = time.monotonic()
     nodes, faults = request.size
     limits = replace(request.search.build_limits(nodes), shortest_work=0, shows_runs=False)
-    questions = {name: _build_question(nodes, faults, name) for name in ("paper", "synchronous")}
+    names = tuple(_MEANINGS) if request.is_full else OF_THE_PAPER
+    questions = {
+        profile: _build_question(nodes, faults, profile, names)
+        for profile in ("paper", "synchronous")
+    }
 
     def check_profile(profile: str, workers: int, tell: _Teller) -> Scope:
         question = questions[profile]
@@ -285,9 +281,9 @@ def compare_with_repair(request: PaperComparisonRequest) -> PaperComparison:
     return PaperComparison(published, repaired, if_named)
 
 
-def _build_question(nodes: int, faults: int, profile: str) -> Question:
+def _build_question(nodes: int, faults: int, profile: str, names: Iterable[str]) -> Question:
     try:
-        return question_of_the_paper(nodes, faults, PROFILES[profile], _MEANINGS)
+        return question_of_the_paper(nodes, faults, PROFILES[profile], names)
     except (QuestionError, ConfigError) as error:
         if not isinstance(error, TooManyInstancesError):
             raise CommandError(str(error)) from error
@@ -341,21 +337,15 @@ def _find_runs_of_commands(
     """Return ``answered`` with the runs that the printed commands show.
 
     A command checks one property in one instance, and so may find another run.  If a limit ends
-    that search, the result has no run.  The predictions on which timely liars leave a node behind
-    are tried first, since that run rests on no reading that the authors could deny.
+    that search, the result has no run.
     """
     started = time.monotonic()
     results = []
-    splitting = predictions_that_split(question.config)
-    brief = replace(limits, states=_STATES_FOR_A_SPLIT)
     for entry, result in zip(question.properties, answered.results, strict=True):
-        if result.predictions is not None and splitting and entry.name in OF_THE_PAPER:
-            asked = replace(question, predictions=splitting, properties=(entry,))
-            (shown,) = answer(asked, brief.since(started), tell).results
-            if shown.run is not None:
-                results.append(replace(result, run=shown.run, predictions=shown.predictions))
-                continue
-        if result.predictions is not None:
+        split = find_split_run(question, result, limits.since(started), tell)
+        if split is not None:
+            result = split
+        elif result.predictions is not None:
             predictions = parse_patterns(",".join(result.predictions))
             asked = replace(question, predictions=predictions, properties=(entry,))
             (shown,) = answer(asked, limits.since(started), tell).results

@@ -1,15 +1,18 @@
-"""What an answer leaves open of the paper's four properties, and the command that tells."""
+"""What an answer leaves open, and the commands that tell."""
 
 import shlex
 from collections.abc import Iterable, Iterator
-from typing import NamedTuple
+from typing import NamedTuple, TypedDict
 
 from poqi.checking.spelling import spell_nodes
-from poqi_checker.instance import pattern_text
+from poqi_checker.instance import MOST_LABELS, pattern_text
 from poqi_checker.poqi_protocol.planner.delivery import delivery_assumption
+from poqi_checker.poqi_protocol.results.deciding_bounds import (
+    is_bound_by_labels,
+    is_bound_by_samples,
+)
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.question import Question
-from poqi_checker.verdict import Verdict
 from poqi_common.words import joined
 from poqi_core.properties import OF_THE_PAPER
 from poqi_core.readings import PROFILES
@@ -32,6 +35,14 @@ class FollowUp(NamedTuple):
     def command(self) -> str:
         """The whole command."""
         return spell_check(self.options, self.name)
+
+
+class JsonFollowUp(TypedDict):
+    """An entry of ``follow_ups``: one command for all properties that need the same options."""
+
+    properties: list[str]
+    change: str
+    command: str
 
 
 class Gap(NamedTuple):
@@ -60,49 +71,63 @@ def find_gaps(profile: str, question: Question) -> list[Gap]:
         reason = f"it holds {assumption}"
     else:
         reason = "lost messages can violate it, and the paper assumes that none is lost"
-    options = (*protocol, *_spell_cases(question, question.samples), "--network", "rounds")
+    options = (*protocol, *_spell_cases(question), "--network", "rounds")
     return [Gap("validity", reason, FollowUp("validity", options))]
 
 
-def find_follow_up(profile: str, question: Question, result: PropertyResult) -> FollowUp | None:
-    """Return the check of a property for which one sample is too few; else None.
+def find_follow_ups(profile: str, question: Question, result: PropertyResult) -> list[FollowUp]:
+    """Return the checks that go one step beyond the samples and labels that limit ``result``."""
+    follow_ups = []
+    is_limited = not result.vacuous
+    if result.needs_samples or (is_limited and is_bound_by_samples(question, result)):
+        options = spell_question(profile, question, samples=2)
+        follow_ups.append(FollowUp(result.name, options, "with two samples"))
+    if is_limited and is_bound_by_labels(question, result) and question.labels < MOST_LABELS:
+        labels = question.labels + 1
+        options = spell_question(profile, question, labels=labels)
+        follow_ups.append(FollowUp(result.name, options, f"with {labels} labels"))
+    return follow_ups
 
-    The published protocol can break agreement with messages for another sample.
-    """
-    is_single = question.samples == 1 and not question.config.uses_evidence
-    is_unsure = is_single and result.name == "agreement" and result.verdict is Verdict.HOLDS
-    if not (result.needs_samples or is_unsure):
-        return None
-    return FollowUp(result.name, spell_question(profile, question, samples=2), "with two samples")
 
-
-def spell_follow_ups(follow_ups: Iterable[FollowUp]) -> Iterator[str]:
-    """Yield lines with the commands; properties with the same options share one."""
+def group_follow_ups(follow_ups: Iterable[FollowUp]) -> list[JsonFollowUp]:
+    """Return one command for the properties with the same options; the paper's come first."""
     together: dict[tuple[tuple[str, ...], str], list[str]] = {}
     for follow_up in sorted(follow_ups, key=lambda check: find_place_in_paper(check.name)):
         together.setdefault((follow_up.options, follow_up.change), []).append(follow_up.name)
-    for (options, change), names in together.items():
-        subject = " ".join(filter(None, [joined(names), change]))
-        yield from ["", f"for a verdict on {subject}:", f"  {spell_check(options, *names)}"]
+    return [
+        {"properties": names, "change": change, "command": spell_check(options, *names)}
+        for (options, change), names in together.items()
+    ]
 
 
-def spell_check(options: Iterable[str], *properties: str) -> str:
-    """Return the command ``poqi check`` with these options, and one for each of ``properties``."""
-    words = ["poqi", "check", *options]
-    for name in properties:
-        words += ["--property", name]
-    return shlex.join(words)
+def spell_follow_ups(groups: Iterable[JsonFollowUp]) -> Iterator[str]:
+    """Yield a line that says what each command is for, and the command."""
+    for group in groups:
+        subject = f"{joined(group['properties'])} {group['change']}".rstrip()
+        yield f"for a verdict on {subject}:"
+        yield f"  {group['command']}"
 
 
-def spell_question(profile: str, question: Question, samples: int | None = None) -> tuple[str, ...]:
-    """Return the options that ask ``question``, or the same with other ``samples``."""
-    network = _spell_changes(
-        ("--network", question.network, Question.network),
-        ("--losses", question.losses, 0),
-        ("--partition", question.partition and question.partition.text(), None),
-    )
-    cases = _spell_cases(question, samples or question.samples)
-    return (*_spell_protocol(profile, question), *cases, *network)
+def spell_check(options: Iterable[str], *properties: str, command: str = "check") -> str:
+    """Return ``poqi check``, or another ``command``, with these options and ``properties``."""
+    return shlex.join(["poqi", command, *options, "--property", ",".join(properties)])
+
+
+def spell_question(
+    profile: str, question: Question, *, samples: int | None = None, labels: int | None = None
+) -> tuple[str, ...]:
+    """Return the options that ask ``question``, or the same with other samples or labels."""
+    cases = _spell_cases(question, samples, labels)
+    return (*_spell_protocol(profile, question), *cases, *_spell_network(question))
+
+
+def spell_violation(profile: str, question: Question, result: PropertyResult) -> str | None:
+    """Return the command that shows a run with the predictions of a violation; else None."""
+    if result.predictions is None:
+        return None
+    options = [*_spell_protocol(profile, question), *_spell_network(question)]
+    options += ["--predictions", ",".join(result.predictions)]
+    return f"{spell_check(options, result.name)} --first"
 
 
 def find_place_in_paper(name: str) -> int:
@@ -113,6 +138,14 @@ def find_place_in_paper(name: str) -> int:
 def _spell_changes(*options: tuple[str, object, object]) -> list[str]:
     """Return the words of each ``(option, value, default)`` whose value is not the default."""
     return [word for name, value, usual in options if value != usual for word in (name, str(value))]
+
+
+def _spell_network(question: Question) -> list[str]:
+    return _spell_changes(
+        ("--network", question.network, Question.network),
+        ("--losses", question.losses, 0),
+        ("--partition", question.partition and question.partition.text(), None),
+    )
 
 
 def _spell_size(question: Question) -> list[str]:
@@ -133,15 +166,17 @@ def _spell_protocol(profile: str, question: Question) -> list[str]:
     )
 
 
-def _spell_cases(question: Question, samples: int) -> list[str]:
-    """Return the options for the predictions and faults of ``question``, in ``samples``."""
+def _spell_cases(
+    question: Question, samples: int | None = None, labels: int | None = None
+) -> list[str]:
+    """Return the options for the predictions and faults; by default, as ``question`` has them."""
+    samples = samples or question.samples
+    labels = labels or question.labels
     fault = _spell_changes(("--fault", question.fault.name, BYZANTINE.name))
     if question.predictions is not None:
         patterns = (question.predictions * samples)[:samples]
         return ["--predictions", ",".join(map(pattern_text, patterns)), *fault]
-    words = _spell_changes(
-        ("--samples", samples, 1), ("--labels", question.labels, Question.labels)
-    )
+    words = _spell_changes(("--samples", samples, 1), ("--labels", labels, Question.labels))
     if question.byzantine is not None:
         words += ["--faulty-nodes", spell_nodes(question.byzantine)]
     return words + fault

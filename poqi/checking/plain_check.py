@@ -1,23 +1,29 @@
 """The plain check, whose question has only N, f, a profile and readings.
 
 Its report leads with the paper's four properties.  They are a question of their own, with two
-samples and a time limit, so that the plain check stays quick.
+samples.  Once a violation has decided the exit status, they get a limited amount of work.
 """
 
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TypeAlias
 
-from poqi.checking.gaps import spell_check, spell_question
-from poqi.checking.paper_question import SAMPLES, question_of_the_paper
+from poqi.checking.gaps import (
+    group_follow_ups,
+    spell_check,
+    spell_follow_ups,
+    spell_question,
+    spell_violation,
+)
+from poqi.checking.paper_question import SAMPLES, find_split_run, question_of_the_paper
 from poqi.checking.question_report import QuestionReport, build_report
 from poqi.checking.report import AUDIT, Report, VerdictReport, list_effort, wrap_verdicts
 from poqi.checking.scope import Scope
 from poqi.checking.scope_table import scope_table
 from poqi.checking.scope_text import merge_limits
-from poqi.checking.verdicts import PropertyVerdict, build_verdict
+from poqi.checking.verdicts import PropertyVerdict, SearchVerdict, build_verdict, is_stopped_by
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.instance import QuestionError
@@ -32,10 +38,12 @@ from poqi_common.words import counted, joined
 from poqi_core.properties import OF_THE_PAPER
 from poqi_traces import OwnTrace, Trace
 
-MOST_SECONDS = 12.0
-"""The time limit of the four properties.  The last random runs can take three seconds more."""
+MOST_STATES = 20_000
+"""The work for the four properties if the exit status is 1 anyway, as a limit on states."""
 
-_NO_STATUS = "; this changes no exit status"
+_CUT_SHORT = "cut short, since the check has found a violation"
+
+_TOO_LARGE = "the question is too large"
 
 _NETWORKS = {"rounds": "lock-step rounds", "asynchronous": "an asynchronous network"}
 
@@ -44,11 +52,23 @@ _Teller: TypeAlias = Callable[[Progress], None] | None
 
 class _RefusedVerdict(PropertyVerdict):
     def describe(self) -> str:
-        return f"undetermined (the question is too large{_NO_STATUS})"
+        return f"not checked: {_TOO_LARGE}"
 
     def as_json(self, trace_file: Path | None) -> dict[str, object]:
-        words = {"summary": self.verdict.value, "description": self.describe()}
+        words = {"summary": "not checked", "description": self.describe()}
         return {"property": self.name, "verdict": self.verdict.value, **words}
+
+
+class _UnsearchedVerdict(SearchVerdict):
+    """The verdict on a property that has too many cases for its search."""
+
+    @property
+    def summary(self) -> str:
+        return "not checked"
+
+    @property
+    def detail(self) -> str:
+        return f": {_TOO_LARGE}"
 
 
 class _RefusedReport(VerdictReport):
@@ -93,8 +113,17 @@ class PlainReport(Report):
 
     @property
     def status(self) -> Exit:
-        """The exit status, for which only a violation of the four counts."""
-        return Exit.VIOLATED if self.four.verdict is Verdict.VIOLATED else self.usual.status
+        """The exit status of the worst verdict; a property that is not checked has none."""
+        verdicts = [
+            entry.verdict for entry in self.four.verdicts if entry.name not in self.unchecked
+        ]
+        return Exit.of_verdict(Verdict.of_all([self.usual.verdict, *verdicts]).value)
+
+    @property
+    def unchecked(self) -> list[str]:
+        """Those of the four properties whose question is too large."""
+        kinds = _RefusedVerdict, _UnsearchedVerdict
+        return [entry.name for entry in self.four.verdicts if isinstance(entry, kinds)]
 
     @property
     def is_interrupted(self) -> bool:
@@ -139,7 +168,7 @@ class PlainReport(Report):
         lines = [self.four_heading, *wrap_verdicts(leading, width)]
         lines += ["", self.usual_heading, *wrap_verdicts(others, width)]
         lines += dict.fromkeys(f"note: {note}" for note in (*self.four.notes, *self.usual.notes))
-        if advice := list(self._advise()):
+        if advice := list(self._advise(others)):
             lines += ["", *advice]
         if is_verbose:
             lines += ["", self.four_heading, *self.four.describe_audit()]
@@ -151,26 +180,43 @@ class PlainReport(Report):
     def _find_repeated(self) -> Iterator[str]:
         """Yield those of the four properties whose line for one sample adds nothing."""
         left_open = _select(self.four, Verdict.UNDETERMINED)
+        violated = _select(self.four, Verdict.VIOLATED)
         for entry in self.usual.verdicts:
             is_only_verdict = entry.name in left_open and not entry.is_vacuous
-            is_among_four = entry.name in OF_THE_PAPER
-            if is_among_four and entry.verdict is Verdict.HOLDS and not is_only_verdict:
+            has_only_violation = entry.fails_with_two_samples and entry.name not in violated
+            is_repeated = entry.name in OF_THE_PAPER and entry.verdict is Verdict.HOLDS
+            if is_repeated and not (is_only_verdict or has_only_violation):
                 yield entry.name
 
-    def _advise(self) -> Iterator[str]:
-        """Yield the commands that show the first violations, and the one for missing verdicts."""
+    def _advise(self, shown: Container[str]) -> Iterator[str]:
+        """Yield the commands that show the first violations, and those for further verdicts.
+
+        ``shown`` has the properties whose line for one sample is printed.
+        """
+        follow_ups = [follow_up for follow_up in self.usual.follow_ups if follow_up.name in shown]
         if isinstance(self.four, QuestionReport):
-            options = spell_question(self.four.scope.profile, self.four.scope.question)
-            if violated := _select(self.four, Verdict.VIOLATED):
-                yield f"to see a run that violates {violated[0]}:"
-                yield f"  {spell_check(options, violated[0])} --first"
-            if left_open := _select(self.four, Verdict.UNDETERMINED):
-                yield f"to check {joined(left_open)} without a limit:"
-                yield f"  {spell_check(options, ','.join(left_open))}"
+            yield from self._advise_on_four(self.four)
+            follow_ups = [*self.four.follow_ups, *follow_ups]
         if violated := _select(self.usual, Verdict.VIOLATED):
             options = spell_question(self.usual.scope.profile, self.usual.scope.question)
             yield f"to see a run that violates {violated[0]} with one sample:"
             yield f"  {spell_check(options, violated[0])}"
+        yield from spell_follow_ups(group_follow_ups(follow_ups))
+
+    def _advise_on_four(self, four: QuestionReport) -> Iterator[str]:
+        profile = four.scope.profile
+        question = four.scope.question
+        if violated := [entry for entry in four.verdicts if entry.verdict is Verdict.VIOLATED]:
+            yield f"to see a run that violates {violated[0].name}:"
+            yield f"  {spell_violation(profile, question, violated[0].result)}"
+        options = spell_question(profile, question)
+        undetermined = _select(four, Verdict.UNDETERMINED)
+        if left_open := [name for name in undetermined if name not in self.unchecked]:
+            yield f"to check {joined(left_open)} without a limit:"
+            yield f"  {spell_check(options, *left_open)}"
+        if self.unchecked:
+            yield f"to try {joined(self.unchecked)} in random runs:"
+            yield f"  {spell_check(options, *self.unchecked, command='simulate')}"
 
     def _list_limits(self) -> list[tuple[str, str]]:
         has_verdict = any(entry.verdict is not Verdict.UNDETERMINED for entry in self.four.verdicts)
@@ -194,11 +240,13 @@ class PlainReport(Report):
             "heading": self.four_heading,
             "verdict": four.verdict.value,
             "samples": SAMPLES,
+            "not_checked": self.unchecked,
         }
         if isinstance(four, QuestionReport):
             effort = list_effort(four.scope.answer, four.scope.answer.seconds)
             del effort["seconds"]
             fields["network"] = four.scope.question.network
+            fields["follow_ups"] = group_follow_ups(four.follow_ups)
             fields |= {"results": four.list_results(trace_file), **effort, "notes": four.notes}
         else:
             fields["results"] = [entry.as_json(None) for entry in four.verdicts]
@@ -220,55 +268,94 @@ def check_four_properties(usual: QuestionReport, limits: Limits, tell: _Teller) 
         question = question_of_the_paper(first.nodes, first.faults, first.readings)
     except QuestionError as error:
         return PlainReport(_RefusedReport(error), usual)
+    started = time.monotonic()
+    # The question for one sample has had the random runs that follow a proof.
+    limits = replace(limits, shortest_work=0, shrinks=limits.shows_runs, retests_proof=False)
+    allows_more = limits.states is None or limits.states > MOST_STATES
+    brief = replace(limits, states=MOST_STATES) if allows_more else limits
     if usual.is_interrupted:
         parts = [unanswered(question, Resource.CTRL_C)]
     else:
-        parts = _answer_in_parts(question, limits, tell)
-    four = build_report(Scope(usual.scope.profile, question, _join_parts(parts)))
-    # The command that shows a run shrinks it, so its length here would mislead.
-    obstacles = {
-        result.name: build_verdict(question, part, result).obstacle
-        for part in parts
-        for result in part.results
-    }
+        parts = _answer_in_parts(question, brief, tell)
+    is_violated = Verdict.VIOLATED in {usual.verdict, *(part.verdict for part in parts)}
+    if allows_more and not is_violated:
+        parts = [_finish_part(question, part, limits.since(started), tell) for part in parts]
+    answered = _prefer_split_runs(question, _join_parts(parts), limits.since(started), tell)
+    four = build_report(Scope(usual.scope.profile, question, answered))
+    part_by_name = {result.name: part for part in parts for result in part.results}
     verdicts = [
-        replace(
-            entry,
-            tells_steps=False,
-            obstacle=obstacles[entry.name] and f"{obstacles[entry.name]}{_NO_STATUS}",
-        )
+        _word_verdict(entry, question, part_by_name[entry.name], allows_more and is_violated)
         for entry in four.verdicts
     ]
     return PlainReport(replace(four, verdicts=verdicts), usual)
 
 
+def _word_verdict(
+    entry: SearchVerdict, question: Question, part: QuestionResult, is_brief: bool
+) -> SearchVerdict:
+    """Return ``entry`` with the obstacle that its own ``part`` of the answer has met."""
+    if is_stopped_by(Resource.CASES, part, entry.result):
+        return _UnsearchedVerdict(**vars(entry))
+    obstacle = build_verdict(question, part, entry.result).obstacle
+    if is_brief and is_stopped_by(Resource.STATES, part, entry.result):
+        obstacle = _CUT_SHORT
+    # The command that shows a run shrinks it, so its length here would mislead.
+    return replace(entry, tells_steps=False, obstacle=obstacle)
+
+
 def _answer_in_parts(question: Question, limits: Limits, tell: _Teller) -> list[QuestionResult]:
-    """Answer ``question`` within :data:`MOST_SECONDS`, in one part or in two."""
-    started = time.monotonic()
-    seconds = MOST_SECONDS if limits.seconds is None else min(MOST_SECONDS, limits.seconds)
-    limits = replace(limits, seconds=seconds, shortest_work=0, shrinks=limits.shows_runs)
-    # All random runs of a repaired protocol would use up the time.  The question for one sample
-    # has had them, so this one gets as many as test the verdict of a search.
-    limits = replace(limits, retests_proof=False)
-
-    def answer_part(names: Sequence[str], workers: int, tell: _Teller) -> QuestionResult:
-        properties = tuple(entry for entry in question.properties if entry.name in names)
-        asked = replace(question, properties=properties)
-        try:
-            return answer(asked, replace(limits, workers=workers).since(started), tell)
-        except TooManyInstancesError:
-            return unanswered(asked, Resource.CASES)
-
+    """Answer ``question`` in one part or in two."""
     if question.config.uses_evidence:
-        return [answer_part(OF_THE_PAPER, limits.workers, tell)]
+        return [_answer_part(question, OF_THE_PAPER, limits, tell)]
     # The argument for integrity takes seconds, which must not keep random runs from a violation.
     # So these runs get a core of their own, or else the first turn.
+    started = time.monotonic()
     in_turn = tell if limits.workers < 2 else None
+    one_core = replace(limits, workers=1)
     with in_background(
-        lambda: answer_part(("agreement", "total-order"), 1, in_turn), limits.workers
+        lambda: _answer_part(question, ("agreement", "total-order"), one_core, in_turn),
+        limits.workers,
     ) as between_nodes:
-        of_one_node = answer_part(("validity", "integrity"), 1, tell)
+        names = "validity", "integrity"
+        of_one_node = _answer_part(question, names, one_core.since(started), tell)
         return [between_nodes(), of_one_node]
+
+
+def _answer_part(
+    question: Question, names: Container[str], limits: Limits, tell: _Teller
+) -> QuestionResult:
+    properties = tuple(entry for entry in question.properties if entry.name in names)
+    asked = replace(question, properties=properties)
+    try:
+        return answer(asked, limits, tell)
+    except TooManyInstancesError:
+        return unanswered(asked, Resource.CASES)
+
+
+def _finish_part(
+    question: Question, part: QuestionResult, limits: Limits, tell: _Teller
+) -> QuestionResult:
+    """Answer the properties of ``part`` again if :data:`MOST_STATES` may have been too few.
+
+    That limit also cuts the random runs before a search, which are all that too many cases get.
+    """
+    if part.exhausted not in (Resource.STATES, Resource.CASES):
+        return part
+    return _answer_part(question, [result.name for result in part.results], limits, tell)
+
+
+def _prefer_split_runs(
+    question: Question, answered: QuestionResult, limits: Limits, tell: _Teller
+) -> QuestionResult:
+    """Return ``answered`` with the runs to which ``compare --paper`` points, too."""
+    if answered.exhausted is Resource.CTRL_C:
+        return answered
+    started = time.monotonic()
+    results = []
+    for result in answered.results:
+        split = find_split_run(question, result, limits.since(started), tell)
+        results.append(result if split is None else split)
+    return replace(answered, results=tuple(results))
 
 
 def _join_parts(parts: Sequence[QuestionResult]) -> QuestionResult:

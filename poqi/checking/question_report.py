@@ -8,8 +8,9 @@ import poqi_traces
 from poqi.checking.gaps import (
     FollowUp,
     Gap,
-    find_follow_up,
+    find_follow_ups,
     find_place_in_paper,
+    group_follow_ups,
     spell_follow_ups,
 )
 from poqi.checking.loading import run_as_text, this_command
@@ -26,6 +27,8 @@ from poqi.checking.scope_text import describe_scope, list_limits, tabulate_scope
 from poqi.checking.verdicts import SearchVerdict, build_verdict
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.planner.notes import failure_notes
+from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
+from poqi_checker.verdict import Verdict
 from poqi_common.terminal import fitted
 from poqi_traces import Trace
 
@@ -38,19 +41,25 @@ class QuestionReport(VerdictReport):
         scope: the question, and what its answer covers.
         notes: caveats about the verdicts.
         gaps: those of the paper's properties that were not checked.
-        follow_ups: the checks that tell what this one leaves open.
+        second_sample: what random runs with two samples have found; None if there were none.
     """
 
     scope: Scope
     verdicts: Sequence[SearchVerdict]
     notes: Sequence[str] = ()
     gaps: Sequence[Gap] = ()
-    follow_ups: Sequence[FollowUp] = ()
+    second_sample: QuestionResult | None = None
 
     @property
     def is_interrupted(self) -> bool:
-        """True if Ctrl-C has ended the search."""
-        return self.scope.answer.exhausted is Resource.CTRL_C
+        """True if Ctrl-C has ended the search, or the random runs after it."""
+        answers = self.scope.answer, self.second_sample
+        return any(part is not None and part.exhausted is Resource.CTRL_C for part in answers)
+
+    @property
+    def follow_ups(self) -> list[FollowUp]:
+        """The checks that go beyond the samples and labels which limit a verdict."""
+        return [follow_up for entry in self.verdicts for follow_up in entry.follow_ups]
 
     @property
     def counterexample(self) -> Trace | None:
@@ -106,7 +115,8 @@ class QuestionReport(VerdictReport):
         return f"{run_as_text(without_scope)}\n{text}"
 
     def _advise(self) -> Iterator[str]:
-        yield from spell_follow_ups(self.follow_ups)
+        if follow_ups := [*(gap.follow_up for gap in self.gaps), *self.follow_ups]:
+            yield from ["", *spell_follow_ups(group_follow_ups(follow_ups))]
         violated = list(self.collect_counterexamples())
         if violated and len(self.verdicts) > 1:
             yield from ["", f"add --property {violated[0]} to see the run"]
@@ -124,6 +134,7 @@ class QuestionReport(VerdictReport):
         return {
             "results": self.list_results(trace_file),
             "unchecked": [gap.as_json() for gap in self.gaps],
+            "follow_ups": group_follow_ups(self.follow_ups),
             **list_effort(answer, answer.seconds),
             "notes": self.notes,
             "scope": self.describe_scope(),
@@ -131,23 +142,26 @@ class QuestionReport(VerdictReport):
         }
 
 
-def build_report(scope: Scope, gaps: Sequence[Gap] = ()) -> QuestionReport:
+def build_report(
+    scope: Scope, gaps: Sequence[Gap] = (), second_sample: QuestionResult | None = None
+) -> QuestionReport:
     """Return the report on the answer in ``scope``, with each counterexample as a trace."""
     question = scope.question
     sentence = describe_scope(scope)
     verdicts = []
-    follow_ups = [gap.follow_up for gap in gaps]
+    tried = () if second_sample is None else second_sample.results
+    failing = {result.name for result in tried if result.verdict is Verdict.VIOLATED}
     for entry, result in zip(question.properties, scope.answer.results, strict=True):
-        verdict = build_verdict(question, scope.answer, result)
+        verdict = replace(
+            build_verdict(question, scope.answer, result),
+            follow_ups=find_follow_ups(scope.profile, question, result),
+            fails_with_two_samples=result.name in failing,
+        )
         if result.run is not None:
             trace = poqi_traces.record(
                 result.run, entry, profile=scope.profile, scope=sentence, command=this_command()
             )
             verdict = replace(verdict, trace=trace)
-        if follow_up := find_follow_up(scope.profile, question, result):
-            follow_ups.append(follow_up)
-            if result.vacuous:
-                verdict = replace(verdict, command=follow_up.command)
         verdicts.append(verdict)
     notes = tuple(failure_notes(question, scope.answer))
-    return QuestionReport(scope, verdicts, notes, gaps, follow_ups)
+    return QuestionReport(scope, verdicts, notes, gaps, second_sample)

@@ -6,6 +6,7 @@ from contextlib import ExitStack
 from dataclasses import replace
 
 from poqi.checking.gaps import find_gaps
+from poqi.checking.paper_question import network_of_the_paper
 from poqi.checking.plain_check import PlainReport, check_four_properties
 from poqi.checking.question_report import build_report
 from poqi.checking.question_warnings import find_warnings
@@ -14,7 +15,9 @@ from poqi.checking.requests import CheckRequest, CustomCheckRequest
 from poqi.checking.scope import Scope
 from poqi_checker.answer import answer
 from poqi_checker.instance import QuestionError
+from poqi_checker.poqi_protocol.planner.second_sample import try_second_sample
 from poqi_checker.progress import SearchProgress
+from poqi_checker.question import Question
 from poqi_common.errors import CommandError
 from poqi_common.interrupt import ctrl_c_of_a_command
 from poqi_common.output import check_writable
@@ -73,8 +76,20 @@ def _answer_question(
             limits = replace(limits, partitions=partitions, workers=1)
         stack.enter_context(ctrl_c_of_a_command())
         progress = stack.enter_context(SearchProgress())
-        scope = Scope(profile, question, answer(question, limits.since(started), progress.report))
-        report = build_report(scope, () if names_properties else find_gaps(profile, question))
+        answered = answer(question, limits.since(started), progress.report)
+        second_sample = None
+        if _leaves_second_sample_open(request, question):
+            left = limits.since(started)
+            second_sample = try_second_sample(question, answered, left, progress.report)
+        gaps = () if names_properties else find_gaps(profile, question)
+        report = build_report(Scope(profile, question, answered), gaps, second_sample)
         if not request.is_plain:
             return report
         return check_four_properties(report, limits.since(started), progress.report)
+
+
+def _leaves_second_sample_open(request: CheckRequest, question: Question) -> bool:
+    """Return whether one sample is only the default, and no search of two follows."""
+    if request.is_plain:
+        return question.network != network_of_the_paper(question.readings)
+    return request.question.samples is None and request.question.predictions is None

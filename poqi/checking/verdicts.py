@@ -1,9 +1,11 @@
 """The verdict on one property, from which its line, its JSON and its result in Python are made."""
 
 from abc import ABC, abstractmethod
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from poqi.checking.gaps import FollowUp
 from poqi_checker.budget import STOP_REASONS, Resource
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
 from poqi_checker.question import Question
@@ -41,7 +43,8 @@ class SearchVerdict(PropertyVerdict):
         obstacle: why the verdict is undetermined; None if it is not.
         tells_steps: False if the command that shows the run would show a shorter one.
         trace: the run, once it is recorded.
-        command: tests the property, if it is vacuous for lack of samples.
+        follow_ups: the checks with more samples or labels, if these limit the verdict.
+        fails_with_two_samples: True if it holds, but a random run with two samples violates it.
     """
 
     result: PropertyResult
@@ -49,7 +52,8 @@ class SearchVerdict(PropertyVerdict):
     obstacle: str | None = None
     tells_steps: bool = True
     trace: Trace | None = None
-    command: str | None = None
+    follow_ups: Sequence[FollowUp] = ()
+    fails_with_two_samples: bool = False
 
     @property
     def summary(self) -> str:
@@ -86,11 +90,15 @@ class SearchVerdict(PropertyVerdict):
 
     def describe(self) -> str:
         """Return the summary and the detail."""
-        return self.summary + self.detail
+        words = self.summary + self.detail
+        if self.fails_with_two_samples:
+            words += ", but violated in a random run with two samples"
+        return words
 
     def as_json(self, trace_file: Path | None) -> dict[str, object]:
         """Return the fields of an entry of ``results``."""
         result = self.result
+        is_untested = self.is_vacuous and self.follow_ups
         return {
             "property": self.name,
             "verdict": self.verdict.value,
@@ -98,7 +106,8 @@ class SearchVerdict(PropertyVerdict):
             "reason": result.reason,
             "summary": self.summary,
             "description": self.describe(),
-            "command": self.command,
+            "command": self.follow_ups[0].command if is_untested else None,
+            "violated_with_two_samples": self.fails_with_two_samples,
             "engine": result.engine,
             "steps": result.steps,
             "shortest": None if self.trace is None else result.shortest,
@@ -122,6 +131,13 @@ def build_verdict(
         fault=question.fault,
         obstacle=_explain_undetermined(answer, result) if is_open else None,
     )
+
+
+def is_stopped_by(limit: Resource, answer: QuestionResult, result: PropertyResult) -> bool:
+    """Return whether ``result`` is undetermined for no other reason than ``limit``."""
+    has_other_reason = result.reason is not None or result.beyond or answer.forbidden_step
+    is_open = result.verdict is Verdict.UNDETERMINED
+    return is_open and answer.exhausted is limit and not has_other_reason
 
 
 def _explain_undetermined(answer: QuestionResult, result: PropertyResult) -> str:

@@ -60,10 +60,17 @@ def test_a_result_without_descriptions_shows_its_verdicts() -> None:
     ]
 
 
-@pytest.mark.parametrize("verdict", ["holds", "undetermined", "violated"])
-def test_only_a_violation_of_the_four_properties_makes_a_result_false(verdict: str) -> None:
+@pytest.mark.parametrize(
+    ("verdict", "holds"), [("holds", True), ("undetermined", None), ("violated", False)]
+)
+def test_the_four_properties_count_for_the_truth_of_a_result(verdict: str, holds) -> None:
     four = replace(RESULT, verdicts={"agreement": verdict})
-    assert replace(RESULT, four_properties=four).holds == (verdict != "violated")
+    assert replace(RESULT, four_properties=four).holds is holds
+
+
+def test_a_property_that_is_too_large_to_check_does_not() -> None:
+    four = replace(RESULT, verdicts={"agreement": "undetermined"})
+    assert replace(RESULT, four_properties=four, not_checked=("agreement",)).holds is True
 
 
 def test_a_run_of_another_protocol_is_shown_and_saved_as_one(tmp_path: Path, capsys) -> None:

@@ -13,7 +13,7 @@ from soaking import in_soak
 from poqi.checking import four_properties
 from poqi.main import main
 from poqi_checker.budget import Resource
-from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, unanswered
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, unanswered
 from poqi_checker.verdict import Verdict
 from poqi_core.properties import OF_THE_PAPER
 
@@ -148,7 +148,8 @@ def test_side_by_side_named_samples_are_checked_only_on_request(capsys, monkeypa
     main([*first.splitlines()[-1].split()[1:], "--workers", "1"])
     verbose = capsys.readouterr().out
     assert any(named)
-    assert verbose.startswith(first.partition("\n\nScope")[0])
+    assert first.partition("\n\nagreement: ")[2].partition("\nvalidity")[0] in verbose
+    assert ("participation" in first, "participation" in verbose) == (False, True)
     assert "If messages name their sample (--reading name_sample=yes), agreement" in verbose
     assert ("\n  trusted " in first, "\n  trusted " in verbose) == (False, True)
 
@@ -177,7 +178,10 @@ def side_by_side(capsys, monkeypatch):
 
     def lines(violated: str, options: str = "") -> list[str]:
         def answer(question, *_):
-            results = [PropertyResult(entry.name, Verdict.HOLDS) for entry in question.properties]
+            results = [
+                PropertyResult(entry.name, Verdict.HOLDS, method=CheckMethod.ONE_NODE)
+                for entry in question.properties
+            ]
             for place, result in enumerate(results):
                 if result.name in violated and not question.config.uses_evidence:
                     results[place] = replace(
@@ -186,9 +190,10 @@ def side_by_side(capsys, monkeypatch):
             return replace(unanswered(question, None), results=tuple(results))
 
         monkeypatch.setattr(four_properties, "answer", answer)
+        monkeypatch.setattr(four_properties, "find_split_run", lambda *_: None)
         monkeypatch.setattr(four_properties, "parse_patterns", lambda text: None)
         assert main(["compare", "--paper", "--workers", "1", *options.split()]) == 0
-        return capsys.readouterr().out.partition("not in the paper:\n")[2].splitlines()[2:]
+        return capsys.readouterr().out.partition("the same order\n")[2].splitlines()[1:]
 
     return lines
 
@@ -220,6 +225,13 @@ def test_side_by_side_named_samples_are_offered_for_the_papers_violations_among_
     is_named = (violated, options) == ("agreement", "--verbose")
     assert ("stays violated. With 5 nodes, agreement stays violated." in text) == is_named
     assert ("If messages name their sample" in text) == is_named
+
+
+@pytest.mark.parametrize("options", ["", "--verbose"])
+def test_side_by_side_participation_is_only_for_the_full_answer(options, side_by_side) -> None:
+    lines = side_by_side("participation", options)
+    assert (lines[0] == "Stronger than validity, and not in the paper:") == bool(options)
+    assert ("participation: a run violates it." in lines) == bool(options)
 
 
 def test_side_by_side_an_impossible_protocol_is_not_called_too_large(capsys) -> None:

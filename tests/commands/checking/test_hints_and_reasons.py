@@ -117,5 +117,5 @@ def test_a_verdict_for_one_sample_says_so_and_names_the_command_for_two(capsys) 
     assert "agreement    holds for one sample and 1 view\n" in out
     assert (
         "for a verdict on agreement and total-order with two samples:\n"
-        f"  {question} --predictions '?AAB,?AAB' --property agreement --property total-order\n"
+        f"  {question} --predictions '?AAB,?AAB' --property agreement,total-order\n"
     ) in out

@@ -30,8 +30,7 @@ TWO_NODES = "-n 2 -f 0 --workers 1"
 
 
 @pytest.fixture(autouse=True)
-def no_hurry(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(plain_check, "MOST_SECONDS", 600.0)
+def wide_screen(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "1000")
 
 
@@ -102,8 +101,8 @@ def test_the_four_lead_with_the_verdicts_of_their_own_question(capsys) -> None:
     alone = json.loads(checked(f"{named} --json", capsys)[1])["results"]
     assert [row["verdict"] for row in four] == [row["verdict"] for row in alone]
     assert [row["verdict"] for row in four] == ["holds", "violated", "holds", "violated"]
-    commands = [line for line in text.splitlines() if line.startswith("  poqi check ")]
-    assert ["--samples 2" in command for command in commands] == [True, False]
+    commands = re.findall(r"to see a run .*\n(.*)", text)
+    assert ["--network rounds" in command for command in commands] == [True, False]
     for command in commands:
         _, shown = checked(f"{command.removeprefix('  poqi check')} --workers 1", capsys)
         assert shown.startswith("agreement is violated after")
@@ -111,7 +110,7 @@ def test_the_four_lead_with_the_verdicts_of_their_own_question(capsys) -> None:
 
 def test_the_released_fields_are_about_one_sample_as_before(capsys) -> None:
     plain = json.loads(checked(f"{TWO_NODES} --json", capsys)[1])
-    before = json.loads(checked(f"{TWO_NODES} --samples 1 --json", capsys)[1])
+    before = json.loads(checked(f"{TWO_NODES} --network asynchronous --json", capsys)[1])
     assert plain.keys() - before.keys() == {"four_properties", "heading"}
     released = before.keys() - {"seconds", "limits"}
     assert {name: plain[name] for name in released} == {name: before[name] for name in released}
@@ -134,23 +133,11 @@ def test_a_violation_of_the_four_alone_fails_the_check(only_termination, tmp_pat
     assert result.descriptions["validity"].startswith("holds (by the network's assumption")
 
 
-@pytest.mark.parametrize("workers", [1, 2])
-def test_their_limit_changes_no_status_and_the_line_says_so(
-    workers: int, only_termination, monkeypatch, capsys
-) -> None:
-    monkeypatch.setattr(plain_check, "MOST_SECONDS", 0.0)
-    status, text = checked(f"-n 2 -f 0 --workers {workers} --max-seconds 600", capsys)
-    assert status == 0
-    words = "undetermined (the time was up; this changes no exit status)"
-    assert verdict_lines(text)[1:4] == [(name, words) for name in OF_THE_PAPER[1:]]
-    assert "--samples 2 --network rounds --property agreement,integrity,total-order\n" in text
-
-
-def test_a_verdict_for_one_sample_stays_if_two_have_none(monkeypatch, capsys) -> None:
-    monkeypatch.setattr(plain_check, "MOST_SECONDS", 0.0)
-    lines = verdict_lines(checked("-n 3 -f 0 --reading quorum=majority --workers 1", capsys)[1])
-    assert lines[4] == ("agreement", "holds for one sample")
-    assert [name for name, _ in lines].count("integrity") == 1, "it is vacuous for one sample"
+def test_the_four_are_finished_beyond_their_share_of_work(monkeypatch, capsys) -> None:
+    monkeypatch.setattr(plain_check, "MOST_STATES", 1)
+    status, text = checked("-n 3 -f 0 --reading quorum=majority --workers 2", capsys)
+    words = [wording for _, wording in verdict_lines(text)[1:4]]
+    assert (status, words) == (0, ["holds for 2 labels", "holds", "holds for 2 labels"])
 
 
 def test_the_users_limit_also_ends_the_four_and_a_refusal_of_theirs_is_none(capsys) -> None:
@@ -160,7 +147,7 @@ def test_the_users_limit_also_ends_the_four_and_a_refusal_of_theirs_is_none(caps
         f"{TWO_NODES} --reading conflict_after=501 --max-seconds 0.000001", capsys
     )
     assert status == 3
-    assert "(the question is too large; this changes no exit status)" in text
+    assert verdict_lines(text)[1] == ("agreement", "not checked: the question is too large")
     assert "note: with 2 samples, the question spans 1002 views" in text
 
 

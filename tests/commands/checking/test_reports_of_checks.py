@@ -48,16 +48,21 @@ def test_the_papers_properties_come_first_and_share_the_commands_for_more() -> N
         ["integrity", "vacuous:"],
         ["unanimity", "holds"],
     ]
-    assert lines[4:10] == [
+    assert lines[4:11] == [
         "",
         "for a verdict on validity:",
         "  poqi check -n 4 -f 1 --network rounds --property validity",
-        "",
-        "for a verdict on agreement and integrity with two samples:",
-        "  poqi check -n 4 -f 1 --samples 2 --property agreement --property integrity",
+        "for a verdict on agreement, integrity and unanimity with two samples:",
+        "  poqi check -n 4 -f 1 --samples 2 --property agreement,integrity,unanimity",
+        "for a verdict on agreement and unanimity with 3 labels:",
+        "  poqi check -n 4 -f 1 --labels 3 --property agreement,unanimity",
     ]
     assert lines[-1] == f"--verbose adds {AUDIT}."
     fields = report.as_json(None)
+    assert [group["command"] for group in fields["follow_ups"]] == [
+        lines[8].strip(),
+        lines[10].strip(),
+    ]
     commands = [row["command"] for row in (*fields["unchecked"], *fields["results"])]
     assert commands == [
         lines[6].strip(),
@@ -91,10 +96,22 @@ def test_a_line_for_one_sample_is_shown_only_if_it_adds_to_the_four(two, one, is
     assert "\nunanimity  holds" in first
 
 
-@pytest.mark.parametrize("verdict", Verdict)
-def test_only_a_violation_of_the_four_changes_the_status(verdict: Verdict, capsys) -> None:
+@pytest.mark.parametrize(("two", "is_shown"), [("violated", False), ("holds", True)])
+def test_a_random_violation_is_shown_unless_the_four_have_one(two: str, is_shown: bool) -> None:
+    runs = made_up("agreement=violated", samples=2).scope.answer
+    usual = build_report(made_up("agreement=holds unanimity=holds").scope, (), runs)
+    text = PlainReport(made_up(f"agreement={two}", samples=2), usual).as_text(is_verbose=False)
+    assert text.count("but violated in a random run with two samples") == is_shown
+    assert ("--samples 2 --property agreement,unanimity\n" in text) == is_shown
+    assert ("--samples 2 --labels 3 --property agreement\n" in text) == (two == "holds")
+
+
+@pytest.mark.parametrize(
+    ("verdict", "status"), [(Verdict.HOLDS, 0), (Verdict.VIOLATED, 1), (Verdict.UNDETERMINED, 3)]
+)
+def test_the_four_count_for_the_status(verdict: Verdict, status: int, capsys) -> None:
     report = PlainReport(made_up(f"agreement={verdict.value}", 2), made_up("unanimity=holds"))
-    assert print_report(report, None, as_json=True) == (verdict is Verdict.VIOLATED)
+    assert print_report(report, None, as_json=True) == status
     fields = json.loads(capsys.readouterr().out)
     assert (fields["verdict"], fields["four_properties"]["verdict"]) == ("holds", verdict.value)
 
@@ -103,6 +120,7 @@ def test_ctrl_c_in_either_question_interrupts_the_plain_check() -> None:
     whole, cut = (made_up("agreement=holds", stop=stop) for stop in (None, Resource.CTRL_C))
     pairs = (whole, whole), (whole, cut), (cut, whole)
     assert [PlainReport(*pair).is_interrupted for pair in pairs] == [False, True, True]
+    assert replace(whole, second_sample=cut.scope.answer).is_interrupted
 
 
 def test_an_old_trace_file_is_not_mistaken_for_a_new_one(tmp_path, capsys) -> None:

@@ -39,7 +39,10 @@ def summaries(question, answer) -> list[str]:
 def test_only_a_search_is_bounded_by_its_ballots() -> None:
     proved = {"agreement": CheckMethod.PROOF}
     searched = {"blame-soundness": CheckMethod.REDUCED}
-    assert summaries(*holding(4, proved | searched)) == ["holds", "holds for 2 ballots per sample"]
+    assert summaries(*holding(4, proved | searched)) == [
+        "holds",
+        "holds for 2 ballots per sample and 2 labels",
+    ]
     bounds = [
         dict(list_runs(Scope("hardened", *holding(4, methods))))["bounds"]
         for methods in (proved, searched, proved | searched)
@@ -78,7 +81,7 @@ def test_an_assumption_needs_no_bound_but_another_reason_keeps_it() -> None:
     answer = with_deciding_bounds(question, replace(unanswered(question, None), results=results))
     assert [build_verdict(question, answer, result).describe() for result in answer.results] == [
         "holds (assumed)",
-        "holds for one sample (perhaps vacuously)",
+        "holds for one sample and 2 labels (perhaps vacuously)",
     ]
 
 
@@ -187,6 +190,17 @@ def test_a_single_question_has_its_changes_caveats_and_notes() -> None:
 def test_a_violation_on_both_sides_keeps_its_row_for_one_sample() -> None:
     same = Comparison(plain("violated", "holds"), plain("violated", "holds"))
     assert "\nOne:\nagreement  violated" in same.as_text(is_verbose=False)
+
+
+def test_a_comparison_tells_what_could_overturn_a_holds_of_yours() -> None:
+    fails = row("holds") | {"violated_with_two_samples": True, "description": "holds, but"}
+    more = {"properties": ["agreement"], "change": "with 3 labels", "command": "poqi check"}
+    report = {"results": [fails], "follow_ups": [more], "scope": ""}
+    assert Comparison(report, report).as_text(is_verbose=False).splitlines()[-3:] == [
+        "agreement: holds, but",
+        "for a verdict on agreement with 3 labels:",
+        "  poqi check",
+    ]
 
 
 def test_a_holds_is_a_caveat_only_with_a_reason() -> None:

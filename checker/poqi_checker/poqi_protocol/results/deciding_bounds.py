@@ -6,23 +6,47 @@ from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyRes
 from poqi_checker.question import Question
 from poqi_common.words import counted, joined
 
+_ARGUMENTS = (
+    CheckMethod.ASSUMED,
+    CheckMethod.PROOF,
+    CheckMethod.BROADCAST,
+    CheckMethod.DUTIES,
+    CheckMethod.ONE_NODE,
+)
+"""The methods that are no search through the predictions."""
+
+
+def is_bound_by_samples(question: Question, result: PropertyResult) -> bool:
+    """Return whether a second sample could violate a property that holds.
+
+    In the published protocol a sample depends on those before it.
+    """
+    is_single = question.samples == 1 and not question.config.uses_evidence
+    return bool(result) and is_single and result.method is not CheckMethod.ASSUMED
+
+
+def is_bound_by_labels(question: Question, result: PropertyResult) -> bool:
+    """Return whether a search that holds had too few labels for all honest nodes to differ."""
+    honest = question.nodes - question.faulty_count
+    has_few_labels = question.predictions is None and question.labels < honest
+    return bool(result) and has_few_labels and result.method not in _ARGUMENTS
+
 
 def deciding_bounds(question: Question, result: PropertyResult) -> str:
-    """Return what can hide a violation, such as ``for one sample``; empty if nothing.
-
-    In the published protocol a sample depends on those before it, and on all of its views.
-    """
+    """Return what can hide a violation, such as ``for one sample``; empty if nothing."""
     if result.method is CheckMethod.ASSUMED:
         return ""  # Its reason names the assumption.
     entry = next(entry for entry in question.properties if entry.name == result.name)
     if question.assumes_timely(entry):
         return "under partial synchrony"
-    if question.config.uses_evidence:
-        is_short = question.config.has_ballots and not result.covers_all_ballots
-        return f"for {counted(question.ballots_a_sample, 'ballot')} per sample" if is_short else ""
-    bounds = ["one sample"] if question.samples == 1 else []
-    if question.views_a_sample < question.config.conflict_after:
+    config = question.config
+    bounds = ["one sample"] if is_bound_by_samples(question, result) else []
+    if config.has_ballots and not result.covers_all_ballots:
+        bounds.append(f"{counted(question.ballots_a_sample, 'ballot')} per sample")
+    if not config.uses_evidence and question.views_a_sample < config.conflict_after:
         bounds.append(counted(question.views_a_sample, "view") + ("" if bounds else " per sample"))
+    if is_bound_by_labels(question, result):
+        bounds.append(counted(question.labels, "label"))
     return f"for {joined(bounds)}" if bounds else ""
 
 

@@ -1,0 +1,120 @@
+"""A ``holds`` says what could overturn it: ``deciding_bounds``, ``gaps`` and ``second_sample``."""
+
+import json
+import shlex
+from dataclasses import replace
+
+import pytest
+
+from poqi.checking import question_report, search
+from poqi.checking.gaps import find_follow_ups
+from poqi.main import main
+from poqi_checker.budget import Limits, Resource
+from poqi_checker.instance import MOST_LABELS, parse_patterns
+from poqi_checker.poqi_protocol.planner import second_sample
+from poqi_checker.poqi_protocol.planner.second_sample import try_second_sample
+from poqi_checker.poqi_protocol.results.deciding_bounds import deciding_bounds
+from poqi_checker.poqi_protocol.results.verdicts import (
+    CheckMethod,
+    PropertyResult,
+    QuestionResult,
+    unanswered,
+)
+from poqi_checker.question import Question, properties_named
+from poqi_checker.verdict import Verdict
+from poqi_core.readings import HARDENED, Readings
+from poqi_core.runs.faults_and_networks import NONE
+
+AGREEMENT = Question(4, 1, properties=properties_named(["agreement"]))
+SEARCHED = PropertyResult("agreement", Verdict.HOLDS, method=CheckMethod.COMPOSED)
+
+
+def answer_all(question: Question, verdict: Verdict = Verdict.HOLDS) -> QuestionResult:
+    results = tuple(PropertyResult(entry.name, verdict) for entry in question.properties)
+    return replace(unanswered(question, None), results=results)
+
+
+@pytest.mark.parametrize(
+    ("changes", "method", "bounds"),
+    [
+        ({}, "COMPOSED", "for one sample and 2 labels"),
+        ({"views": 1}, "SINGLE_VIEWS", "for one sample, 1 view and 2 labels"),
+        ({"samples": 2, "views": 2}, "REDUCED", "for 2 views per sample and 2 labels"),
+        ({"samples": 2}, "COMPOSED", "for 2 labels"),
+        ({"samples": 2, "labels": 3}, "COMPOSED", ""),
+        ({"samples": 2, "labels": 3, "fault": NONE}, "COMPOSED", "for 3 labels"),
+        ({"predictions": parse_patterns("?AAB")}, "COMPOSED", "for one sample"),
+        ({"samples": 2}, "ONE_NODE", ""),
+        ({}, "ASSUMED", ""),
+        ({"readings": HARDENED}, "PROOF", ""),
+        ({"readings": HARDENED}, "EVIDENCE", "for 2 ballots per sample and 2 labels"),
+    ],
+)
+def test_the_line_names_samples_and_labels_and_each_has_a_command(changes, method, bounds) -> None:
+    question = replace(AGREEMENT, **changes)
+    result = replace(SEARCHED, method=CheckMethod[method])
+    assert deciding_bounds(question, result) == bounds
+    commands = " ".join(check.command for check in find_follow_ups("paper", question, result))
+    assert (f"--labels {question.labels + 1}" in commands) == ("labels" in bounds)
+    assert commands.count("poqi check") == ("one sample" in bounds) + ("labels" in bounds)
+
+
+def test_no_command_goes_beyond_a_violation_a_vacuity_or_the_most_labels() -> None:
+    for result in replace(SEARCHED, verdict=Verdict.VIOLATED), replace(SEARCHED, vacuous=True):
+        assert find_follow_ups("paper", AGREEMENT, result) == []
+    large = replace(AGREEMENT, nodes=MOST_LABELS + 2, labels=MOST_LABELS, samples=2, drawn=True)
+    assert find_follow_ups("paper", large, SEARCHED) == []
+
+
+def test_a_second_sample_breaks_the_published_agreement() -> None:
+    runs = try_second_sample(AGREEMENT, answer_all(AGREEMENT), Limits())
+    (result,) = runs.results
+    assert (result.verdict, len(result.predictions)) == (Verdict.VIOLATED, 2)
+    assert runs.random_runs < second_sample.MOST_RUNS
+
+
+def test_the_runs_are_counted_and_end_at_the_users_limit(monkeypatch) -> None:
+    monkeypatch.setattr(second_sample, "MOST_RUNS", 3)
+    safe = replace(AGREEMENT, nodes=2, faults=0, readings=Readings(quorum="majority"))
+    runs = try_second_sample(safe, answer_all(safe), Limits())
+    assert (runs.verdict, runs.random_runs) == (Verdict.UNDETERMINED, 3)
+    runs = try_second_sample(AGREEMENT, answer_all(AGREEMENT), Limits(seconds=0))
+    assert (runs.exhausted, runs.random_runs) == (Resource.SECONDS, 0)
+
+
+def test_no_runs_follow_a_violation_another_property_ctrl_c_or_the_shipped_proof() -> None:
+    other = replace(AGREEMENT, properties=properties_named(["unanimity"]))
+    proved = replace(AGREEMENT, readings=HARDENED)
+    for question, answered in (
+        (AGREEMENT, answer_all(AGREEMENT, Verdict.VIOLATED)),
+        (AGREEMENT, replace(answer_all(AGREEMENT), exhausted=Resource.CTRL_C)),
+        (other, answer_all(other)),
+        (proved, answer_all(proved)),
+    ):
+        assert try_second_sample(question, answered, Limits()) is None
+
+
+@pytest.mark.parametrize(
+    ("options", "is_tried"),
+    [
+        ("--views 4", True),
+        ("--property agreement", True),
+        ("", True),
+        ("--profile synchronous", False),
+        ("--samples 1", False),
+        ("--predictions ?AAB", False),
+    ],
+)
+def test_the_runs_follow_the_default_and_change_no_verdict(options, is_tried, monkeypatch, capsys):
+    monkeypatch.setattr(question_report, "failure_notes", lambda *_: ())  # They test the rules.
+    monkeypatch.setattr(search, "answer", lambda question, *_: answer_all(question))
+    monkeypatch.setattr(search, "check_four_properties", lambda usual, *_: usual)
+    monkeypatch.setattr(
+        search, "try_second_sample", lambda *_: answer_all(AGREEMENT, Verdict.VIOLATED)
+    )
+    assert main(["check", "-n", "4", "-f", "1", "--json", *shlex.split(options)]) == 0
+    rows = json.loads(capsys.readouterr().out)["results"]
+    assert {row["verdict"] for row in rows} == {"holds"}
+    flagged = [row["property"] for row in rows if row["violated_with_two_samples"]]
+    worded = [row["property"] for row in rows if "but violated in a random" in row["description"]]
+    assert flagged == worded == ["agreement"] * is_tried

@@ -1,0 +1,148 @@
+"""How far ``plain_check`` takes the paper's four properties, and to which run it points.
+
+The checker's answers are made up, except those of ``paper_question.find_split_run``.
+"""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+import poqi
+from poqi.checking import plain_check, question_report, search
+from poqi.checking.paper_question import find_split_run, question_of_the_paper
+from poqi.checking.verdicts import is_stopped_by
+from poqi.main import main
+from poqi_checker.budget import Limits, Resource
+from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, unanswered
+from poqi_checker.question import TooManyInstancesError
+from poqi_checker.verdict import Verdict
+from poqi_core.readings import PROFILES
+
+BRIEF = plain_check.MOST_STATES
+CUT_SHORT = "undetermined (cut short, since the check has found a violation)"
+AT_LIMIT = "undetermined (the state limit was reached)"
+
+
+def answer_with(question, verdicts: dict[str, Verdict], stop: Resource | None = None):
+    """Return an answer in which all properties hold, except for these ``verdicts``."""
+    results = tuple(
+        PropertyResult(entry.name, verdicts.get(entry.name, Verdict.HOLDS))
+        for entry in question.properties
+    )
+    return replace(unanswered(question, stop), results=results)
+
+
+@pytest.fixture
+def make_up(monkeypatch):
+    """Return a function that makes up the answers; it returns the limits that total order gets.
+
+    Total order is stopped by ``stop``, if that is not a limit on states of over a million.
+    """
+    monkeypatch.setenv("COLUMNS", "1000")
+    monkeypatch.setattr(question_report, "failure_notes", lambda *_: ())  # They test the rules.
+    monkeypatch.setattr(search, "try_second_sample", lambda *_: None)
+
+    def patch(violated: str = "", stop: Resource = Resource.STATES) -> list[Limits]:
+        given = []
+
+        def answer(question, limits, _):
+            verdicts = {violated: Verdict.VIOLATED}
+            names = [entry.name for entry in question.properties]
+            if question.samples == 1 or "total-order" not in names:
+                return answer_with(question, verdicts)
+            given.append(limits)
+            if stop is Resource.STATES and (limits.states is None or limits.states > 10**6):
+                return answer_with(question, verdicts)
+            return answer_with(question, verdicts | {"total-order": Verdict.UNDETERMINED}, stop)
+
+        monkeypatch.setattr(search, "answer", answer)
+        monkeypatch.setattr(plain_check, "answer", answer)
+        return given
+
+    return patch
+
+
+def check(options: str, capsys) -> tuple[int, str]:
+    status = main(["check", "-n", "4", "-f", "1", "--workers", "1", *options.split()])
+    return status, capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("violated", "options", "states", "status", "words"),
+    [
+        ("", "", [BRIEF, None], 0, "holds"),
+        ("termination", "", [BRIEF], 1, CUT_SHORT),
+        ("integrity", "", [BRIEF], 1, CUT_SHORT),
+        ("", f"--max-states {BRIEF + 1}", [BRIEF, BRIEF + 1], 3, AT_LIMIT),
+        ("", f"--max-states {BRIEF}", [BRIEF], 3, AT_LIMIT),
+        ("termination", "--max-states 5", [5], 1, AT_LIMIT),
+    ],
+)
+def test_the_four_stop_early_only_if_the_status_is_1_anyway(
+    violated, options, states, status, words, make_up, capsys
+) -> None:
+    given = make_up(violated)
+    exit_status, text = check(options, capsys)
+    assert (exit_status, text.splitlines()[4].split(None, 1)) == (status, ["total-order", words])
+    assert [(limits.states, limits.seconds) for limits in given] == [
+        (most, None) for most in states
+    ]
+    command = "--samples 2 --network rounds --property total-order\n"
+    assert (command in text) == (words != "holds")
+
+
+def test_the_users_time_limit_is_not_tried_twice_and_gives_no_0(make_up, capsys) -> None:
+    given = make_up(stop=Resource.SECONDS)
+    assert check("--max-seconds 600", capsys)[0] == 3
+    assert [500 < limits.seconds <= 600 for limits in given] == [True]
+    assert poqi.check(4, 1, max_seconds=600).holds is None
+
+
+def test_too_many_cases_get_all_their_random_runs_and_are_not_checked(make_up, capsys) -> None:
+    given = make_up(stop=Resource.CASES)
+    status, text = check("", capsys)
+    assert (status, [limits.states for limits in given]) == (0, [BRIEF, None])
+    assert text.splitlines()[4].endswith("  not checked: the question is too large")
+    assert "poqi simulate -n 4 -f 1 --samples 2 --network rounds --property total-order\n" in text
+    assert ("undetermined" in text, "without a limit" in text) == (False, False)
+    four = json.loads(check("--json", capsys)[1])["four_properties"]
+    assert four["not_checked"] == ["total-order"]
+    assert poqi.check(4, 1).holds is True
+
+
+def test_a_refused_question_is_not_checked(make_up, monkeypatch, capsys) -> None:
+    def refuse(*_):
+        raise TooManyInstancesError
+
+    make_up()
+    for name in "answer", "question_of_the_paper":
+        monkeypatch.setattr(plain_check, name, refuse)
+        status, text = check("", capsys)
+        assert (status, text.count("not checked: the question is too large")) == (0, 4)
+
+
+@pytest.mark.parametrize("other", [{"reason": "no proof"}, {"beyond": True}])
+def test_a_limit_is_not_blamed_for_what_has_another_reason(other) -> None:
+    answer = unanswered(question_of_the_paper(4, 1, PROFILES["paper"]), Resource.CASES)
+    assert is_stopped_by(Resource.CASES, answer, answer.results[1])
+    assert not is_stopped_by(Resource.CASES, answer, replace(answer.results[1], **other))
+
+
+def test_the_run_to_see_is_the_one_that_leaves_a_node_behind(make_up, monkeypatch, capsys) -> None:
+    question = question_of_the_paper(4, 1, PROFILES["paper"])
+    drawn = PropertyResult("agreement", Verdict.VIOLATED, predictions=("B?BA", "A?AB"))
+    limits = Limits(shortest_work=0, shrinks=False)
+    assert find_split_run(question, replace(drawn, name="participation"), limits, None) is None
+    make_up()
+    holding = plain_check.answer
+
+    def answer(asked, *others):
+        answered = holding(asked, *others)
+        results = [drawn if result.name == drawn.name else result for result in answered.results]
+        return replace(answered, results=tuple(results))
+
+    monkeypatch.setattr(plain_check, "answer", answer)
+    _, text = check("", capsys)
+    assert "violated, predictions AAB?, BBB?, node 3 Byzantine\n" in text
+    assert "--network rounds --predictions 'AAB?,BBB?' --property agreement --first\n" in text
