@@ -30,7 +30,7 @@ _PACKAGES = ("", "checker", "traces", "runner", "cluster")
 
 
 @dataclass(frozen=True)
-class Rules:
+class ComparedRules:
     """One side of the comparison.
 
     Attributes:
@@ -69,7 +69,9 @@ class Rules:
 
 
 @contextmanager
-def open_both_rules(request: RuleComparisonRequest, checks: int) -> Iterator[tuple[Rules, Rules]]:
+def open_both_rules(
+    request: RuleComparisonRequest, checks: int
+) -> Iterator[tuple[ComparedRules, ComparedRules]]:
     """Yield the unchanged rules and the user's; so many ``checks`` share the time limit.
 
     Raises:
@@ -88,7 +90,7 @@ def open_both_rules(request: RuleComparisonRequest, checks: int) -> Iterator[tup
                 "repository, or name another one with --unchanged; for the published and the "
                 "repaired protocol, run poqi compare --paper"
             )
-        yield Rules(unchanged, core), Rules(yours)
+        yield ComparedRules(unchanged, core), ComparedRules(yours)
 
 
 def drop_options(words: Sequence[str], flag: str) -> list[str]:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from poqi.checking.loading import run_as_json, this_command
 from poqi.checking.report import (
-    Report,
+    CheckReport,
     VerdictReport,
     align_verdicts,
     describe_effort,
@@ -156,7 +156,7 @@ class CustomReport(VerdictReport):
 
 
 @dataclass(frozen=True)
-class CustomSimulationReport(Report):
+class CustomSimulationReport(CheckReport):
     """So many ``runs`` of the protocol in ``file``, up to the first ``violation``.
 
     Attributes:

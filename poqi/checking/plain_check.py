@@ -19,7 +19,7 @@ from poqi.checking.gaps import (
 )
 from poqi.checking.paper_question import SAMPLES, find_split_run, question_of_the_paper
 from poqi.checking.question_report import QuestionReport, build_report
-from poqi.checking.report import AUDIT, Report, VerdictReport, list_effort, wrap_verdicts
+from poqi.checking.report import AUDIT, CheckReport, VerdictReport, list_effort, wrap_verdicts
 from poqi.checking.scope import Scope
 from poqi.checking.scope_table import scope_table
 from poqi.checking.scope_text import merge_limits
@@ -100,7 +100,7 @@ class _RefusedReport(VerdictReport):
 
 
 @dataclass(frozen=True)
-class PlainReport(Report):
+class PlainReport(CheckReport):
     """The reports on the paper's ``four`` properties, and on the ``usual`` question."""
 
     four: QuestionReport | _RefusedReport

@@ -27,7 +27,7 @@ AUDIT = "how each verdict was reached, and the counts of cases"
 """What ``--verbose`` adds to the first screen of a check."""
 
 
-class Report(ABC):
+class CheckReport(ABC):
     """The result of a search, or of a series of random runs."""
 
     schema: ClassVar[int] = 2
@@ -79,7 +79,7 @@ class Report(ABC):
         return f"{run} is in {file}; poqi show {file}"
 
 
-class VerdictReport(Report):
+class VerdictReport(CheckReport):
     """A report with one verdict for each property, which Python shows as a ``CheckResult``."""
 
     verdicts: Sequence[PropertyVerdict]
@@ -109,7 +109,7 @@ class VerdictReport(Report):
 
 
 def print_report(
-    report: Report, trace_file: Path | None, *, as_json: bool, is_verbose: bool = False
+    report: CheckReport, trace_file: Path | None, *, as_json: bool, is_verbose: bool = False
 ) -> Exit:
     """Print a report, write its counterexample to ``trace_file``, and return the exit status."""
     if as_json:

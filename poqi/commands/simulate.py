@@ -13,7 +13,7 @@ Exit status: 1 a property is violated, 2 wrong options, 3 no violation was found
 import argparse
 
 from poqi.checking.custom import simulate_protocol
-from poqi.checking.report import Report, print_report
+from poqi.checking.report import CheckReport, print_report
 from poqi.checking.requests import (
     USUAL_RUNS,
     CustomSimulationRequest,
@@ -90,7 +90,7 @@ def read_request(arguments: argparse.Namespace) -> SimulationRequest | CustomSim
 def run(arguments: argparse.Namespace) -> int:
     """Try random runs, and print which properties they break."""
     request = read_request(arguments)
-    report: Report
+    report: CheckReport
     if isinstance(request, SimulationRequest):
         report = try_random_runs(request)
     else:
