@@ -1,5 +1,8 @@
 """Any title becomes ASCII that pdflatex prints; what it cannot print gets a warning."""
 
+import shutil
+import subprocess
+
 import pytest
 
 from poqi_runner.experiments.latex import escape_latex
@@ -43,3 +46,17 @@ def test_a_table_warns_of_what_pdflatex_cannot_print(title, count):
     assert latex.isascii()
     assert "\n% 5 \\% of " in latex, "a note can be pasted into the caption"
     assert len(warnings) == count
+
+
+@pytest.mark.skipif(not shutil.which("pdflatex"), reason="needs Debian's texlive-latex-base")
+def test_pdflatex_compiles_a_table_with_any_character_in_its_titles(tmp_path):
+    blocks = range(0x20, 0x400), range(0x1E00, 0x2300), range(0x4E00, 0x4E10)
+    text = "".join(chr(code) for block in blocks for code in block if chr(code).isprintable())
+    titles = ["Ours (β = 0.9)", *(text[start : start + 40] for start in range(0, len(text), 40))]
+    row = ExperimentRow("", "[flip]", 0, 0.5, 0.4, 0.6, "samples", 0, None, None, None, 1, "")
+    table = as_latex([row._replace(method=title) for title in titles], [], [])
+    document = rf"\documentclass{{article}}\begin{{document}}{table}\end{{document}}"
+    (tmp_path / "paper.tex").write_text(document, encoding="ascii")
+    command = ["pdflatex", "-halt-on-error", "-draftmode", "paper.tex"]
+    ran = subprocess.run(command, cwd=tmp_path, input="", capture_output=True, text=True)
+    assert ran.returncode == 0, ran.stdout[-1000:]
