@@ -119,6 +119,7 @@ def test_each_option_has_an_effect_on_each_kind_of_model_or_a_message(
         """Return the answers; None if there is a message."""
         options = {"prompt": "{a} {b}"} | options if model.startswith("chat:") else options
         with warnings.catch_warnings(record=True, action="always") as said:
+            warnings.filterwarnings("ignore", "m gets images of uint8")  # It is about no option.
             try:
                 arrays = poqi.ask({"m": model}, inputs, **options).arrays["m"]
             except ValueError:
@@ -211,7 +212,7 @@ def test_a_model_of_timm_gets_timm_s_own_transform(mode: str) -> None:
         np.testing.assert_allclose(scores_of(network, IMAGES * np.uint16(257)), wanted, atol=1e-2)
 
 
-@pytest.mark.filterwarnings("ignore:.*torch.jit")
+@pytest.mark.filterwarnings("ignore:.*torch.jit", "ignore:m gets images of uint8")
 def test_a_wrapper_changes_nothing_or_is_warned_of() -> None:
     network = torchvision.models.squeezenet1_1(num_classes=4).eval()
     wanted = scores_of(network)

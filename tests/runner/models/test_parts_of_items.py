@@ -12,6 +12,7 @@ import runpy
 import sys
 import warnings
 from collections import namedtuple
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -27,6 +28,7 @@ from poqi_runner.models import functions
 from poqi_runner.models.asking.input_warnings import warn_of_byte_images
 from poqi_runner.models.data_sets.collation import mapped
 from poqi_runner.models.data_sets.parts import ItemParts
+from poqi_runner.models.images.preparation import ImagePreparer, UsualSteps
 from poqi_runner.models.inputs.input_set import read_input_set
 from poqi_runner.models.model import Features, LoadedModel
 from poqi_runner.models.networks.forward import ForwardSignature
@@ -522,6 +524,18 @@ def test_only_arrays_of_bytes_for_a_network_get_that_warning(library):
         ("networks:plain?scale=255", PIXELS),
     ):
         assert ask(model, inputs).said == ""
+
+
+@pytest.mark.parametrize(("transform", "said"), [(None, SCALED), (np.asarray, "")])
+def test_the_transform_of_a_library_needs_no_warning(transform, said, stand_in, monkeypatch):
+    images = ImagePreparer(UsualSteps(transform=transform, library="timm"), None, {})
+    images(PIXELS[0].transpose(1, 2, 0), is_grey=False)
+    monkeypatch.setattr(
+        functions,
+        "model_of_network",
+        lambda *given: replace(load_stand_in(*given), preparation=images.description),
+    )
+    assert ask(stand_in.plain, PIXELS).said == said
 
 
 def test_several_images_of_bytes_and_a_command_get_their_own_advice():

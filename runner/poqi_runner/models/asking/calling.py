@@ -31,6 +31,7 @@ from poqi_runner.models.data_sets.collation import as_tensor_values, digest_of
 from poqi_runner.models.data_sets.parts import list_parts
 from poqi_runner.models.estimators.estimator import class_text
 from poqi_runner.models.functions import FreshImport, model_of_object
+from poqi_runner.models.images.preparation import is_published
 from poqi_runner.models.inputs.input_set import InputSet, hash_of
 from poqi_runner.models.load import load_model
 from poqi_runner.models.model import Features, LoadedModel, ModelLoadError, UnansweredError
@@ -150,11 +151,10 @@ class CalledModel(AnsweringModel):
         if (parts := self._recall_parts()) is not None:
             yield from warn_of_left_out(inputs, parts)
         own_steps = ModelAddress.of(self._given).options if isinstance(self._given, str) else {}
-        if (
-            self._is_network()
-            and self._file.answers
-            and not (self._job.options.prepare or own_steps)
-        ):
+        # The transform of a network's own library leaves no doubt about the range of its pixels.
+        is_settled = is_published(str(self._file.about.get("preparation", "")))
+        is_chosen = self._job.options.prepare or own_steps
+        if self._is_network() and self._file.answers and not (is_settled or is_chosen):
             forms = self._batches.forms if self._was_loaded() else None
             yield from warn_of_byte_images(inputs, is_raw=forms is not None and forms.chosen.is_raw)
 

@@ -38,6 +38,9 @@ _WHITE = 65_535
 _LUMA = (0.299, 0.587, 0.114)
 """Shares of red, green and blue in grey, as Pillow has them for 8 bits."""
 
+_OWN = "'s own"
+"""What follows the name of a library in the description of its transform."""
+
 EIGHT_BITS = "it gets only the upper 8 bits of 16-bit images"
 
 
@@ -114,6 +117,11 @@ class Preparation(NamedTuple):
         return picture
 
 
+def is_published(description: str) -> bool:
+    """Return whether a stored :meth:`ImagePreparer.description` names a library's own transform."""
+    return _OWN in description
+
+
 class UsualSteps(NamedTuple):
     """How a network gets its images unless the user changes that.
 
@@ -183,7 +191,7 @@ class ImagePreparer:
             self._warnings.add(usual.doubt)
         if usual.transform is None or self._changes or (is_grey and steps.mean[1:]):
             return str(steps), steps(pixels, is_grey=is_grey)
-        how = " ".join(filter(None, (str(steps), usual.own_resize, f"({usual.library}'s own)")))
+        how = " ".join(filter(None, (str(steps), usual.own_resize, f"({usual.library}{_OWN})")))
         if is_deep:
             import torch
 
