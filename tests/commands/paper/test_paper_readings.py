@@ -1,11 +1,17 @@
 """``poqi paper readings`` lists the questions that the paper leaves open, with their answers."""
 
+from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from core_runs import execute, execution
+from goal_runs import played, reaching
 
+from poqi.commands.paper_readings import affects
 from poqi.main import main
-from poqi_core.readings import PROFILES, REGISTER
+from poqi_core import ConfigError
+from poqi_core.readings import PROFILES, REGISTER, with_changes
 
 
 def test_every_reading_is_listed_with_its_question_its_values_and_who_takes_them(
@@ -23,6 +29,8 @@ def test_every_reading_is_listed_with_its_question_its_values_and_who_takes_them
     assert "2f+1 [paper, literal]: as section III.2 writes" in text
     assert "1 [literal]" in text
     assert "a whole number from 1" in text
+    assert "no [paper, literal, experiments]: it names only its view" in text
+    assert "highest [hardened]: " in text
 
 
 @pytest.mark.parametrize("command", ["evaluate", "robustness", "paper tables"])
@@ -42,4 +50,25 @@ def test_no_median_is_taken_of_classes(
 def test_a_profile_is_a_reading_a_line(capsys: pytest.CaptureFixture[str], profile: str) -> None:
     assert main(["paper", "readings", "--profile", profile]) == 0
     taken = [line.partition(":")[0] for line in capsys.readouterr().out.splitlines()]
-    assert taken == [f"{name}={value}" for name, value in PROFILES[profile].items()]
+    readings = PROFILES[profile]
+    assert taken == [
+        f"{name}={value}" for name, value in readings.items() if affects(name, readings)
+    ]
+
+
+@pytest.mark.parametrize(
+    ("profile", "unaffected"),
+    [("paper", 3), ("literal", 3), ("experiments", 3), ("hardened", 11), ("synchronous", 14)],
+)
+def test_a_reading_that_is_left_out_is_refused_or_changes_no_step(profile, unaffected) -> None:
+    readings = PROFILES[profile]
+    begun = execution("AAAA", network="rounds", profile=readings, collect=str(readings.collect))
+    run = played(begun, reaching(1)).run
+    steps = list(execute(run))
+    left_out = [entry for entry in REGISTER if not affects(entry.name, readings)]
+    assert len(left_out) == unaffected
+    for entry in left_out:
+        for value in [*entry.answers, *["1"] * entry.takes_numbers]:
+            with suppress(ConfigError):
+                config = replace(run.config, readings=with_changes(readings, {entry.name: value}))
+                assert list(execute(replace(run, config=config))) == steps, (entry.name, value)
