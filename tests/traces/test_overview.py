@@ -13,6 +13,7 @@ from poqi_core.messages.message_types import (
     EvidencePrepare,
     NodePrediction,
     PrePrepare,
+    SignedPrediction,
     ViewChange,
 )
 from poqi_core.node.step_outputs import Decided, DecisionRule, Rejected
@@ -93,7 +94,22 @@ def test_a_missing_message_is_in_the_column_of_its_view(is_needed: bool) -> None
     ]
     assert not overview.merges
     assert "The first row has the messages of the Byzantine nodes." in slide.shapes[-1]
-    assert ("The violation needs what is bold and red." in slide.shapes[-1]) == is_needed
+    legend = "Bold red is the blamed fault; other messages can be needed too."
+    assert (legend in slide.shapes[-1]) == is_needed
+
+
+@pytest.mark.parametrize(
+    ("message", "words"),
+    [
+        (replace(COMMIT, view=5), "commit (view 5)"),
+        (SignedPrediction(1, 4, A), "signed-prediction (sample 4)"),
+    ],
+)
+def test_a_missing_message_without_a_column_is_in_the_last_one(message, words: str) -> None:
+    story = [in_view_0(), Episode(1, "view 1", "primary", 1)]
+    cause = Cause(missing=[[Missing(1, 3, message, Absence.LOST, 0, (0, 0), 0)]])
+    cells = cells_of(Overview(by_name()["two words"].trace(), story, cause).slide([]))
+    assert ["node 3 / predicts A", "", f"never gets the {words} of 1"] in cells
 
 
 def test_a_ballot_has_its_evidence_and_who_prepared_it_despite_a_lock() -> None:

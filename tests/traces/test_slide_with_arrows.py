@@ -1,13 +1,21 @@
 """A slide with arrows names its rounds and decisions, and its legend has only what is drawn."""
 
 import xml.etree.ElementTree as ElementTree
+from dataclasses import replace
 
 import pytest
-from core_runs import execution
+from core_runs import HEARD, execution, lossy
 from goal_runs import played, reaching
 from trace_runs import by_name
 
 import poqi_traces
+from poqi_core.messages.events import Sample
+from poqi_core.runs.run import Delivery
+from poqi_traces.counterfactuals.lies import Lie
+from poqi_traces.counterfactuals.missing_messages import Absence, Missing
+from poqi_traces.counterfactuals.needed_faults import Cause
+from poqi_traces.drawings.slide import slide_of
+from poqi_traces.text.run import describe_steps
 
 HONEST = "message of an honest node"
 
@@ -42,3 +50,38 @@ def test_only_a_run_in_rounds_names_them(network: str, rounds: int) -> None:
     named = [note for note in texts(slide, "note") if note.startswith("round")]
     assert named == [f"round {number}" for number in range(rounds)]
     assert shapes(slide, "forged") == []
+
+
+def draw_with_cause(cause: Cause, unneeded: int | None = None) -> str:
+    """Draw the run "two words", whose step ``unneeded`` does not lead to the violation."""
+    trace = by_name()["two words"].trace()
+    executed = poqi_traces.replay(trace)
+    steps = [
+        step._replace(needed=index != unneeded)
+        for index, step in enumerate(describe_steps(trace, executed))
+    ]
+    return slide_of(trace, executed, steps, cause, []).document()
+
+
+def test_a_blamed_message_that_does_not_arrive_is_drawn() -> None:
+    late = Missing(0, 3, HEARD.message, Absence.LATE, 0, (0, 0), 0)
+    assert texts(draw_with_cause(Cause(missing=[[late]])), "needed") == [
+        "misses the pre-prepare of 0"
+    ]
+
+
+def test_a_blamed_step_is_drawn_even_if_it_only_prevents_something() -> None:
+    last = by_name()["two words"].trace().steps - 1
+    lie = Lie(0, None, (), frozenset({last}))
+    assert len(shapes(draw_with_cause(Cause(), last), "forged")) == 1
+    assert len(shapes(draw_with_cause(Cause(lies=[lie]), last), "forged")) == 2
+    assert len(shapes(draw_with_cause(Cause(early_timers=[last]), last), "forged")) == 2
+
+
+def test_the_loss_that_violates_validity_is_drawn() -> None:
+    run = lossy(execution("AAAA", collect="quorum"), losses=3).run
+    inputs = tuple(Delivery(node, Sample(0, 0)) for node in range(4))
+    slide = poqi_traces.svg(poqi_traces.record(replace(run, deliveries=inputs), "validity"))
+    assert "node 1 never receives" in " ".join(texts(slide, "summary"))
+    assert " ".join(texts(slide, "needed")) == "never gets the pre-prepare of 0"
+    assert ">node 1<" in slide, "it has a row of its own"

@@ -12,6 +12,7 @@ from poqi_core.messages.events import Received, RoundEnded
 from poqi_core.messages.message_types import Message, NodePrediction, SignedPrediction
 from poqi_core.node.state import NodeState, initial
 from poqi_core.node.step_outputs import Send
+from poqi_core.properties import Property
 from poqi_core.runs.possible_events import ExecutedStep, Execution
 from poqi_core.runs.run import Delivery, Run
 from poqi_core.step import step
@@ -195,6 +196,32 @@ def awaited_messages(run: Run, steps: Sequence[ExecutedStep]) -> list[Sequence[M
     return list(groups.values())
 
 
+def find_violating_loss(run: Run, steps: Sequence[ExecutedStep], entry: Property) -> list[Missing]:
+    """Return the lost message that by itself violates ``entry``; an empty list if there is none."""
+    if entry.of_lost is None:
+        return []
+    senders = {
+        output.message: taken.delivery
+        for taken in steps
+        for output in taken.outputs
+        if isinstance(output, Send)
+    }
+    end = len(steps), len(steps)
+    for node, message in _list_lost_messages(run):
+        if entry.of_lost([(node, message)]):
+            sender, _, sent_in = senders[message]
+            return [Missing(sender, node, message, Absence.LOST, sent_in + 1, end, sent_in + 1)]
+    return []
+
+
+def _list_lost_messages(run: Run) -> list[tuple[int, Message]]:
+    """Return ``(receiver, message)`` for each message that is lost between honest nodes."""
+    execution = Execution(run)
+    for delivery in run.deliveries:
+        execution.perform(delivery)
+    return execution.rounds.lost_messages() if execution.rounds else []
+
+
 def _losses(run: Run, steps: Sequence[ExecutedStep]) -> Callable[[int, Received, int], bool]:
     """Return a test whether the message to a node that was sent in some round is lost."""
     arrived = {taken.delivery[:2] for taken in steps}
@@ -202,10 +229,7 @@ def _losses(run: Run, steps: Sequence[ExecutedStep]) -> Callable[[int, Received,
         return lambda node, event, sent_in: sent_in == 0 and (node, event) not in arrived
     if not run.losses and run.partition is None:
         return lambda node, event, sent_in: False
-    execution = Execution(run)
-    for delivery in run.deliveries:
-        execution.perform(delivery)
-    lost = set(execution.rounds.lost_messages() if execution.rounds else ())
+    lost = set(_list_lost_messages(run))
     return lambda node, event, sent_in: (node, event.message) in lost
 
 

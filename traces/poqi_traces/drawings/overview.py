@@ -92,9 +92,12 @@ class Overview:
         """Yield the messages whose absence at ``node`` is a cause, or for which it waits."""
         senders: dict[tuple[str, str], set[int]] = {}
         for style, missing in self._missing.values():
-            if missing.receiver == node and self._episode_of(missing) is episode:
+            column = self._episode_of(missing)
+            if missing.receiver == node and (column or self._story[-1]) is episode:
                 verb = _MISSED.get(missing.absence, "never gets the")
                 what = f"{verb} {name_in_words(type(missing.message))}"
+                if column is None:
+                    what += f" ({_name_place(missing.message)})"
                 senders.setdefault((style, what), set()).add(missing.sender)
         for (style, what), nodes in senders.items():
             yield CellLine(style, f"{what} of {numbers(nodes)}")
@@ -194,8 +197,16 @@ class Overview:
         if any(episode.lies for episode in self._story):
             legend += " The first row has the messages of the Byzantine nodes."
         if any("needed" in entry.style for _, row in self._rows for cell in row for entry in cell):
-            legend += " The violation needs what is bold and red."
+            legend += " Bold red is the blamed fault; other messages can be needed too."
         return table_slide(self._trace, sentences, [([], heading), *self._rows], legend)
+
+
+def _name_place(message: Message) -> str:
+    """Return the view or sample of a message for which the table has no column."""
+    if isinstance(message, LABEL_MESSAGES):
+        return f"view {view_of(message)}"
+    about = message.prediction if isinstance(message, Relay) else message
+    return f"sample {about.sample}"
 
 
 def _name_of(evidence: Evidence, episode: Episode) -> str:

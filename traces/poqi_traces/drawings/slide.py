@@ -2,11 +2,12 @@
 
 Steps that do not depend on each other share a column, so the two halves of an equivocation stand
 above each other.  The colour of an arrow stands for what its message says.  A run that is too
-large for arrows is drawn as a table of its views (:mod:`.overview`).  So is a run with a loop
-(:mod:`.endless`).
+large for arrows is drawn as a table of its views (:mod:`.overview`).  So is a run that needs a
+message to be missing, and one with a loop (:mod:`.endless`).
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from poqi_common.words import counted
@@ -15,6 +16,7 @@ from poqi_core.node.step_outputs import Conflicted, Decided, Rejected, Undecided
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
 from poqi_traces.causes import causes
+from poqi_traces.counterfactuals.missing_messages import find_violating_loss
 from poqi_traces.counterfactuals.needed_faults import Cause, cause_of
 from poqi_traces.drawings.diagram import Drawing, svg_document, svg_line, svg_text
 from poqi_traces.drawings.endless import endless_slide
@@ -54,7 +56,7 @@ class _Mark(NamedTuple):
         sender: the node that sent the message; None if no message arrives.
         sending: the index of the step that sent it; None if its sender is Byzantine.
         facts: what the node concludes, such as "decides A".
-        is_lie: True if the message belongs to a lie that the violation needs.
+        is_lie: True if the message belongs to a lie that the first sentence names.
     """
 
     node: int
@@ -100,6 +102,11 @@ def slide_of(
     """Draw the steps that matter below ``sentences``: as arrows if legible, or as a table."""
     if trace.run.loop is not None and trace.breach is not None:
         return endless_slide(trace, executed, sentences)
+    if cause.losses and (loss := find_violating_loss(trace.run, executed, trace.violated_property)):
+        cause = replace(cause, missing=[loss])  # The violation names it, so the cause does not.
+    # A fault can work by what it prevents, and so lie outside the causal past of the violation.
+    blamed = cause.lying_steps.union(cause.early_timers)
+    steps = [step._replace(needed=step.needed or step.number - 1 in blamed) for step in steps]
     needed = [step.number - 1 for step in steps if step.needed]
     marks = _marks(trace, executed, needed, cause.lying_steps)
     arrows, story = _Arrows(trace, marks, sentences), episodes(trace, executed, steps)
@@ -107,8 +114,8 @@ def slide_of(
         return arrows.slide()
     table = Overview(trace, story, cause)
     is_crowded = trace.run.config.nodes >= _MANY_NODES and table.merges
-    # Arrows cannot show that nothing happens.
-    if is_crowded or arrows.frame.zoom > _MOST_ZOOM or stuck_nodes(trace):
+    # Arrows cannot show that nothing happens, or that a message does not arrive.
+    if is_crowded or arrows.frame.zoom > _MOST_ZOOM or stuck_nodes(trace) or cause.missing:
         return table.slide(sentences)
     return arrows.slide()
 
