@@ -18,11 +18,12 @@ from poqi_checker.poqi_protocol.adversary.splitting import Split
 from poqi_checker.poqi_protocol.analyses.attacks import AttackPlan, play
 from poqi_core import Config
 from poqi_core.messages.events import Received
-from poqi_core.messages.message_types import Prepare, PrePrepare
+from poqi_core.messages.message_types import Prepare, PrePrepare, ViewChange, view_of
 from poqi_core.node.state import finished
 from poqi_core.node.step_outputs import Send
 from poqi_core.readings import EXPERIMENTS, PAPER
 from poqi_runner.reading.bundled import shipped_outputs
+from poqi_traces.shrinking.renaming import labels_in
 
 
 def sent(steps, form: type) -> Iterator[tuple[int, object]]:
@@ -97,17 +98,31 @@ def images() -> tuple[list[tuple], np.ndarray]:
 
 @pytest.mark.parametrize("profile", ["paper", "experiments"])
 def test_the_witness_has_timely_liars_and_survives_other_rules(profile: str) -> None:
-    found = poqi.witness(faults=2, sample=36, profile=profile, samples=40, workers=1)
-    assert "mobilenetv2 decides automobile" in found.sentence
+    found = poqi.witness(faults=2, sample=88, profile=profile, samples=92, workers=1)
+    assert "shufflenetv2 decides truck" in found.sentence
     run, steps = found.trace.run, poqi_traces.replay(found.trace)
     assert [*mistimed_lies(run), *forged_relays(run, steps)] == []
     assert not any(proposals_in_other_views(run, steps))
     assert_survives_other_rules(found.trace)
 
 
+def test_the_liars_of_the_witness_send_real_answers_and_vote_against_one_primary() -> None:
+    run = poqi.witness(faults=2, sample=88, profile="paper", samples=92, workers=1).trace.run
+    answers = np.load(shipped_outputs("cifar10"))["vectors"][:, 87:90].argmax(2)
+    votes = set()
+    for node, event, _ in run.deliveries:
+        if isinstance(event, Received) and event.sender in run.faulty:
+            image = view_of(event.message) - run.start_view
+            if isinstance(event.message, ViewChange):
+                votes.add((image, node))
+            else:
+                assert set(labels_in(event.message)) == {answers[event.sender, image]}
+    assert votes == {(0, 5)}
+
+
 def test_nodes_that_obey_have_the_same_witness(images) -> None:
     predicted, truth = images
-    plan = AttackPlan(tuple(predicted[35:38]), 1, truth[36], 2, split=Split.BEHIND)
+    plan = AttackPlan(tuple(predicted[87:90]), 1, truth[88], 2, split=Split.BEHIND)
     played = play(Config(7, 2, RULES["obey"]), plan)
     assert "breakable" in played.damages
     assert [*mistimed_lies(played.run)] == []
