@@ -8,6 +8,7 @@ from poqi_common.words import counted, joined
 
 _ARGUMENTS = (
     CheckMethod.ASSUMED,
+    CheckMethod.VACUOUS,
     CheckMethod.PROOF,
     CheckMethod.BROADCAST,
     CheckMethod.DUTIES,
