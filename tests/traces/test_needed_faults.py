@@ -180,7 +180,9 @@ def test_a_proved_lie_that_the_violation_does_not_need_is_not_named() -> None:
     assert opening(trace).startswith("Node 0 lied: it sent A to node 1 and B to node 2, so")
     slide = poqi_traces.svg(trace)
     assert "two different labels" not in slide
-    assert len(re.findall(r'class="arrow ink\d byzantine lie"', slide)) == 2
+    assert "also needs a delay: node 2 did not get the vote against the primary" in opening(trace)
+    blamed = re.findall(r'class="lie needed"[^>]*>([^<]*)', slide)
+    assert blamed == ["decision A to 1", "decision B to 2", "misses the view-change of 1"]
 
 
 def test_a_node_that_acts_as_an_honest_one_has_not_lied() -> None:
