@@ -79,7 +79,7 @@ def test_an_svg_has_its_words_as_text():
     assert b">accuracy in %</text>" in drawing.rendered(draw([row()]), ".svg")
 
 
-@pytest.mark.parametrize(("certified", "is_shown"), [(0.72, True), (0.7, False), (0.0, False)])
+@pytest.mark.parametrize(("certified", "is_shown"), [(0.59, True), (0.58, False), (0.0, False)])
 def test_a_bound_far_below_all_bars_becomes_an_arrow(certified, is_shown):
     figure = draw([row(accuracy=0.9, certified=certified)])
     (axes,) = figure.axes
@@ -131,3 +131,11 @@ def test_no_text_overlaps_another_or_leaves_the_figure(methods, attacks, choices
     boxes = [text.get_window_extent() for text in texts if text.get_text()]
     assert not any(box.overlaps(other) for box, other in combinations(boxes, 2))
     assert all(figure.bbox.contains(*corner) for box in boxes for corner in box.corners())
+
+
+@pytest.mark.parametrize(("lower", "has_arrow"), [(0.53, False), (0.52, True)])
+def test_an_arrow_stands_only_for_a_bound_below_the_axis(lower, has_arrow):
+    higher = row(accuracy=0.9, certified=0.59)
+    (axes,) = draw([higher._replace(method="other", certified=lower), higher]).axes
+    assert any(line.get_label() == "bound below the axis" for line in axes.lines) == has_arrow
+    assert (100 * lower < axes.get_ylim()[0]) == has_arrow

@@ -53,6 +53,9 @@ _PANELS_IN_A_ROW = 3
 _DEEPEST = 3
 """How many times the range of the bars a panel may span, to show certified bounds."""
 
+_ROOM_FOR_ARROWS = 0.175
+"""The share of its range by which a panel with arrows grows at the bottom."""
+
 
 class _Style(NamedTuple):
     colour: str
@@ -176,7 +179,7 @@ def _draw_panel(
         shown = [bound if bound >= bottom else nan for bound in bounds]
         axes.add_line(style.make_bound(at, shown, "--"))
         if below := [place for place, bound in zip(at, bounds, strict=True) if bound < bottom]:
-            axes.set_ylim(bottom=bottom - 3.5 * margin)
+            axes.set_ylim(bottom=bottom - _ROOM_FOR_ARROWS * (top - bottom))
             edge = [bottom - 1.3 * margin] * len(below)
             arrows = axes.add_line(style.make_bound(below, edge, "none"))
             arrows.set(marker=_ARROW, markersize=20, markerfacecolor=style.colour, label=_BELOW)
@@ -195,11 +198,15 @@ def _compute_bar(row: ExperimentRow, samples: int) -> tuple[float, float]:
 def _choose_range(rows: Sequence[ExperimentRow], samples: int) -> tuple[float, float]:
     """Return the range of a panel: all bars, and the bounds that leave these enough room."""
     bars = [_compute_bar(row, samples) for row in rows]
-    lowest = min(low for low, _ in bars)
+    bottom = min(low for low, _ in bars)
     top = max(high for _, high in bars)
-    deepest = top - _DEEPEST * (top - lowest)
+    deepest = top - _DEEPEST * (top - bottom)
     bounds = [100 * row.certified for row in rows if row.certified is not None]
-    return min([lowest, *(bound for bound in bounds if bound >= deepest)]), top
+    for bound in sorted(bounds, reverse=True):
+        # An arrow says that its bound is below the axis, which goes on beside the arrows.
+        if bound >= min(deepest, bottom - _ROOM_FOR_ARROWS * (top - bottom)):
+            bottom = min(bottom, bound)
+    return bottom, top
 
 
 def _add_legend(figure: "Figure", styles: dict[str, _Style], width: float) -> int:
