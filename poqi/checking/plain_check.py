@@ -27,6 +27,7 @@ from poqi.checking.verdicts import PropertyVerdict, SearchVerdict, build_verdict
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.instance import QuestionError
+from poqi_checker.poqi_protocol.planner.proof import should_stop
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult, unanswered
 from poqi_checker.progress import Progress
 from poqi_checker.question import Question, TooManyInstancesError
@@ -275,6 +276,8 @@ def check_four_properties(usual: QuestionReport, limits: Limits, tell: _Teller) 
     brief = replace(limits, states=MOST_STATES) if allows_more else limits
     if usual.is_interrupted:
         parts = [unanswered(question, Resource.CTRL_C)]
+    elif should_stop(limits, step := usual.scope.answer.forbidden_step):
+        parts = [replace(unanswered(question, None), forbidden_step=step)]
     else:
         parts = _answer_in_parts(question, brief, tell)
     is_violated = Verdict.VIOLATED in {usual.verdict, *(part.verdict for part in parts)}

@@ -144,8 +144,8 @@ def _explain_undetermined(answer: QuestionResult, result: PropertyResult) -> str
     if result.reason is not None:
         return result.reason
     if answer.forbidden_step is not None:
-        runs = counted(answer.random_runs, "random run")
-        return f"the proof does not cover these rules; no violation in {runs}"
+        tried = f"; no violation in {counted(answer.random_runs, 'random run')}"
+        return f"the proof does not cover these rules{tried if answer.random_runs else ''}"
     if result.beyond:
         return "some runs continue past the last view or ballot that was searched"
     if answer.exhausted is None or answer.exhausted is Resource.PROPERTIES:

@@ -1,6 +1,7 @@
 """What ``poqi compare`` does with rules that cannot be proved, and which remedy it names."""
 
 import json
+from dataclasses import replace
 from fractions import Fraction
 from subprocess import CompletedProcess
 
@@ -9,8 +10,9 @@ import pytest
 from poqi.checking import baseline
 from poqi.main import main
 from poqi_checker.budget import Resource
-from poqi_checker.poqi_protocol.results.verdicts import unanswered
+from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep, unanswered
 from poqi_checker.symbolic.remedies import remedy_for
+from poqi_core import initial
 
 QUESTION = [
     "-n",
@@ -55,7 +57,7 @@ def test_compare_checks_your_rules_first_and_again_only_to_show_a_run(
         result = {"property": "agreement", "verdict": verdicts[0 if is_yours else 1]}
         return CompletedProcess((), 0, json.dumps({"results": [result], "scope": ""}).encode())
 
-    monkeypatch.setattr(baseline.Rules, "_run_check", run_check)
+    monkeypatch.setattr(baseline.ComparedRules, "_run_check", run_check)
     assert main(["compare", *QUESTION, "--reading", "outcome=vote"]) == 1
     assert checks[:2] == [(True, True), (False, False)]
     assert [stops for _, stops in checks[2:]] == [False] * later_checks
@@ -72,3 +74,23 @@ def test_only_the_check_of_a_comparison_stops_without_a_proof(options, monkeypat
     monkeypatch.setattr("poqi.checking.search.answer", answer)
     assert main(["check", *QUESTION, *options]) == 3
     assert stops == [bool(options)]
+
+
+@pytest.mark.parametrize(("options", "samples"), [([], {1, 2}), ([STOP], {1})])
+def test_a_comparison_asks_no_second_question_without_a_proof(
+    options, samples, monkeypatch, capsys
+):
+    asked = set()
+
+    def answer(question, *_):
+        asked.add(question.samples)
+        step = ForbiddenStep(question.config, initial(question.config, 0), (), "errs", False)
+        return replace(unanswered(question, None), forbidden_step=step, random_runs=7)
+
+    for module in "search", "plain_check":
+        monkeypatch.setattr(f"poqi.checking.{module}.answer", answer)
+    assert main(["check", "-n", "4", "-f", "1", "--profile", "hardened", "--json", *options]) == 3
+    four = json.loads(capsys.readouterr().out)["four_properties"]["results"]
+    assert asked == samples
+    assert "the proof does not cover these rules" in four[1]["description"]
+    assert ("no violation in" in four[1]["description"]) == (not options)
