@@ -20,7 +20,7 @@ from itertools import takewhile
 from pathlib import Path
 
 TESTS = Path(__file__).parent.parent / "tests"
-CAN_GROW = re.compile(r"^from (soaking|hypothesis) import |\btrials\(", re.MULTILINE)
+CAN_GROW = re.compile(r"^from (tests\.soaking|hypothesis) import |\btrials\(", re.MULTILINE)
 """Pattern that finds, in a test file, a size or a seed that a soak changes."""
 
 

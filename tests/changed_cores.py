@@ -68,7 +68,8 @@ def _serve() -> None:
                 os.chdir(core)
                 sys.path.insert(0, core)
                 if program == "pytest":
-                    status = int(pytest.main(words))
+                    # By default, pytest would put the project, and its core, before the copy.
+                    status = int(pytest.main([*words, "--import-mode=append"]))
                 else:
                     from poqi.main import main
 

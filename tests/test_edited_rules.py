@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from changed_cores import run_with
 
 from poqi_checker.poqi_protocol.results import cache
+from tests.changed_cores import run_with
 
 ROOT = Path(__file__).parent.parent
 CORE = ROOT / "poqi_core"

@@ -7,8 +7,6 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from soaking import scaled
-from timely_lies import mistimed_lies
 
 import poqi
 import poqi_traces
@@ -24,6 +22,8 @@ from poqi_core.node.step_outputs import Send
 from poqi_core.readings import EXPERIMENTS, PAPER
 from poqi_runner.reading.bundled import shipped_outputs
 from poqi_traces.shrinking.renaming import labels_in
+from tests.checker.helpers.timely_lies import mistimed_lies
+from tests.soaking import scaled
 
 
 def sent(steps, form: type) -> Iterator[tuple[int, object]]:

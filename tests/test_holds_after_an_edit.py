@@ -4,9 +4,6 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from changed_cores import run_with
-from soaking import in_soak, scaled
-from test_edited_rules import answered, copy_with, edit_file
 
 from poqi_checker import answer as answering
 from poqi_checker.budget import Limits, Resource
@@ -17,6 +14,9 @@ from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
+from tests.changed_cores import run_with
+from tests.soaking import in_soak, scaled
+from tests.test_edited_rules import answered, copy_with, edit_file
 
 ROUNDS = "--profile synchronous --network rounds --samples 2 --property"
 BALLOTS = "--profile hardened -n 4 -f 1 --property"

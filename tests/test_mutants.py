@@ -11,8 +11,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
-from changed_cores import run_with
-from test_edited_rules import CORE, copy_with
+
+from tests.changed_cores import run_with
+from tests.test_edited_rules import CORE, copy_with
 
 ROOT = Path(__file__).parent.parent
 

@@ -11,11 +11,11 @@ from importlib import import_module
 from pathlib import Path
 
 import pytest
-from soaking import scaled
 
 from poqi import Agreement
 from poqi.commands import COMMANDS
 from poqi.main import main
+from tests.soaking import scaled
 
 ROOT = Path(__file__).parent.parent
 README = (ROOT / "README.md").read_text(encoding="utf-8")

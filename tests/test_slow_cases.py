@@ -8,8 +8,9 @@ import tomllib
 from pathlib import Path
 
 import pytest
-import slow_cases
-from slow_cases import GUARANTEES, LIST, as_text, file_of, function_of, parse, rewritten
+
+from tests import slow_cases
+from tests.slow_cases import GUARANTEES, LIST, as_text, file_of, function_of, parse, rewritten
 
 ROOT = Path(__file__).parent.parent
 

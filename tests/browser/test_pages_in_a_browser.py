@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 from playwright.sync_api import Browser, Page, expect
-from served_explorer import exploring
-from trace_runs import by_name
 
 import poqi_traces
+from tests.traces.helpers.served_explorer import exploring
+from tests.traces.helpers.trace_runs import by_name
 
 CONTRASTS = """
 () => {

@@ -4,13 +4,13 @@ import re
 from pathlib import Path
 
 import pytest
-from ablations import ABLATIONS, FOLDER, Ablation
-from soaking import scaled
 
 import poqi_traces
 from poqi_checker.answer import answer
 from poqi_core.readings import HARDENED
 from poqi_traces import Trace
+from tests.checker.ablations import ABLATIONS, FOLDER, Ablation
+from tests.soaking import scaled
 
 PAGE = (FOLDER.parent / "design" / "hardened.md").read_text(encoding="utf-8")
 FILES = sorted(FOLDER.glob("*.itf.json"))

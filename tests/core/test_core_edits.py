@@ -16,7 +16,6 @@ from pathlib import Path
 from types import FunctionType
 
 import pytest
-from edited_functions import edit
 
 import poqi_core
 from poqi_common import core_edits, old_modules, source
@@ -25,6 +24,7 @@ from poqi_core import HARDENED, PROFILES, Config
 from poqi_core.messages import valid_evidence
 from poqi_core.node import state
 from poqi_core.protocols import hardened, plurality, rules
+from tests.checker.helpers.edited_functions import edit
 
 RULES = "protocols/rules.py"
 

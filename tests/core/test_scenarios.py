@@ -15,10 +15,10 @@ from io import StringIO
 from pathlib import Path
 
 import pytest
-import simulated_nodes
 
 from poqi_core import Clause, readings
 from poqi_core.messages import events, message_types
+from tests.core.helpers import simulated_nodes
 
 SCENARIOS = sorted((Path(__file__).parent / "scenarios").glob("*.txt"))
 

@@ -11,8 +11,6 @@ from pathlib import Path
 from typing import NamedTuple, Protocol
 
 import pytest
-from plain_explorer import PlainExplorer
-from soaking import in_soak, scaled
 
 from poqi_checker.budget import Budget
 from poqi_checker.examples import paxos, pbft, reliable_broadcast, two_phase_commit
@@ -22,6 +20,8 @@ from poqi_checker.examples.reliable_broadcast import ReliableBroadcast
 from poqi_checker.examples.two_phase_commit import TwoPhaseCommit
 from poqi_checker.model import ENGINES, EngineError, Findings, Model
 from poqi_checker.system import Event, Message, Outcome, Shown, State, System
+from tests.checker.helpers.plain_explorer import PlainExplorer
+from tests.soaking import in_soak, scaled
 
 GOLDEN = Path(__file__).parent / "golden"
 

@@ -12,10 +12,10 @@ from pathlib import Path
 from typing import TypeAlias
 
 import pytest
-from soaking import scaled
 
 from poqi.main import main
 from poqi_core.readings import PROFILES
+from tests.soaking import scaled
 
 Found: TypeAlias = Mapping[str, str]
 """Property name -> verdict of ``poqi check``."""

@@ -2,10 +2,10 @@
 
 import numpy as np
 import pytest
-from soaking import seed_range
 
 from poqi_runner.experiments.adaptive import mislead_protocol
 from poqi_runner.kinds.outputs import LabelledScores
+from tests.soaking import seed_range
 
 
 def test_liars_lie_where_they_can_tie_or_where_a_trial_shows_harm():

@@ -4,12 +4,12 @@ import json
 
 import numpy as np
 import pytest
-from edited_functions import edit
 
 import poqi
 from poqi.experimenting import certified
 from poqi.main import main
 from poqi_core.protocols import hardened
+from tests.checker.helpers.edited_functions import edit
 
 VOTES = np.array([[0, 1, 2], [0, 1, 2], [1, 1, 2], [1, 0, 2]])
 TRUTH = [0, 1, 2]

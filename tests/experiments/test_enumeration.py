@@ -5,7 +5,6 @@ from itertools import combinations, product
 
 import numpy as np
 import pytest
-from soaking import seed_range
 
 from poqi_runner.experiments import enumeration
 from poqi_runner.experiments.enumeration import Enumeration
@@ -14,6 +13,7 @@ from poqi_runner.experiments.premises import NoCertificateError, check_premises
 from poqi_runner.experiments.user_code import ExperimentError
 from poqi_runner.kinds.outputs import LabelledScores
 from poqi_runner.votes import scores_of_votes
+from tests.soaking import seed_range
 
 
 def make_outputs(votes, truth, classes):

@@ -6,7 +6,6 @@ from itertools import product
 import numpy as np
 import pytest
 from scipy import stats
-from soaking import seed_range
 
 import poqi
 from poqi.experimenting import certified
@@ -14,6 +13,7 @@ from poqi.main import main
 from poqi_checker.instance import QuestionError
 from poqi_runner.simulation.attacks import Colluding, Experts, RandomOutputs
 from poqi_runner.voting.baselines import BASELINES
+from tests.soaking import seed_range
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 

@@ -5,13 +5,13 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from soaking import seed_range
 
 import poqi
 from poqi.experimenting import certified
 from poqi.experimenting.request import ExperimentRequest, split_profile
 from poqi.main import main
 from poqi_runner.experiments import adaptive, enumeration
+from tests.soaking import seed_range
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 

@@ -5,10 +5,10 @@ import json
 import numpy as np
 import pandas
 import pytest
-from soaking import seed_range
 
 from poqi.main import main
 from poqi_runner.voting.baselines import BASELINES, Baselines
+from tests.soaking import seed_range
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 

@@ -16,12 +16,12 @@ import pandas as pd
 import pytest
 from numpy.typing import NDArray
 from PIL import Image
-from soaking import scaled
 
 import poqi
 import poqi_traces
 from poqi.main import main
 from poqi_core.readings import PROFILES
+from tests.soaking import scaled
 
 ROOT = Path(__file__).parents[2]
 

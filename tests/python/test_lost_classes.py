@@ -1,7 +1,8 @@
 """A warning says if the replies of one class have no vote, while those of another have."""
 
 import pytest
-from read_files import vote_and_warnings
+
+from tests.runner.helpers.read_files import vote_and_warnings
 
 SENTIMENTS = ["negative", "positive"]
 

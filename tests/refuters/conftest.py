@@ -8,7 +8,8 @@ from collections.abc import Callable, Iterator
 
 import numpy as np
 import pytest
-from soaking import SOAK_SEED, seed_range
+
+from tests.soaking import SOAK_SEED, seed_range
 
 Trials = Callable[[int], Iterator[np.random.Generator]]
 

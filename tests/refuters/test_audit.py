@@ -6,11 +6,11 @@ import sqlite3
 from contextlib import closing
 
 import pytest
-from cluster_world import run_lab
-from histories import files_of, one_history
-from new_members import NewMember, begun
 
 from poqi.main import main
+from tests.cluster.helpers.cluster_world import run_lab
+from tests.cluster.helpers.histories import files_of, one_history
+from tests.cluster.helpers.new_members import NewMember, begun
 
 PAGE = 4096
 

@@ -5,7 +5,6 @@ from random import Random
 
 import numpy as np
 import pytest
-from soaking import in_soak
 
 from poqi_checker.poqi_protocol.adversary.simulation import run_of
 from poqi_checker.question import Question
@@ -19,6 +18,7 @@ from poqi_runner.simulation.attacks import Attack
 from poqi_runner.simulation.evidence import EvidenceLog, read_signed_labels
 from poqi_runner.simulation.network import SendingOrder
 from poqi_runner.simulation.run import Simulation
+from tests.soaking import in_soak
 
 CLASSES = 2
 

@@ -9,7 +9,6 @@ from typing import NamedTuple
 
 import numpy as np
 import pytest
-from soaking import in_soak
 
 import poqi
 from poqi.evaluating.certification import AttackScenario, certify_aggregations
@@ -19,6 +18,7 @@ from poqi_core.history import Record
 from poqi_core.readings import HARDENED, PAPER, Readings
 from poqi_core.runs.possible_events import Execution
 from poqi_runner.kinds.outputs import LabelledScores
+from tests.soaking import in_soak
 
 SIZES = pytest.mark.parametrize(
     ("nodes", "faults"),

@@ -8,10 +8,18 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
-from lies import CLASSES, anything, as_scores, honest_votes, pick, some_of, strongest_rivals
 
 import poqi
 from poqi.main import main
+from tests.refuters.lies import (
+    CLASSES,
+    anything,
+    as_scores,
+    honest_votes,
+    pick,
+    some_of,
+    strongest_rivals,
+)
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 

@@ -7,7 +7,11 @@ from warnings import catch_warnings
 import numpy as np
 import pandas as pd
 import pytest
-from lies import (
+
+import poqi
+from poqi.main import main
+from poqi_runner.guessing.layout import LayoutError
+from tests.refuters.lies import (
     CLASSES,
     anything,
     as_scores,
@@ -17,10 +21,6 @@ from lies import (
     some_of,
     strongest_rivals,
 )
-
-import poqi
-from poqi.main import main
-from poqi_runner.guessing.layout import LayoutError
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 

@@ -7,7 +7,6 @@ from pathlib import Path
 from zipfile import ZipFile
 
 import pytest
-from keep_work import questions
 
 import poqi
 import poqi_traces
@@ -15,6 +14,7 @@ from poqi.main import main
 from poqi_checker.answer import answer
 from poqi_core.runs.possible_events import DepartureError
 from poqi_runner.models.cache.reads import Dependencies
+from tests.released.keep_work import questions
 
 HERE = Path(__file__).parent
 RELEASE_0_9, RELEASE_0_10 = "0c69ca82", "838adc8a"

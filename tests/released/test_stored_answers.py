@@ -5,9 +5,9 @@ from pathlib import Path
 from zipfile import ZipFile
 
 import pytest
-from chat_servers import chat_server, reply
 
 import poqi
+from tests.runner.helpers.chat_servers import chat_server, reply
 
 PORT = 21_970
 """Port of the server whose replies are stored."""

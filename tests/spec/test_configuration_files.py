@@ -6,9 +6,6 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
-import tlc
-from soaking import scaled
-from translation import constants
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
@@ -16,6 +13,9 @@ from poqi_checker.question import Question
 from poqi_core.config import Config
 from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED, LITERAL, PAPER, REGISTER, Readings
+from tests.soaking import scaled
+from tests.spec.helpers import tlc
+from tests.spec.helpers.translation import constants
 
 needs_tlc = pytest.mark.skipif(bool(tlc.missing()), reason=tlc.missing())
 

@@ -8,11 +8,11 @@ compare the results.
 from itertools import product
 
 import pytest
-from configurations import LARGER, REAL_NODES, Configuration, table
-from tlc import SPEC
 
 from poqi_core.readings import PROFILES, REGISTER, Reading
 from poqi_core.runs.faults_and_networks import NETWORKS
+from tests.spec.helpers.configurations import LARGER, REAL_NODES, Configuration, table
+from tests.spec.helpers.tlc import SPEC
 
 ROWS = list(table())
 ALL_ROWS = [*ROWS, *table(LARGER)]

@@ -10,10 +10,10 @@ import re
 from pathlib import Path
 
 import pytest
-from soaking import in_soak
-from tlc import check, missing
 
 from poqi_checker.examples import pbft
+from tests.soaking import in_soak
+from tests.spec.helpers.tlc import check, missing
 
 PUBLISHED = Path(os.environ.get("POQI_TLA_EXAMPLES", "")) / "specifications"
 

@@ -10,14 +10,14 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-import tlc
-from configurations import Configuration, parsed
-from replayed_core import Core
-from soaking import scaled, seed_range
-from tla_value import Function, Reader, Value, entries, field
-from translation import environment
 
 from poqi_checker.instance import Instance
+from tests.soaking import scaled, seed_range
+from tests.spec.helpers import tlc
+from tests.spec.helpers.configurations import Configuration, parsed
+from tests.spec.helpers.replayed_core import Core
+from tests.spec.helpers.tla_value import Function, Reader, Value, entries, field
+from tests.spec.helpers.translation import environment
 
 needs_tlc = pytest.mark.skipif(bool(tlc.missing()), reason=tlc.missing())
 

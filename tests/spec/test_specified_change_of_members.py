@@ -1,9 +1,6 @@
 """The protocol's code changes the members of a group as the TLA+ specification does."""
 
 import pytest
-import tlc
-from tla_value import entries, function, written
-from translation import NO_LABEL, environment, of_state
 
 from poqi_checker.budget import Budget
 from poqi_checker.engine.interleavings import Interleavings
@@ -14,6 +11,9 @@ from poqi_checker.poqi_protocol.analyses.membership import (
     ChangingMembers,
     MembersChange,
 )
+from tests.spec.helpers import tlc
+from tests.spec.helpers.tla_value import entries, function, written
+from tests.spec.helpers.translation import NO_LABEL, environment, of_state
 
 CHANGE = MembersChange((0, 0), ((0, 0), (0, 0)), (1, None))
 """A change in a group of two nodes: node 0 leaves, node 1 becomes node 0, a new node 1 joins."""

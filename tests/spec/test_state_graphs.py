@@ -15,16 +15,16 @@ from shutil import copytree, rmtree
 from typing import NamedTuple
 
 import pytest
-import tlc
-from compared_graphs import digest_of, has_passed, note_pass
-from configurations import LARGER, REAL_NODES, Configuration, model_of, table
-from explored_core import VARIABLES, Explored, explored
-from random_questions import random_question
-from soaking import scaled
-from state_graph import differences
 
 from poqi_checker.instance import Instance
 from poqi_core.runs.faults_and_networks import Partition
+from tests.checker.helpers.random_questions import random_question
+from tests.soaking import scaled
+from tests.spec.helpers import tlc
+from tests.spec.helpers.compared_graphs import digest_of, has_passed, note_pass
+from tests.spec.helpers.configurations import LARGER, REAL_NODES, Configuration, model_of, table
+from tests.spec.helpers.explored_core import VARIABLES, Explored, explored
+from tests.spec.helpers.state_graph import differences
 
 Recorder = Callable[[str, object], None]
 

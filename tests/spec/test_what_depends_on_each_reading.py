@@ -9,14 +9,14 @@ from functools import cache
 from typing import NamedTuple
 
 import pytest
-from soaking import scaled
-from tlc import SPEC
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
 from poqi_checker.question import Question
 from poqi_core.readings import PROFILES, REGISTER, Reading, Readings, with_changes
+from tests.soaking import scaled
+from tests.spec.helpers.tlc import SPEC
 
 SECTION = (
     (SPEC / "README.md").read_text(encoding="utf-8").split("## What depends on each reading")[1]

@@ -4,10 +4,6 @@ from dataclasses import replace
 from random import Random
 
 import pytest
-import trace_runs
-from core_runs import execute
-from soaking import in_soak
-from trace_runs import NOTHING
 
 import poqi_traces
 from poqi_core.config import Config
@@ -19,6 +15,10 @@ from poqi_core.readings import HARDENED, LITERAL, PAPER, SYNCHRONOUS
 from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.blame import signed_messages
+from tests.core.helpers.core_runs import execute
+from tests.soaking import in_soak
+from tests.traces.helpers import trace_runs
+from tests.traces.helpers.trace_runs import NOTHING
 
 FATAL = {"double-commit", "hidden-lock", "commit-against-prepare"}
 """The misbehaviours that can make honest nodes disagree on evidence."""

@@ -6,7 +6,6 @@ from dataclasses import replace
 from functools import cache
 
 import pytest
-from trace_runs import by_name
 
 import poqi_traces
 from poqi_checker.poqi_protocol.adversary.player import up_to_violation
@@ -18,6 +17,7 @@ from poqi_core.readings import PROFILES
 from poqi_traces.counterfactuals.needed_faults import cause_of
 from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.text.steps import name_in_words
+from tests.traces.helpers.trace_runs import by_name
 
 SVG = "{http://www.w3.org/2000/svg}"
 

@@ -14,13 +14,13 @@ from io import BytesIO
 from pathlib import Path
 
 import pytest
-from soaking import seed_range
-from trace_runs import at_random, by_name
 
 import poqi_traces
 from poqi.main import main
 from poqi_core.version import __version__
 from poqi_traces import LARGEST_FILE
+from tests.soaking import seed_range
+from tests.traces.helpers.trace_runs import at_random, by_name
 
 Json = dict[str, "Json"] | list["Json"] | str | float | None
 

@@ -1,8 +1,6 @@
 """Sentences and table of a run without end: where nodes stay, and how far each ballot gets."""
 
 import pytest
-from slide_tables import cells_of
-from timely_runs import timely_run
 
 import poqi_traces
 from poqi_core.messages.events import Received, Sample
@@ -12,6 +10,8 @@ from poqi_core.protocols import hardened
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.drawings.endless import endless_slide
 from poqi_traces.text.endless import why_endless
+from tests.core.helpers.timely_runs import timely_run
+from tests.traces.helpers.slide_tables import cells_of
 
 BEFORE = ["", "before the network is timely / time 0", "the network is timely / from time 1 on"]
 

@@ -4,7 +4,6 @@ import xml.etree.ElementTree as ElementTree
 from dataclasses import replace
 
 import pytest
-from trace_runs import by_name
 
 import poqi_traces
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
@@ -15,6 +14,7 @@ from poqi_core.protocols import hardened
 from poqi_core.readings import HARDENED
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
 from poqi_traces.text.titles import title
+from tests.traces.helpers.trace_runs import by_name
 
 TERMINATION = properties_named(["termination"])
 QUESTION = Question(4, 1, HARDENED, PARTIALLY_SYNCHRONOUS, properties=TERMINATION, drawn=True)

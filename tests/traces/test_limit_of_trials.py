@@ -3,13 +3,13 @@
 from dataclasses import replace
 
 import pytest
-from trace_runs import two_words
 
 from poqi_core.config import Config
 from poqi_core.messages.events import Sample
 from poqi_core.properties import property_named
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.counterfactuals.trials import TrialLimitError, Trials
+from tests.traces.helpers.trace_runs import two_words
 
 
 def test_all_replays_together_may_try_20_000_events() -> None:

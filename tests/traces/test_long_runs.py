@@ -8,7 +8,6 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from trace_runs import at_random, by_name
 
 import poqi
 import poqi_traces
@@ -18,6 +17,7 @@ from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_types import Commit, Prepare, PrePrepare, ViewChange
 from poqi_core.node.step_outputs import Send
 from poqi_core.runs.run import Delivery, Run
+from tests.traces.helpers.trace_runs import at_random, by_name
 
 SVG = "{http://www.w3.org/2000/svg}"
 PREDICTED = {2: 0, 3: 0, 4: 0, 5: 1, 6: 1}

@@ -3,10 +3,6 @@
 from dataclasses import replace
 
 import pytest
-from core_runs import HEARD, execute, execution, lossy
-from goal_runs import played, reaching
-from timely_runs import timely_run
-from trace_runs import by_name
 
 import poqi_traces
 from poqi_core.messages.events import Received, Sample
@@ -25,6 +21,10 @@ from poqi_traces.counterfactuals.missing_messages import (
     awaited_messages,
 )
 from poqi_traces.counterfactuals.trials import Trials
+from tests.core.helpers.core_runs import HEARD, execute, execution, lossy
+from tests.core.helpers.timely_runs import timely_run
+from tests.traces.helpers.goal_runs import played, reaching
+from tests.traces.helpers.trace_runs import by_name
 
 
 def missing_in(trace: poqi_traces.Trace) -> MissingMessageTests:

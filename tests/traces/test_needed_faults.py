@@ -7,11 +7,6 @@ from fractions import Fraction
 from functools import cache
 
 import pytest
-from core_runs import execution, lossy
-from goal_runs import played, reaching
-from soaking import scaled
-from timely_runs import timely_run
-from trace_runs import by_name, two_words
 
 import poqi_traces
 from poqi_checker.answer import answer
@@ -36,6 +31,11 @@ from poqi_traces.counterfactuals.missing_messages import Absence
 from poqi_traces.counterfactuals.needed_faults import Cause, cause_of
 from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.poqi_run import PoqiRun
+from tests.core.helpers.core_runs import execution, lossy
+from tests.core.helpers.timely_runs import timely_run
+from tests.soaking import scaled
+from tests.traces.helpers.goal_runs import played, reaching
+from tests.traces.helpers.trace_runs import by_name, two_words
 
 NOTHING, ONE = Fraction(0), Fraction(1)
 

@@ -8,8 +8,6 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
-from core_runs import execute
-from trace_runs import NOTHING
 
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
@@ -26,6 +24,8 @@ from poqi_core.messages.prediction import Softmax
 from poqi_core.readings import HARDENED, PAPER
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.counterfactuals.lies import LieTests
+from tests.core.helpers.core_runs import execute
+from tests.traces.helpers.trace_runs import NOTHING
 
 A, B, C = range(3)
 SCORES = [Softmax(label, tuple(float(at == label) for at in range(3))) for label in range(3)]

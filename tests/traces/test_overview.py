@@ -3,8 +3,6 @@
 from dataclasses import replace
 
 import pytest
-from slide_tables import cells_of, shapes_of
-from trace_runs import NOTHING, by_name, evidence
 
 import poqi_traces
 from poqi_core.messages.message_types import (
@@ -23,6 +21,8 @@ from poqi_traces.drawings.overview import Overview
 from poqi_traces.drawings.table import CellLine, table_slide
 from poqi_traces.text.episodes import Episode, episodes, sentences
 from poqi_traces.text.run import describe_steps
+from tests.traces.helpers.slide_tables import cells_of, shapes_of
+from tests.traces.helpers.trace_runs import NOTHING, by_name, evidence
 
 A, B = 0, 1
 PROPOSAL, COMMIT = PrePrepare(0, B, 0, NOTHING), Commit(1, A, A, 0, NOTHING)

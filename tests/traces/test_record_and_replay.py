@@ -6,7 +6,6 @@ from fractions import Fraction
 from pathlib import Path
 
 import pytest
-from trace_runs import Found, at_random, by_name, forged_final, two_words
 
 import poqi_traces
 from poqi.main import main
@@ -19,6 +18,7 @@ from poqi_core.properties import property_named
 from poqi_core.runs.faults_and_networks import CRASH, SILENCE, parse_partition
 from poqi_core.runs.possible_events import DepartureError, Execution
 from poqi_core.runs.run import Delivery, Run
+from tests.traces.helpers.trace_runs import Found, at_random, by_name, forged_final, two_words
 
 
 def survives(trace: poqi_traces.Trace, folder: Path) -> None:

@@ -3,9 +3,6 @@
 from dataclasses import replace
 
 import pytest
-from core_runs import execution
-from goal_runs import played, reaching
-from trace_runs import by_name, two_words
 
 import poqi_traces
 from poqi_core.node.step_outputs import Conflicted, Decided, DecisionRule, Rejected, Undecided
@@ -13,6 +10,9 @@ from poqi_core.runs.possible_events import DepartureError
 from poqi_traces.other_rules import NotViolatedError, replay_under, with_other_rules
 from poqi_traces.recording import record, replay
 from poqi_traces.trace import TraceError
+from tests.core.helpers.core_runs import execution
+from tests.traces.helpers.goal_runs import played, reaching
+from tests.traces.helpers.trace_runs import by_name, two_words
 
 
 @pytest.mark.parametrize(

@@ -13,15 +13,6 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from trace_runs import (
-    NOTHING,
-    at_random,
-    by_name,
-    evidence,
-    one_supporter,
-    question,
-    two_words,
-)
 
 import poqi_traces
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
@@ -52,6 +43,15 @@ from poqi_core.messages.prediction import ZERO
 from poqi_core.readings import HARDENED, LITERAL, PAPER, SYNCHRONOUS
 from poqi_core.runs.run import Delivery
 from poqi_traces.text.words import parse_pattern, pattern
+from tests.traces.helpers.trace_runs import (
+    NOTHING,
+    at_random,
+    by_name,
+    evidence,
+    one_supporter,
+    question,
+    two_words,
+)
 
 GOLDEN = Path(__file__).parent / "golden"
 

@@ -4,13 +4,13 @@ import xml.etree.ElementTree as ElementTree
 from dataclasses import replace
 
 import pytest
-from trace_runs import at_random, by_name
 
 import poqi
 import poqi_traces
 from poqi_core.messages.events import Received
 from poqi_core.node.step_outputs import Send
 from poqi_traces.drawings.diagram import Lane, SequenceDiagram
+from tests.traces.helpers.trace_runs import at_random, by_name
 
 RUNS = {**by_name(), **at_random()}
 SVG = "{http://www.w3.org/2000/svg}"

@@ -8,7 +8,6 @@ from itertools import groupby, islice
 from pathlib import Path
 
 import pytest
-from trace_runs import at_random, by_name
 
 import poqi_traces
 from poqi.main import main
@@ -23,6 +22,7 @@ from poqi_core.readings import PROFILES
 from poqi_core.runs.faults_and_networks import CRASH
 from poqi_core.runs.possible_events import DepartureError
 from poqi_traces.shrinking.renaming import Renaming
+from tests.traces.helpers.trace_runs import at_random, by_name
 
 
 @pytest.mark.parametrize("name", [*by_name(), *at_random()])

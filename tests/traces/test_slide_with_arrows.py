@@ -4,9 +4,6 @@ import xml.etree.ElementTree as ElementTree
 from dataclasses import replace
 
 import pytest
-from core_runs import HEARD, execution, lossy
-from goal_runs import played, reaching
-from trace_runs import by_name
 
 import poqi_traces
 from poqi_core.messages.events import Sample
@@ -16,6 +13,9 @@ from poqi_traces.counterfactuals.missing_messages import Absence, Missing
 from poqi_traces.counterfactuals.needed_faults import Cause
 from poqi_traces.drawings.slide import slide_of
 from poqi_traces.text.run import describe_steps
+from tests.core.helpers.core_runs import HEARD, execution, lossy
+from tests.traces.helpers.goal_runs import played, reaching
+from tests.traces.helpers.trace_runs import by_name
 
 HONEST = "message of an honest node"
 

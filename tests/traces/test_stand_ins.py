@@ -3,9 +3,6 @@
 from dataclasses import replace
 
 import pytest
-from core_runs import execute, execution
-from goal_runs import played, reaching
-from trace_runs import NOTHING, evidence
 
 from poqi_core.messages.events import BallotTimeOut, Received, Sample
 from poqi_core.messages.message_types import Decision, NodePrediction, Proposal, ViewChange
@@ -15,6 +12,9 @@ from poqi_core.runs.faults_and_networks import CRASH
 from poqi_core.runs.run import Delivery
 from poqi_traces.counterfactuals.stand_ins import claimed_answers
 from poqi_traces.counterfactuals.trials import Trials
+from tests.core.helpers.core_runs import execute, execution
+from tests.traces.helpers.goal_runs import played, reaching
+from tests.traces.helpers.trace_runs import NOTHING, evidence
 
 A, B, C = range(3)
 SCORES = Softmax(B, (0.4, 0.6))

@@ -14,8 +14,6 @@ import itf_py
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from soaking import scaled
-from trace_runs import at_random, by_name
 
 import poqi_traces
 from poqi_core.history import Record
@@ -25,6 +23,8 @@ from poqi_core.node.step_outputs import DecisionRule
 from poqi_core.runs.run import Delivery
 from poqi_traces.itf.codec import Json, decode, encode, is_record, parse
 from poqi_traces.itf.file import Header
+from tests.soaking import scaled
+from tests.traces.helpers.trace_runs import at_random, by_name
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "trace-format.md"
 

@@ -3,7 +3,6 @@
 from dataclasses import replace
 
 import pytest
-from trace_runs import evidence
 
 from poqi_core.config import Config
 from poqi_core.messages.events import Received
@@ -17,6 +16,7 @@ from poqi_core.node.counted_messages import Tally
 from poqi_core.node.state import BallotLog, Candidate, ViewLog, initial
 from poqi_core.readings import HARDENED, LITERAL, PAPER, SYNCHRONOUS
 from poqi_traces.text.waiting import refusal, waits_for
+from tests.traces.helpers.trace_runs import evidence
 
 TALLIES = Tally(0, 0, 0b1, 0), Tally(1, 1, 0b110, 1)
 PREPARED = ViewLog(heard=True, prepared=((0, 0),), prepares=TALLIES, commits=TALLIES[:1])

@@ -3,7 +3,6 @@
 from dataclasses import replace
 
 import pytest
-from trace_runs import NOTHING, by_name, two_words
 
 from poqi_core.config import Config
 from poqi_core.messages.events import Crash, Received, TimeOut
@@ -25,6 +24,7 @@ from poqi_traces.counterfactuals.lies import Lie
 from poqi_traces.counterfactuals.missing_messages import Absence, Missing
 from poqi_traces.counterfactuals.needed_faults import Cause
 from poqi_traces.text.cause import cause_in_words
+from tests.traces.helpers.trace_runs import NOTHING, by_name, two_words
 
 A, B = 0, 1
 COMMIT, VOTE = Commit(1, A, A, 0, NOTHING), ViewChange(1, 1, True, NOTHING)

@@ -1,9 +1,9 @@
 """In a single run, timers wait for messages, and only a fair ending violates liveness."""
 
 import pytest
-from timed_machines import begun, machine, take
 
 from poqi_checker.actors.runs.run import repeat_while_learning
+from tests.checker.helpers.timed_machines import begun, machine, take
 
 
 def test_a_timer_waits_for_a_message_but_a_request_does_not() -> None:

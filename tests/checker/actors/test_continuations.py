@@ -6,8 +6,6 @@ from pathlib import Path
 from warnings import catch_warnings
 
 import pytest
-from drawn_protocols import DrawnProtocol
-from soaking import seed_range
 
 from poqi import Process, Protocol, timer
 from poqi_checker.actors import protocol as protocol_module
@@ -15,6 +13,8 @@ from poqi_checker.actors import regression
 from poqi_checker.actors.regression import Fate, report_other_run, require_fixed
 from poqi_checker.shares import Shares
 from poqi_traces import OwnTrace, write_own
+from tests.checker.helpers.drawn_protocols import DrawnProtocol
+from tests.soaking import seed_range
 
 
 def is_done(all):

@@ -9,8 +9,6 @@ from pathlib import Path
 from textwrap import indent, wrap
 
 import pytest
-from drawn_protocols import DrawnProtocol
-from soaking import seed_range
 
 from poqi import Process, Protocol, timer
 from poqi.main import main
@@ -19,6 +17,8 @@ from poqi_checker.actors.runs.coverage import Coverage
 from poqi_checker.budget import Budget
 from poqi_checker.model import Findings
 from poqi_checker.shares import Shares
+from tests.checker.helpers.drawn_protocols import DrawnProtocol
+from tests.soaking import seed_range
 
 COUNTERS = '''\
 from poqi import Process, Protocol, timer

@@ -5,10 +5,6 @@ import os
 from dataclasses import fields, replace
 
 import pytest
-from random_protocols import draw
-from soaking import in_soak, seed_range
-from test_published_flaws import protocol as benchmark
-from test_random_protocols import protocol_of
 
 from poqi import Process, Protocol, timer
 from poqi_checker import budget as budgets
@@ -17,6 +13,10 @@ from poqi_checker.engine import level_work
 from poqi_checker.engine.compiled import machine_code
 from poqi_checker.model import Findings
 from poqi_checker.shares import Shares
+from tests.checker.actors.test_published_flaws import protocol as benchmark
+from tests.checker.actors.test_random_protocols import protocol_of
+from tests.checker.helpers.random_protocols import draw
+from tests.soaking import in_soak, seed_range
 
 METHODS = "searches", "random_runs", "proof"
 

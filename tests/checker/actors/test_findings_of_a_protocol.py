@@ -1,11 +1,11 @@
 """Beside its verdicts, a check says what it has assumed and covered, and no more."""
 
 import pytest
-from timed_machines import GOAL, machine
 
 from poqi import Process, Protocol, timer
 from poqi_checker.budget import Budget
 from poqi_checker.shares import Shares
+from tests.checker.helpers.timed_machines import GOAL, machine
 
 
 class Counter(Process):

@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from random import Random
 
 import pytest
-from soaking import seed_range
 
 from poqi import Process, Protocol
 from poqi_checker.actors.search import explore
 from poqi_checker.actors.steps.step import HandlerSystem
 from poqi_checker.budget import Budget
+from tests.soaking import seed_range
 
 
 class Note:

@@ -3,7 +3,6 @@
 from pathlib import Path
 
 import pytest
-from soaking import in_soak, scaled
 
 from poqi import Process, Protocol, timer
 from poqi_checker.actors.effort.sweep import TOO_MANY_LIES
@@ -11,6 +10,7 @@ from poqi_checker.actors.network import byzantine
 from poqi_checker.budget import Budget
 from poqi_checker.model import ModelError
 from poqi_checker.shares import Shares
+from tests.soaking import in_soak, scaled
 
 BROADCAST = """
 from poqi import Process, Protocol, timer

@@ -9,9 +9,6 @@ from random import Random
 
 import networkx as nx
 import pytest
-from plain_explorer import PlainExplorer, World
-from random_system import LETTERS, ForgetfulObserver, Occurrence, RandomSystem
-from soaking import seed_range
 
 from poqi_checker.actors.properties.liveness import (
     LabellingObserver,
@@ -23,6 +20,9 @@ from poqi_checker.engine import level_work
 from poqi_checker.engine.compiled import machine_code
 from poqi_checker.engine.hybrid import FastSearch
 from poqi_checker.engine.transition_table import Tables
+from tests.checker.helpers.plain_explorer import PlainExplorer, World
+from tests.checker.helpers.random_system import LETTERS, ForgetfulObserver, Occurrence, RandomSystem
+from tests.soaking import seed_range
 
 
 def random_condition(random: Random, processes: int) -> Callable[[Sequence[str]], bool]:

@@ -12,12 +12,12 @@ from random import Random
 from textwrap import indent
 
 import pytest
-from soaking import scaled, seed_range
 
 from poqi import Process, Protocol, timer
 from poqi_checker.budget import Budget
 from poqi_checker.shares import Shares
 from poqi_checker.system import ModelError
+from tests.soaking import scaled, seed_range
 
 SETS = (
     ["self.log.add((sender, value))", "self.log.add((sender, self.x))"],

@@ -4,10 +4,10 @@ import re
 from pathlib import Path
 
 import pytest
-from served_explorer import exploring, words
 
 from poqi import Process, Protocol, timer
 from poqi_checker.model import EngineError, ModelError
+from tests.traces.helpers.served_explorer import exploring, words
 
 
 class Counter(Process):
@@ -156,7 +156,7 @@ def test_a_run_that_was_found_beside_a_history_replays() -> None:
 
 CHATTER = """
 from poqi import Protocol
-from test_network_and_history import Chatterbox, Counter
+from tests.checker.actors.test_network_and_history import Chatterbox, Counter
 
 protocol = Protocol([Counter, Chatterbox, Counter], network="once", capacity=3)
 """

@@ -12,9 +12,8 @@ from random import Random
 from types import SimpleNamespace
 from typing import Any, NamedTuple
 
-from soaking import seed_range
-
 from poqi import Process, Protocol, timer
+from tests.soaking import seed_range
 
 STEPS = 7
 

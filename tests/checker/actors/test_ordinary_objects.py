@@ -7,7 +7,6 @@ from random import Random
 from threading import Lock
 
 import pytest
-from ordinary_objects import BOXES, Note, Ring
 
 from poqi import Process, Protocol, timer
 from poqi_checker.actors.processes.freeze import Strict, freeze, freeze_together
@@ -16,6 +15,7 @@ from poqi_checker.actors.processes.thaw import thaw
 from poqi_checker.budget import Budget
 from poqi_checker.model import ModelError
 from poqi_traces import OwnTrace, own_from_text, own_html, write_own
+from tests.checker.helpers.ordinary_objects import BOXES, Note, Ring
 
 
 class Thing:

@@ -3,7 +3,6 @@
 from types import FunctionType
 
 import pytest
-from edited_functions import run_source
 
 from poqi_checker.actors.processes.probed_code import (
     codes_in,
@@ -12,6 +11,7 @@ from poqi_checker.actors.processes.probed_code import (
     lines_of,
     with_placeholders,
 )
+from tests.checker.helpers.edited_functions import run_source
 
 
 def function_in(source):

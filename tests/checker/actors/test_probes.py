@@ -1,10 +1,9 @@
 """Probes tell which blocks of some functions have not run, and leave the functions as they were."""
 
-from edited_functions import run_source
-
 from poqi_checker.actors.processes.probed_code import without_probes
 from poqi_checker.actors.processes.probes import Probes
 from poqi_checker.actors.processes.user_code import UserFunctions
+from tests.checker.helpers.edited_functions import run_source
 
 SOURCE = """\
 def sign(x):

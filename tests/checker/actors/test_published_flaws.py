@@ -4,11 +4,11 @@ import runpy
 from pathlib import Path
 
 import pytest
-from soaking import in_soak, scaled
 
 from poqi import Process, Protocol
 from poqi_checker.actors.processes.process import Turn
 from poqi_checker.budget import Budget
+from tests.soaking import in_soak, scaled
 
 MODELS = Path(__file__).parents[3] / "benchmarks" / "models" / "flaws"
 

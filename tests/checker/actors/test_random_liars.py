@@ -13,7 +13,6 @@ from typing import NamedTuple
 from xml.etree import ElementTree
 
 import pytest
-from soaking import scaled
 
 from poqi import Process, Protocol, timer
 from poqi_checker.actors.processes.freeze import Strict, freeze
@@ -25,6 +24,7 @@ from poqi_traces import OwnTrace, write_own
 from poqi_traces.custom.drawing import own_svg
 from poqi_traces.custom.signatures import with_short_signatures
 from poqi_traces.custom.trace import own_from_text
+from tests.soaking import scaled
 
 Kind = Enum("Kind", "offer vote proof")
 
@@ -349,11 +349,12 @@ def test_an_undetermined_answer_counts_the_runs_and_names_what_has_the_most_valu
 
 def test_random_runs_do_not_depend_on_the_hash_seed() -> None:
     program = (
-        "from collections import Counter; from test_random_liars import voting; c = Counter(); "
+        "from collections import Counter; c = Counter(); "
+        "from tests.checker.actors.test_random_liars import voting; "
         "found, runs = voting('dict', 'frozenset', 'votes twice').simulate(3000, handled=c); "
         "print(found.run, runs, sorted(c.items()))"
     )
-    path = ":".join([str(Path(__file__).parent), *sys.path])
+    path = ":".join(sys.path)
     outputs = {
         subprocess.check_output(
             [sys.executable, "-c", program], env={"PYTHONHASHSEED": seed, "PYTHONPATH": path}

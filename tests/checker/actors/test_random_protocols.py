@@ -15,11 +15,6 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 import pytest
-from plain_network import Environment
-from plain_protocol import Actor, PlainSearch, TooManyStatesError, lies_from, signatures
-from plain_verdicts import expected, plain_searches, with_invented_numbers
-from random_protocols import VALUES, RandomProtocol, draw, draw_for_proof
-from soaking import seed_range
 
 from poqi import Process, Protocol, timer
 from poqi_checker import budget
@@ -39,6 +34,17 @@ from poqi_checker.model import Findings
 from poqi_checker.shares import Shares
 from poqi_checker.verdict import Verdict
 from poqi_traces.custom.trace import ToldRun
+from tests.checker.helpers.plain_network import Environment
+from tests.checker.helpers.plain_protocol import (
+    Actor,
+    PlainSearch,
+    TooManyStatesError,
+    lies_from,
+    signatures,
+)
+from tests.checker.helpers.plain_verdicts import expected, plain_searches, with_invented_numbers
+from tests.checker.helpers.random_protocols import VALUES, RandomProtocol, draw, draw_for_proof
+from tests.soaking import seed_range
 
 WAYS = ("auto", "full", "fast", "dropping", "in parts", "by splitting")
 """Three engines, ``fast`` with dead messages dropped, a saved search, and a proof by splitting."""

@@ -3,13 +3,13 @@
 from pathlib import Path
 
 import pytest
-from drawn_protocols import DrawnProtocol
-from soaking import seed_range
 
 from poqi import Process, Protocol, timer
 from poqi_checker.budget import Budget
 from poqi_checker.model import Findings, ModelError
 from poqi_checker.shares import Shares
+from tests.checker.helpers.drawn_protocols import DrawnProtocol
+from tests.soaking import seed_range
 
 APPLIED = {"applied": lambda all: all[0].is_applied}
 LIVENESS = {

@@ -10,17 +10,17 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from plain_protocol import TooManyStatesError
-from plain_verdicts import plain_searches
-from random_protocols import draw
-from soaking import scaled, seed_range
-from test_random_protocols import protocol_of
 
 from poqi_checker.actors.search import engines
 from poqi_checker.budget import Budget
 from poqi_checker.engine import level_work
 from poqi_checker.engine.compiled import machine_code
 from poqi_checker.shares import Shares
+from tests.checker.actors.test_random_protocols import protocol_of
+from tests.checker.helpers.plain_protocol import TooManyStatesError
+from tests.checker.helpers.plain_verdicts import plain_searches
+from tests.checker.helpers.random_protocols import draw
+from tests.soaking import scaled, seed_range
 
 CLOCKS = "monotonic", "perf_counter", "process_time", "thread_time"
 

@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
-import soaking
 
 from poqi import Process, Protocol, timer
 from poqi.main import main
@@ -20,6 +19,7 @@ from poqi_checker.budget import Budget
 from poqi_checker.engine import level_work
 from poqi_checker.engine.compiled import machine_code, search
 from poqi_checker.model import EngineError, Findings, ModelError
+from tests import soaking
 
 
 @pytest.fixture(autouse=True)

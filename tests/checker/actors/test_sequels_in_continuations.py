@@ -1,12 +1,12 @@
 """The ways on from the end of a run: a violation, a doubt, or neither."""
 
 import pytest
-from timed_machines import GOAL, begun, machine, take
 
 from poqi_checker.actors.runs.result import LEAVES_BOUNDS, TIME_STANDS_STILL
 from poqi_checker.actors.runs.run import repeat_while_learning
 from poqi_checker.actors.search.continuations import TOO_MANY_STATES, Continuations, RunSoFar
 from poqi_checker.budget import Budget
+from tests.checker.helpers.timed_machines import GOAL, begun, machine, take
 
 SETTLES = {"in_the_end": None, "settles": GOAL}
 AFTER_B = {"in_the_end": None, "leads_to": {"goal": (lambda all: all[0].at == "b", GOAL["goal"])}}

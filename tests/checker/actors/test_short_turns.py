@@ -11,11 +11,11 @@ from types import SimpleNamespace
 from typing import NamedTuple
 
 import pytest
-from soaking import seed_range
 
 from poqi import Process, Protocol, timer
 from poqi_checker.budget import Budget
 from poqi_checker.shares import Shares
+from tests.soaking import seed_range
 
 PROCESSES, STAGES, WORDS = range(3), 4, "abcde"
 

@@ -4,13 +4,13 @@ from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
-from served_explorer import exploring
 
 from poqi import Process, Protocol, timer
 from poqi_checker.examples.two_phase_commit import TwoPhaseCommit
 from poqi_checker.model import Model
 from poqi_checker.system import EverShown
 from poqi_traces import ToldRun, own_from_text
+from tests.traces.helpers.served_explorer import exploring
 
 
 class Speaker(Process):
@@ -41,7 +41,7 @@ def in_a_new_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 def walked(protocol: str, *choices: str) -> ToldRun:
     """Return the run that a user saves after ``choices`` in the explorer of a protocol."""
-    source = f"from test_shrinking_of_runs import *\nprotocol = {protocol}"
+    source = f"from {__name__} import *\nprotocol = {protocol}"
     Path("walked.py").write_text(source)
     with exploring("walked.py") as explorer:
         trace = own_from_text(explorer.file(explorer.choose(*choices)))

@@ -7,13 +7,13 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 import pytest
-from soaking import in_soak, scaled
-from spellings import WITH_OBJECTS, chain, digest_of, register, voting
 
 from poqi import Process, Protocol
 from poqi_checker.actors.network import byzantine
 from poqi_checker.budget import Budget
 from poqi_checker.shares import Shares
+from tests.checker.helpers.spellings import WITH_OBJECTS, chain, digest_of, register, voting
+from tests.soaking import in_soak, scaled
 
 VARIANTS = [
     *((voting, it) for it in ("", "small quorum", "empty passes", "any value", "votes twice")),

@@ -8,9 +8,6 @@ from random import Random
 from typing import NamedTuple
 
 import pytest
-import tlc
-from drawn_protocols import DrawnProtocol
-from soaking import seed_range
 
 from poqi import Process, Protocol, timer
 from poqi_checker.budget import Budget
@@ -19,6 +16,9 @@ from poqi_checker.engine.compiled import machine_code, search
 from poqi_checker.model import Findings, ModelError
 from poqi_checker.shares import Shares
 from poqi_traces.custom.trace import OwnTrace, write_own
+from tests.checker.helpers.drawn_protocols import DrawnProtocol
+from tests.soaking import seed_range
+from tests.spec.helpers import tlc
 
 MODELS = Path(__file__).parents[3] / "benchmarks" / "models"
 

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import itf_py
 import pytest
-from drawn_protocols import DrawnProtocol
-from soaking import seed_range
 
 from poqi import Process, Protocol, timer
 from poqi_core.runs.possible_events import DepartureError
 from poqi_traces import OwnTrace, own_from_text, write_own
+from tests.checker.helpers.drawn_protocols import DrawnProtocol
+from tests.soaking import seed_range
 
 
 class Door(Process):

@@ -3,11 +3,11 @@
 from dataclasses import replace
 
 import pytest
-from timed_machines import machine
 
 from poqi_checker.budget import Budget
 from poqi_checker.shares import Shares
 from poqi_checker.verdict import Verdict
+from tests.checker.helpers.timed_machines import machine
 
 LONG_RUN = "a:tB B:mc c:tD D:me e:tF F:mg g:tz"
 PATIENT = Shares(("searches", "proof"), first_turn=10, afterwards=0)

@@ -7,10 +7,10 @@ from pathlib import Path
 from types import ModuleType
 
 import pytest
-from edited_functions import run_source
 
 from poqi import Process
 from poqi_checker.actors.processes.user_code import functions_of, is_installed
+from tests.checker.helpers.edited_functions import run_source
 
 BEGINNING = """\
 import functools, json, poqi, sys

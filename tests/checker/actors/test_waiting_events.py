@@ -1,12 +1,12 @@
 """A fair cycle starves no timer that waits for messages, and a time lock gives no verdict."""
 
 import pytest
-from timed_machines import machine
 
 from poqi_checker.actors.runs.result import TIME_STANDS_STILL
 from poqi_checker.budget import Budget
 from poqi_checker.shares import Shares
 from poqi_checker.verdict import Verdict
+from tests.checker.helpers.timed_machines import machine
 
 
 def searched(table: str):

@@ -7,12 +7,12 @@ from typing import NamedTuple
 
 import networkx as nx
 import pytest
-from plain_explorer import PlainExplorer
-from random_system import LETTERS, RandomSystem
-from soaking import seed_range
 
 from poqi_checker.model import ENGINES, EngineError, Model, ModelError
 from poqi_checker.system import EverShown, Outcome, System
+from tests.checker.helpers.plain_explorer import PlainExplorer
+from tests.checker.helpers.random_system import LETTERS, RandomSystem
+from tests.soaking import seed_range
 
 
 def random_properties(random: Random, processes: int) -> EverShown[str]:

@@ -2,7 +2,7 @@
 
 from threading import Lock
 
-from random_containers import Container
+from tests.checker.helpers.random_containers import Container
 
 
 class Box:

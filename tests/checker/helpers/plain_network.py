@@ -10,7 +10,15 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from itertools import combinations, product
 from typing import Any, NamedTuple
 
-from plain_protocol import ERROR, MOST, Local, Packet, PlainSearch, TooManyStatesError, World
+from tests.checker.helpers.plain_protocol import (
+    ERROR,
+    MOST,
+    Local,
+    Packet,
+    PlainSearch,
+    TooManyStatesError,
+    World,
+)
 
 BROKEN = "broken"
 

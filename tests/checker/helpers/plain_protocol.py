@@ -26,10 +26,10 @@ from types import MappingProxyType, MethodType
 from typing import Any, ClassVar, NamedTuple, TypeAlias
 
 import networkx as nx
-import plain_lies
-from ordinary_objects import Base, Token
 
 from poqi import Signed
+from tests.checker.helpers import plain_lies
+from tests.checker.helpers.ordinary_objects import Base, Token
 
 ERROR = "ends in an error"
 """The state of a process in which an assertion has failed."""

@@ -3,10 +3,10 @@
 from functools import partial
 from itertools import combinations
 
-from plain_lies import with_other_numbers
-from plain_network import PlainNetworkSearch
-from plain_protocol import Actor, PlainSearch, ShortestRun, lies_from
-from random_protocols import RandomProtocol
+from tests.checker.helpers.plain_lies import with_other_numbers
+from tests.checker.helpers.plain_network import PlainNetworkSearch
+from tests.checker.helpers.plain_protocol import Actor, PlainSearch, ShortestRun, lies_from
+from tests.checker.helpers.random_protocols import RandomProtocol
 
 
 def plain_searches(drawn: RandomProtocol) -> list[PlainSearch]:

@@ -7,11 +7,10 @@ from random import Random
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
-from ordinary_objects import BOXES, Calling, Mark, Note
-from plain_network import Environment
-from random_containers import CONTAINERS, Container
-
 from poqi import Process, Signed, timer
+from tests.checker.helpers.ordinary_objects import BOXES, Calling, Mark, Note
+from tests.checker.helpers.plain_network import Environment
+from tests.checker.helpers.random_containers import CONTAINERS, Container
 
 VALUES = range(3)
 WITH_LIARS = "signatures", "records", "certificates"

@@ -8,12 +8,11 @@ from dataclasses import replace
 from itertools import count
 from random import Random
 
-from random_questions import COUNTS
-
 from poqi_checker.composable import obstacle_in_options
 from poqi_checker.question import Question
 from poqi_core.config import ConfigError
 from poqi_core.readings import PAPER, REGISTER, Reading, with_changes
+from tests.checker.helpers.random_questions import COUNTS
 
 # The ``composed`` engine supports only one answer to the first two of these readings.  The other
 # three matter only in the repaired protocols.

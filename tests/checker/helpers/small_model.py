@@ -5,7 +5,8 @@ from functools import reduce
 from itertools import combinations, product
 
 import z3
-from boundary_cases import case, check_boundaries, look_up
+
+from tests.checker.helpers.boundary_cases import case, check_boundaries, look_up
 
 DOMAINS = {"Node": range(4), "Group": list(combinations(range(4), 2))}
 USUAL = case(

@@ -6,12 +6,11 @@ A program is a function of the integers ``a``, ``b`` and ``c``, and of a tuple `
 import textwrap
 from collections import Counter
 
-from edited_functions import run_source
-
 from poqi_checker.symbolic.executor import Executor
 from poqi_checker.symbolic.solver import Solver
 from poqi_checker.symbolic.terms import and_, eq, forget_terms, fresh, not_, or_, term
 from poqi_checker.symbolic.values import Shape, Vector
+from tests.checker.helpers.edited_functions import run_source
 
 WIDTH = 4
 INPUTS = [(0, 1, 2), (3, 0, -1), (2, 2, 1)]

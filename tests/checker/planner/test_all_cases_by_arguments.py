@@ -4,11 +4,11 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
-from partial_answers import asked, begun
 
 from poqi_checker.poqi_protocol.planner import all_cases
 from poqi_core.readings import LITERAL, PAPER
 from poqi_core.runs.faults_and_networks import SILENCE
+from tests.checker.helpers.partial_answers import asked, begun
 
 NAMED = replace(PAPER, name_sample="yes")
 

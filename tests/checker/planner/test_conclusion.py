@@ -4,7 +4,6 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
-from partial_answers import STEP, asked, begun, found, holding, verdicts
 
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
@@ -15,6 +14,7 @@ from poqi_checker.verdict import Verdict
 from poqi_core.history import Record
 from poqi_core.readings import HARDENED
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
+from tests.checker.helpers.partial_answers import STEP, asked, begun, found, holding, verdicts
 
 HOLDS = holding("agreement")
 VIOLATED = PropertyResult("agreement", Verdict.VIOLATED)

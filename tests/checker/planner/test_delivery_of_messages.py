@@ -1,7 +1,6 @@
 """Validity holds by assumption only where no message between honest nodes can be lost."""
 
 import pytest
-from partial_answers import asked, begun
 
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
@@ -10,6 +9,7 @@ from poqi_checker.poqi_protocol.planner.methods import ask_in_order
 from poqi_checker.verdict import Verdict
 from poqi_core.readings import HARDENED
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS, Partition
+from tests.checker.helpers.partial_answers import asked, begun
 
 LOSSY = asked("validity", network="lossy", losses=1)
 

@@ -8,13 +8,13 @@ from itertools import chain, repeat
 from types import SimpleNamespace as Fields
 
 import pytest
-from partial_answers import asked, found
 
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.poqi_protocol.planner import small_bounds
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.verdict import Verdict
 from poqi_core.readings import HARDENED, PAPER
+from tests.checker.helpers.partial_answers import asked, found
 
 
 @pytest.fixture(autouse=True)

@@ -1,7 +1,6 @@
 """The notes say once what kept a property undetermined, and which reductions were off."""
 
 import pytest
-from partial_answers import STEP, asked, found, holding
 
 from poqi_checker.poqi_protocol.evidence.engine import SAMPLES_INTERACT
 from poqi_checker.poqi_protocol.planner import notes
@@ -10,6 +9,7 @@ from poqi_checker.poqi_protocol.planner.proof import NOT_COVERED
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Obstacle, PropertyResult
 from poqi_checker.verdict import Verdict
 from poqi_core.readings import HARDENED, LITERAL
+from tests.checker.helpers.partial_answers import STEP, asked, found, holding
 
 ERRS = "with N=4 and f=1, node 0 errs"
 NO_PROOF = "the proof does not cover these rules, so no property can hold"

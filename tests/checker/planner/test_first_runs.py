@@ -5,12 +5,12 @@ needs ten for each case, and at most 126.
 """
 
 import pytest
-from partial_answers import asked, begun, still_open
 
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.planner.methods import METHODS
 from poqi_core.readings import HARDENED
 from poqi_core.runs.faults_and_networks import SILENCE
+from tests.checker.helpers.partial_answers import asked, begun, still_open
 
 (by_random_runs,) = (method.settle for method in METHODS if method.name == "random runs")
 

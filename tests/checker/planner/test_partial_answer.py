@@ -1,11 +1,19 @@
 """An answer that grows loses no verdict, and counts only what was searched."""
 
 import pytest
-from partial_answers import STEP, asked, begun, found, holding, still_open, verdicts
 
 from poqi_checker.budget import Resource, check_budget
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.results.verdicts import Obstacle
+from tests.checker.helpers.partial_answers import (
+    STEP,
+    asked,
+    begun,
+    found,
+    holding,
+    still_open,
+    verdicts,
+)
 
 QUESTION = asked("agreement,integrity,validity")
 """No search covers validity."""

@@ -3,7 +3,6 @@
 from types import SimpleNamespace
 
 import pytest
-from partial_answers import asked, begun, found, holding, still_open
 
 from poqi_checker.budget import Resource
 from poqi_checker.instance import QuestionError
@@ -13,6 +12,7 @@ from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.question import TooManyInstancesError
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import SILENCE
+from tests.checker.helpers.partial_answers import asked, begun, found, holding, still_open
 
 BY_VIEWS = "single views, random runs, the engine composed, a search of all nodes"
 

@@ -4,7 +4,6 @@ from dataclasses import replace
 from random import Random
 
 import pytest
-from partial_answers import asked
 
 from poqi.checking.scope import Scope
 from poqi.checking.scope_text import describe_search, list_limits
@@ -16,6 +15,7 @@ from poqi_checker.poqi_protocol.planner import proof, vacuous
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
+from tests.checker.helpers.partial_answers import asked
 
 NO_LOCK = replace(HARDENED, lock="none")
 OWN = property_named("integrity")._replace(violation=lambda records, predicted: None)

@@ -4,13 +4,13 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
-from partial_answers import STEP, asked, begun, holding, still_open, verdicts
 
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
 from poqi_checker.poqi_protocol.planner import proof, termination
 from poqi_core.readings import HARDENED
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
+from tests.checker.helpers.partial_answers import STEP, asked, begun, holding, still_open, verdicts
 
 SAFETY = asked("agreement,integrity", HARDENED)
 ENDING = asked("termination", HARDENED, network=PARTIALLY_SYNCHRONOUS)

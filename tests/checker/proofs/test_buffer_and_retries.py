@@ -3,7 +3,6 @@
 from textwrap import indent
 
 import pytest
-from edited_functions import edit, run_source
 
 from poqi_checker.poqi_protocol.conformance.buffer_duties import check_buffer
 from poqi_checker.poqi_protocol.conformance.kinds import BufferKind, Proved, StepKind
@@ -19,6 +18,7 @@ from poqi_core.messages.events import BallotTimeOut, Received
 from poqi_core.messages.message_types import BallotChange, EvidenceCommit, Relay
 from poqi_core.node.node_in_step import Node
 from poqi_core.readings import HARDENED, SYNCHRONOUS
+from tests.checker.helpers.edited_functions import edit, run_source
 
 CONFIG = Config(2, 0, HARDENED, keep_early=True)
 WORK = 10**8

@@ -4,8 +4,6 @@ import sys
 from dataclasses import replace
 
 import pytest
-from edited_functions import edit
-from soaking import in_soak
 
 from poqi.checking.scope import Scope
 from poqi.checking.scope_text import tabulate_scope
@@ -37,6 +35,8 @@ from poqi_core.node import message_validity, state
 from poqi_core.protocols import broadcast, hardened, median, outcome_from_evidence, plurality
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 from poqi_core.step import step
+from tests.checker.helpers.edited_functions import edit
+from tests.soaking import in_soak
 
 BALLOTS = Config(4, 1, HARDENED)
 ROUNDS = Config(4, 2, SYNCHRONOUS)

@@ -1,7 +1,6 @@
 """Each duty demands what its words say, and no more: summaries on both sides of its boundary."""
 
 import pytest
-from boundary_cases import MUST, MUST_NOT, Flip, case, check_boundaries, look_up
 
 from poqi_checker.poqi_protocol.conformance import duties
 from poqi_checker.poqi_protocol.conformance.duties import (
@@ -13,6 +12,14 @@ from poqi_checker.poqi_protocol.conformance.duties import (
     PREPARE,
     PROOF,
     PROPOSAL,
+)
+from tests.checker.helpers.boundary_cases import (
+    MUST,
+    MUST_NOT,
+    Flip,
+    case,
+    check_boundaries,
+    look_up,
 )
 
 GETS = duties.Peer._fields[2:]

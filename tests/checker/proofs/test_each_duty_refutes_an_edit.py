@@ -8,7 +8,6 @@ import re
 import sys
 
 import pytest
-from edited_functions import edit
 
 from poqi_checker.poqi_protocol.conformance import duty_check, summaries
 from poqi_checker.poqi_protocol.conformance.buffer_duties import check_buffer
@@ -31,6 +30,7 @@ from poqi_core.messages.message_types import Proposal, Relay, SignedPrediction, 
 from poqi_core.node import early_messages, message_validity, state
 from poqi_core.protocols import hardened
 from poqi_core.readings import HARDENED
+from tests.checker.helpers.edited_functions import edit
 
 STEP = sys.modules["poqi_core.step"]
 WORK = 10**9

@@ -7,10 +7,10 @@ from itertools import product
 from random import Random
 
 import z3
-from soaking import scaled
 
 from poqi_checker.poqi_protocol.conformance.guards import GUARDS, is_true
 from poqi_checker.poqi_protocol.proofs import agreement
+from tests.soaking import scaled
 
 SIZES = {"Node": 3, "Ballot": 3, "Value": 2}
 SORTS = {

@@ -1,7 +1,6 @@
 """The invariant, and the obligations of a first state, on both sides of each boundary."""
 
 import pytest
-from boundary_cases import Flip, case, check_boundaries
 
 from poqi_checker.poqi_protocol.conformance import first_state
 from poqi_checker.poqi_protocol.conformance.invariant import Signatures, invariant
@@ -11,6 +10,7 @@ from poqi_core.messages.message_types import BallotChange, DecisionProof, Signed
 from poqi_core.messages.message_types import PreparedCertificate as Lock
 from poqi_core.node.state import Answered, BallotLog, BroadcastLog, Candidate, initial
 from poqi_core.readings import HARDENED, SYNCHRONOUS
+from tests.checker.helpers.boundary_cases import Flip, case, check_boundaries
 
 SAID = tuple(SignedPrediction(node, 0, 1) for node in range(4))
 TRUE, FORGED = SAID[:3], SAID[1:]  # Node 3 has signed nothing.

@@ -5,7 +5,6 @@ from types import ModuleType
 from typing import get_args
 
 import pytest
-from edited_functions import edit, run_source
 
 from poqi_checker.poqi_protocol.conformance import refutation
 from poqi_checker.poqi_protocol.conformance.arbitrary import Arbitrary
@@ -22,6 +21,7 @@ from poqi_core import Config
 from poqi_core.messages.events import RoundEnded, Timer
 from poqi_core.protocols import broadcast
 from poqi_core.readings import SYNCHRONOUS
+from tests.checker.helpers.edited_functions import edit, run_source
 
 RULES = """
 import string

@@ -1,7 +1,6 @@
 """A step in ballots misses just the obligations that it breaks."""
 
 import pytest
-from boundary_cases import case
 
 from poqi_checker.poqi_protocol.conformance.ballots import in_ballots, signatures_made
 from poqi_checker.poqi_protocol.conformance.invariant import LockReport, Signatures
@@ -15,6 +14,7 @@ from poqi_core.messages.message_types import PreparedCertificate as Lock
 from poqi_core.node.state import BallotLog as Log
 from poqi_core.node.state import Candidate, initial
 from poqi_core.readings import HARDENED
+from tests.checker.helpers.boundary_cases import case
 
 CONFIG = Config(4, 1, HARDENED)
 SAID = tuple(SignedPrediction(node, 0, 1) for node in range(4))

@@ -3,8 +3,6 @@
 from dataclasses import replace
 
 import pytest
-from boundary_cases import case
-from edited_functions import edit
 
 from poqi_checker.poqi_protocol.conformance import broadcast
 from poqi_checker.poqi_protocol.conformance.invariant import Signatures
@@ -26,6 +24,8 @@ from poqi_core.node.state import BallotLog, BroadcastLog, initial
 from poqi_core.node.step_outputs import Send, Settled
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
 from poqi_core.readings import HARDENED, SYNCHRONOUS
+from tests.checker.helpers.boundary_cases import case
+from tests.checker.helpers.edited_functions import edit
 
 ROUNDS = Config(4, 1, SYNCHRONOUS)
 SAID = tuple(SignedPrediction(node, 0, 1) for node in range(4))

@@ -4,9 +4,6 @@ from collections import Counter, deque
 from random import Random
 
 import pytest
-from cluster_world import inputs
-from simulated_cluster import run_simulated
-from soaking import seed_range
 
 from poqi_checker.poqi_protocol.adversary.inputs import draw_instance
 from poqi_checker.poqi_protocol.adversary.simulation import run_of
@@ -42,6 +39,9 @@ from poqi_core.node.state import NodeState, initial
 from poqi_core.node.step_outputs import Send
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 from poqi_core.step import step
+from tests.cluster.helpers.cluster_world import inputs
+from tests.cluster.helpers.simulated_cluster import run_simulated
+from tests.soaking import seed_range
 
 
 class Premises:

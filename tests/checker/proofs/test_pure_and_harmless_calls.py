@@ -4,7 +4,6 @@ import logging
 from dataclasses import replace
 
 import pytest
-from edited_functions import edit
 
 from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.conformance import refutation
@@ -22,6 +21,7 @@ from poqi_core.messages.events import BallotTimeOut, RoundEnded
 from poqi_core.node import state
 from poqi_core.protocols import hardened, outcome_from_evidence, plurality, rules
 from poqi_core.readings import HARDENED, SYNCHRONOUS
+from tests.checker.helpers.edited_functions import edit
 
 BALLOTS = Config(4, 1, HARDENED)
 VIEWS = Config(4, 1, replace(HARDENED, outcome="vote"))

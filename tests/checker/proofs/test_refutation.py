@@ -1,7 +1,6 @@
 """A refutation is small, and counts as confirmed only if the real code shows the fault."""
 
 import pytest
-from edited_functions import edit
 
 from poqi_checker.poqi_protocol.conformance import duty_check, outcome, votes
 from poqi_checker.poqi_protocol.conformance.invariant import is_kept_verified
@@ -20,6 +19,7 @@ from poqi_core.node.node_in_step import Node
 from poqi_core.node.state import initial
 from poqi_core.protocols import outcome_from_evidence
 from poqi_core.readings import HARDENED, SYNCHRONOUS
+from tests.checker.helpers.edited_functions import edit
 
 BALLOTS = Config(2, 0, HARDENED)
 ROUNDS = Config(2, 0, SYNCHRONOUS)

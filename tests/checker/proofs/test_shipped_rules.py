@@ -3,8 +3,6 @@
 from dataclasses import replace
 
 import pytest
-from edited_functions import edit
-from soaking import in_soak
 
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.analyses.worst_case import RepairedProtocol
@@ -14,6 +12,8 @@ from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_core import Config
 from poqi_core.protocols import plurality
 from poqi_core.readings import HARDENED, SYNCHRONOUS
+from tests.checker.helpers.edited_functions import edit
+from tests.soaking import in_soak
 
 OUTDATED = "the rules have changed; write their digest with: python -m poqi_common.core_edits"
 

@@ -5,7 +5,6 @@ from dataclasses import replace
 from functools import cache
 
 import pytest
-from boundary_cases import Flip, case, check_boundaries
 
 from poqi_checker.poqi_protocol.conformance import duties, summaries
 from poqi_checker.poqi_protocol.conformance.summaries import BALLOTS, SAMPLES
@@ -25,6 +24,7 @@ from poqi_core.node.reasons_to_ignore import Reason
 from poqi_core.node.state import Answered, BallotLog, Candidate, initial
 from poqi_core.node.step_outputs import Send
 from poqi_core.readings import HARDENED
+from tests.checker.helpers.boundary_cases import Flip, case, check_boundaries
 
 CONFIG = Config(4, 1, HARDENED, samples=7, proofs=3)
 FITS, TOO_LONG = Batch(9, (1, 1)), Batch(9, (1, 1, 1))  # In sample 5 of 7.

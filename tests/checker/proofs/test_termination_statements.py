@@ -6,8 +6,6 @@ The delay D is 1, the collection 3, and a timeout from 10 to T = 20.
 
 import pytest
 import z3
-from boundary_cases import MUST, MUST_NOT, Flip, case
-from small_model import check_formulas
 
 from poqi_checker.poqi_protocol.conformance.duties import COMMIT, PROOF
 from poqi_checker.poqi_protocol.proofs import termination
@@ -23,6 +21,8 @@ from poqi_checker.poqi_protocol.proofs.termination import (
     MEET,
 )
 from poqi_checker.poqi_protocol.proofs.timed_model import any_message, any_state
+from tests.checker.helpers.boundary_cases import MUST, MUST_NOT, Flip, case
+from tests.checker.helpers.small_model import check_formulas
 
 STATE = any_state()
 N, M = z3.Consts("first second", Node)

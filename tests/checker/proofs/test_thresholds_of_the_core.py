@@ -7,7 +7,6 @@ from random import Random
 
 import pytest
 import z3
-from soaking import scaled
 
 from poqi_checker.poqi_protocol.proofs.median import ASCENDING, COUNT, IS_SUPPORTED, MEDIAN, SUPPORT
 from poqi_checker.poqi_protocol.proofs.plurality import can_win, must_win
@@ -32,6 +31,7 @@ from poqi_core.messages.valid_evidence import is_valid_evidence
 from poqi_core.node.step_outputs import Decided, DecisionRule, Passed, Rejected, Undecided
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
 from poqi_core.readings import HARDENED, PAPER
+from tests.soaking import scaled
 
 
 def true(formula: z3.BoolRef, **numbers: int) -> bool:

@@ -4,11 +4,11 @@ The delay is 1, the collection 3, and a timeout from 10 to 20.  Node 0 moves, an
 """
 
 import z3
-from boundary_cases import MUST, MUST_NOT, Flip, case
-from small_model import check_formulas
 
 from poqi_checker.poqi_protocol.conformance.duties import CHANGE, COMMIT, PROOF
 from poqi_checker.poqi_protocol.proofs.timed_model import AnyMove, any_state, can_pass, is_followed
+from tests.checker.helpers.boundary_cases import MUST, MUST_NOT, Flip, case
+from tests.checker.helpers.small_model import check_formulas
 
 
 def test_which_moves_are_possible():

@@ -3,7 +3,6 @@
 from dataclasses import replace
 
 import pytest
-from edited_functions import edit
 
 from poqi_checker.poqi_protocol.conformance.check import wrong_outcome
 from poqi_checker.poqi_protocol.conformance.kinds import Proved, StepKind
@@ -17,6 +16,7 @@ from poqi_core.messages.message_types import Relay
 from poqi_core.node import early_messages, state
 from poqi_core.protocols import broadcast, hardened, outcome_from_evidence
 from poqi_core.readings import HARDENED, SYNCHRONOUS
+from tests.checker.helpers.edited_functions import edit
 
 DIRECT = False
 RETRIED = True

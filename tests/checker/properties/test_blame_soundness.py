@@ -5,7 +5,6 @@ everything that honest nodes could send.
 """
 
 import pytest
-from soaking import in_soak
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget
@@ -20,6 +19,7 @@ from poqi_core.config import Config
 from poqi_core.misbehaviour import MISBEHAVIOURS, SignedMessages, convictions
 from poqi_core.properties import BLAME_SOUNDNESS, Property, Violation
 from poqi_core.readings import PROFILES
+from tests.soaking import in_soak
 
 
 def question(

@@ -7,9 +7,6 @@ from dataclasses import replace
 from io import BytesIO
 
 import pytest
-from check_command import refusal
-from single_methods import PROOF, covers
-from soaking import in_soak, scaled
 
 import poqi_traces
 from poqi.checking.scope import Scope
@@ -23,6 +20,9 @@ from poqi_checker.question import Question
 from poqi_core.messages.message_types import Evidence
 from poqi_core.properties import Predicted, Records, property_named
 from poqi_core.readings import SYNCHRONOUS
+from tests.checker.helpers.check_command import refusal
+from tests.checker.helpers.single_methods import PROOF, covers
+from tests.soaking import in_soak, scaled
 
 
 def broken(question: Question) -> dict[str, int | None]:

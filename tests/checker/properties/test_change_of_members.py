@@ -4,7 +4,6 @@ One node may learn of the change late, and replaced members keep voting with the
 """
 
 import pytest
-from soaking import in_soak
 
 from poqi.main import main
 from poqi_checker.model import Model
@@ -15,6 +14,7 @@ from poqi_checker.poqi_protocol.analyses.membership import (
     member_changes,
 )
 from poqi_core import initial
+from tests.soaking import in_soak
 
 LAST_REPLACED = (0, 1, 2, None)
 

@@ -5,8 +5,6 @@ from fractions import Fraction
 from random import Random
 
 import pytest
-from single_methods import EVIDENCE, PROOF, covers
-from soaking import in_soak, scaled
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
@@ -20,6 +18,8 @@ from poqi_core.properties import property_named
 from poqi_core.protocols import outcome_from_evidence
 from poqi_core.protocols.outcome_from_evidence import SampleOutcome
 from poqi_core.readings import HARDENED, with_changes
+from tests.checker.helpers.single_methods import EVIDENCE, PROOF, covers
+from tests.soaking import in_soak, scaled
 
 TAKEN_BACK = {
     "support": "1",

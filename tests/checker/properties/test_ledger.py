@@ -6,10 +6,6 @@ The checker runs the code of the rules, and TLC the module ``Ledger``; both must
 import json
 
 import pytest
-import tlc
-from ledgers import LedgerProperties, Ledgers, RecordingMembers
-from soaking import in_soak, scaled
-from tla_value import entries, field, parsed
 
 from poqi_checker.budget import Budget
 from poqi_checker.engine.interleavings import Interleavings
@@ -18,6 +14,10 @@ from poqi_checker.engine.transition_table import Tables
 from poqi_checker.model import Model
 from poqi_checker.poqi_protocol.analyses.membership import PROPERTIES, member_changes
 from poqi_core import ledger
+from tests.checker.helpers.ledgers import LedgerProperties, Ledgers, RecordingMembers
+from tests.soaking import in_soak, scaled
+from tests.spec.helpers import tlc
+from tests.spec.helpers.tla_value import entries, field, parsed
 
 needs_tlc = pytest.mark.skipif(bool(tlc.missing()), reason=tlc.missing())
 RECORD_OF, TAKEN = ledger.record_of, ledger.taken

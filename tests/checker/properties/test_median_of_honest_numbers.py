@@ -9,8 +9,6 @@ from dataclasses import replace
 from itertools import combinations_with_replacement
 
 import pytest
-from check_command import refusal
-from soaking import in_soak
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
@@ -19,6 +17,8 @@ from poqi_checker.question import Question
 from poqi_core.properties import property_named
 from poqi_core.protocols.median import middle
 from poqi_core.readings import HARDENED, SYNCHRONOUS, Readings
+from tests.checker.helpers.check_command import refusal
+from tests.soaking import in_soak
 
 NUMBERS = replace(HARDENED, outcome="median")
 RANGE = property_named("range-validity")

@@ -5,8 +5,6 @@ from itertools import product
 from random import Random
 
 import pytest
-from check_command import report
-from edited_functions import edit
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -17,6 +15,8 @@ from poqi_checker.question import Question, properties_named
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.protocols import outcome_from_evidence
 from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
+from tests.checker.helpers.check_command import report
+from tests.checker.helpers.edited_functions import edit
 
 
 def test_the_cases_are_all_patterns_of_labels_and_abstentions() -> None:

@@ -3,8 +3,6 @@
 from dataclasses import replace
 
 import pytest
-from check_command import report
-from core_runs import execute
 
 from poqi_checker import budget
 from poqi_checker.answer import answer
@@ -19,6 +17,8 @@ from poqi_checker.question import Question
 from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
 from poqi_core.runs.run import Run
+from tests.checker.helpers.check_command import report
+from tests.core.helpers.core_runs import execute
 
 FORGED = Question(
     4,

@@ -8,7 +8,6 @@ from dataclasses import replace
 from random import Random
 
 import pytest
-from soaking import seed_range
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
@@ -37,6 +36,7 @@ from poqi_core.node.state import initial
 from poqi_core.properties import Violation
 from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import CRASH, NONE, PARTIALLY_SYNCHRONOUS, SILENCE
+from tests.soaking import seed_range
 
 LIMITS = Limits(states=5, shortest_work=0, shrinks=False)
 """So few states that a verdict is either that of an argument or a run, or undetermined."""

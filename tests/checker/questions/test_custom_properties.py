@@ -6,7 +6,6 @@ from itertools import product
 from random import Random
 
 import pytest
-from soaking import seed_range
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -16,6 +15,7 @@ from poqi_checker.question import Question
 from poqi_core.history import Facet, Record
 from poqi_core.properties import Predicted, Property, Records, Violation, property_named
 from poqi_core.readings import HARDENED, PAPER, PROFILES, SYNCHRONOUS
+from tests.soaking import seed_range
 
 
 def never(condition, facets: Facet = Facet.HISTORY, **options) -> Property:

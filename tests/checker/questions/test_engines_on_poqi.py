@@ -9,9 +9,6 @@ from itertools import count
 from random import Random
 
 import pytest
-from random_questions import random_question
-from replayed_counterexamples import assert_replays
-from soaking import scaled, seed_range
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -21,6 +18,9 @@ from poqi_checker.question import Question, properties_named
 from poqi_core.properties import PROPERTIES
 from poqi_core.readings import PROFILES
 from poqi_core.runs.faults_and_networks import SILENCE
+from tests.checker.helpers.random_questions import random_question
+from tests.checker.helpers.replayed_counterexamples import assert_replays
+from tests.soaking import scaled, seed_range
 
 
 def assert_same_answers(question: Question, one: QuestionResult, other: QuestionResult) -> None:

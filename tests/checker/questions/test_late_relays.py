@@ -3,13 +3,13 @@
 from dataclasses import replace
 
 import pytest
-from core_runs import HEARD, execution
-from simulated_nodes import ONE
 
 from poqi_checker.poqi_protocol.results.relays import with_late_relays
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_types import NodePrediction, Prepare, ViewChange
 from poqi_core.runs.run import Delivery, Run
+from tests.core.helpers.core_runs import HEARD, execution
+from tests.core.helpers.simulated_nodes import ONE
 
 PREPARE = Prepare(0, 0, 0, 0, ONE)
 RELAY = Received(3, PREPARE)

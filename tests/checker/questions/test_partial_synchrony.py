@@ -6,9 +6,6 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from changed_cores import run_with
-from edited_functions import edit
-from soaking import scaled
 
 import poqi_core
 import poqi_traces
@@ -38,6 +35,9 @@ from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS, SILENCE
 from poqi_core.runs.partial_synchrony import DELAY
 from poqi_core.runs.possible_events import DepartureError, Execution
 from poqi_core.runs.run import Delivery, Loop, Run
+from tests.changed_cores import run_with
+from tests.checker.helpers.edited_functions import edit
+from tests.soaking import scaled
 
 TERMINATION = properties_named(["termination"])
 QUESTION = Question(4, 1, HARDENED, PARTIALLY_SYNCHRONOUS, properties=TERMINATION)

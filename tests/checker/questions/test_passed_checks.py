@@ -5,7 +5,6 @@ import sys
 from pathlib import Path
 
 import pytest
-from edited_functions import edit
 
 import poqi_core
 from poqi_checker.answer import answer
@@ -15,6 +14,7 @@ from poqi_checker.question import Question, properties_named
 from poqi_core.properties import property_named
 from poqi_core.protocols import broadcast, rules
 from poqi_core.readings import SYNCHRONOUS
+from tests.checker.helpers.edited_functions import edit
 
 
 @pytest.fixture

@@ -4,7 +4,6 @@ from collections import Counter
 from dataclasses import replace
 
 import pytest
-from edited_functions import edit
 
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_for
@@ -18,6 +17,7 @@ from poqi_core.messages.prediction import Batch
 from poqi_core.protocols import hardened
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 from poqi_traces import read, record, replay, show, write
+from tests.checker.helpers.edited_functions import edit
 
 
 def asking(name: str, nodes: int = 4, faults: int = 1, **options) -> Question:

@@ -3,8 +3,6 @@
 from dataclasses import replace
 
 import pytest
-from core_runs import HEARD, execute
-from simulated_nodes import ONE
 
 from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.analyses.attacks import (
@@ -23,6 +21,8 @@ from poqi_core.messages.message_types import Decision, NodePrediction, Prepare, 
 from poqi_core.messages.prediction import Softmax
 from poqi_core.readings import LITERAL, PAPER
 from poqi_core.runs.run import Delivery, Run
+from tests.core.helpers.core_runs import HEARD, execute
+from tests.core.helpers.simulated_nodes import ONE
 
 A, B, C = range(3)
 BOTH = {"breakable", "differ"}

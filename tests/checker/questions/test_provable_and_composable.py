@@ -3,12 +3,12 @@
 from dataclasses import replace
 
 import pytest
-from partial_answers import asked
 
 from poqi_checker.composable import obstacle_in_options, obstacle_in_property
 from poqi_checker.provable import obstacle_to_agreement
 from poqi_core.readings import HARDENED, LITERAL, PAPER, SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import SILENCE
+from tests.checker.helpers.partial_answers import asked
 
 EARLY_REWARDS = replace(PAPER, reward_when="not_rejected")
 

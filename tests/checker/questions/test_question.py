@@ -9,10 +9,8 @@ from itertools import chain, combinations, islice, permutations, product
 from math import comb
 
 import pytest
-from check_command import refusal
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from partial_answers import asked
 
 from poqi_checker.instance import (
     MOST_LABELS,
@@ -26,6 +24,8 @@ from poqi_checker.question import Question
 from poqi_core.config import ConfigError
 from poqi_core.readings import HARDENED, PAPER, PROFILES, with_changes
 from poqi_core.runs.faults_and_networks import NONE, PARTIALLY_SYNCHRONOUS, SILENCE
+from tests.checker.helpers.check_command import refusal
+from tests.checker.helpers.partial_answers import asked
 
 SMALL = st.integers(1, 4)
 

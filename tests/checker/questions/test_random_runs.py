@@ -10,8 +10,6 @@ from random import Random
 from typing import Any
 
 import pytest
-from random_questions import questions_about_faults, questions_in_small_rounds, random_question
-from soaking import in_soak, scaled
 
 from poqi.main import main
 from poqi_checker.answer import answer
@@ -34,6 +32,12 @@ from poqi_core.runs.faults_and_networks import (
 )
 from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Run
+from tests.checker.helpers.random_questions import (
+    questions_about_faults,
+    questions_in_small_rounds,
+    random_question,
+)
+from tests.soaking import in_soak, scaled
 
 Capture = pytest.CaptureFixture[str]
 

@@ -11,12 +11,12 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from soaking import in_soak
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.question import Question, properties_named
 from poqi_core.readings import HARDENED, PAPER
+from tests.soaking import in_soak
 
 CLOCKS = "monotonic", "perf_counter", "process_time", "thread_time"
 

@@ -1,10 +1,10 @@
 """An attack within small bounds replaces one that shrinking cannot make short."""
 
 import pytest
-from soaking import in_soak
 
 import poqi
 import poqi_traces
+from tests.soaking import in_soak
 
 pytestmark = pytest.mark.filterwarnings("ignore:2 nodes are faulty")
 

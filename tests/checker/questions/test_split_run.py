@@ -4,10 +4,6 @@ from dataclasses import replace
 from random import Random
 
 import pytest
-from core_runs import execute
-from partial_answers import asked
-from soaking import seed_range
-from timely_lies import mistimed_lies
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -25,6 +21,10 @@ from poqi_core.messages.message_types import Prepare
 from poqi_core.node.step_outputs import IgnoredEvent, Send
 from poqi_core.readings import EXPERIMENTS, PAPER
 from poqi_core.runs.possible_events import Execution
+from tests.checker.helpers.partial_answers import asked
+from tests.checker.helpers.timely_lies import mistimed_lies
+from tests.core.helpers.core_runs import execute
+from tests.soaking import seed_range
 
 RULES = {"paper": PAPER, "obey": replace(PAPER, decide="obey"), "experiments": EXPERIMENTS}
 under_all_rules = pytest.mark.parametrize("rules", RULES.values(), ids=RULES)

@@ -14,9 +14,6 @@ from random import Random
 
 import networkx as nx
 import pytest
-from plain_explorer import PlainExplorer, World
-from random_questions import random_question
-from soaking import scaled
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -29,6 +26,9 @@ from poqi_checker.system import Event, Message, Seen, Shown, State
 from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED, PAPER, Readings
 from poqi_core.runs.run import Run
+from tests.checker.helpers.plain_explorer import PlainExplorer, World
+from tests.checker.helpers.random_questions import random_question
+from tests.soaking import scaled
 
 TERMINATION = property_named("termination")
 INTEGRITY = property_named("integrity")

@@ -6,7 +6,6 @@ from random import Random
 from types import SimpleNamespace
 
 import pytest
-from partial_answers import asked
 
 from poqi_checker.poqi_protocol.adversary import timely
 from poqi_checker.poqi_protocol.adversary.player import Player
@@ -18,6 +17,7 @@ from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS, SILENCE
 from poqi_core.runs.partial_synchrony import TIMEOUT
 from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Delivery, Loop
+from tests.checker.helpers.partial_answers import asked
 
 (CASE,) = asked(readings=HARDENED, case="?AAA", network=PARTIALLY_SYNCHRONOUS).instances()
 RUN = CASE.run(PARTIALLY_SYNCHRONOUS, tuple(Delivery(node, Sample(0, 0)) for node in (1, 2, 3)))

@@ -3,9 +3,6 @@
 from dataclasses import replace
 
 import pytest
-from edited_functions import edit
-from single_methods import holding_in_all_cases
-from soaking import in_soak
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
@@ -19,6 +16,9 @@ from poqi_checker.question import Question, TooManyInstancesError, properties_na
 from poqi_checker.verdict import Verdict
 from poqi_core.protocols import outcome_from_evidence, plurality, published
 from poqi_core.readings import EXPERIMENTS, HARDENED, PAPER, REGISTER, SYNCHRONOUS
+from tests.checker.helpers.edited_functions import edit
+from tests.checker.helpers.single_methods import holding_in_all_cases
+from tests.soaking import in_soak
 
 ABOUT_DECISIONS = properties_named(
     ["agreement", "integrity", "total-order", "decided-validity", "unanimity", "acceptance"]

@@ -5,11 +5,6 @@ from dataclasses import replace
 from itertools import islice
 
 import pytest
-from check_command import refusal
-from random_questions import questions_in_small_rounds
-from random_questions_for_views import composable_questions
-from replayed_counterexamples import assert_replays
-from soaking import in_soak
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -22,6 +17,11 @@ from poqi_checker.poqi_protocol.compositional.conditions import (
 from poqi_checker.poqi_protocol.results.counterexamples import rank_of
 from poqi_checker.question import Question
 from poqi_core.properties import property_named
+from tests.checker.helpers.check_command import refusal
+from tests.checker.helpers.random_questions import questions_in_small_rounds
+from tests.checker.helpers.random_questions_for_views import composable_questions
+from tests.checker.helpers.replayed_counterexamples import assert_replays
+from tests.soaking import in_soak
 
 UNSAFE = {"view-consistency", "reward-consistency", "termination"}
 

@@ -13,9 +13,6 @@ from random import Random
 from typing import TypeAlias
 
 import pytest
-from random_questions_for_views import composable_questions, composable_questions_of_two_samples
-from silent_observer import SilentObserver
-from soaking import in_soak, scaled, seed_range
 
 from poqi_checker.budget import Budget
 from poqi_checker.composable import obstacle_in_property
@@ -38,6 +35,12 @@ from poqi_core.properties import PROPERTIES, Property, property_named
 from poqi_core.readings import PAPER
 from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Run
+from tests.checker.helpers.random_questions_for_views import (
+    composable_questions,
+    composable_questions_of_two_samples,
+)
+from tests.checker.helpers.silent_observer import SilentObserver
+from tests.soaking import in_soak, scaled, seed_range
 
 Records: TypeAlias = tuple[Record, ...]
 """The record of each honest node, in ascending order of the nodes."""

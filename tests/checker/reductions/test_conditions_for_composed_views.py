@@ -16,8 +16,6 @@ from typing import NamedTuple
 
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from random_questions_for_views import VARIED, random_values
-from soaking import scaled
 
 from poqi_core.config import Config, ConfigError
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut
@@ -26,6 +24,8 @@ from poqi_core.node.state import NodeState, initial
 from poqi_core.node.step_outputs import AppliedRule, IgnoredEvent, Output
 from poqi_core.readings import PAPER, with_changes
 from poqi_core.step import step
+from tests.checker.helpers.random_questions_for_views import VARIED, random_values
+from tests.soaking import scaled
 
 SEEDS = st.integers(0, 2**32 - 1)
 LABELS = 3

@@ -5,10 +5,6 @@ from dataclasses import replace
 from itertools import chain
 
 import pytest
-from check_command import report
-from plain_rounds import OF_SIGNED, PlainRounds
-from random_questions import questions_about_faults, questions_in_small_rounds
-from soaking import scaled
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -18,6 +14,10 @@ from poqi_core.properties import PARTICIPATION, property_named
 from poqi_core.readings import PAPER, Readings
 from poqi_core.runs.faults_and_networks import CRASH, FAULTS, NONE, SILENCE
 from poqi_core.runs.possible_events import Execution
+from tests.checker.helpers.check_command import report
+from tests.checker.helpers.plain_rounds import OF_SIGNED, PlainRounds
+from tests.checker.helpers.random_questions import questions_about_faults, questions_in_small_rounds
+from tests.soaking import scaled
 
 
 def in_turn(*sources: Iterator[Question]) -> Iterator[Question]:

@@ -3,7 +3,6 @@
 from dataclasses import replace
 
 import pytest
-from single_methods import holding_in_all_cases
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -11,6 +10,7 @@ from poqi_checker.instance import parse_patterns
 from poqi_checker.question import Question
 from poqi_core.properties import property_named
 from poqi_core.readings import PAPER
+from tests.checker.helpers.single_methods import holding_in_all_cases
 
 NAMED = replace(PAPER, name_sample="yes")
 

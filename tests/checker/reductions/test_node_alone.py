@@ -4,8 +4,6 @@ from dataclasses import replace
 from fractions import Fraction
 
 import pytest
-from single_methods import holding_in_all_cases
-from soaking import in_soak
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
@@ -16,6 +14,8 @@ from poqi_core.node.node_in_step import Node
 from poqi_core.protocols import published
 from poqi_core.readings import PAPER
 from poqi_core.runs.faults_and_networks import CRASH
+from tests.checker.helpers.single_methods import holding_in_all_cases
+from tests.soaking import in_soak
 
 
 def question_of(patterns: str, faults: int = 1, **options) -> Question:

@@ -5,12 +5,11 @@
 
 from random import Random
 
-from random_questions_for_views import VARIED, random_values
-from soaking import scaled, seed_range
-
 from poqi_checker.poqi_protocol.compositional.premises import broken_premise
 from poqi_core.config import Config
 from poqi_core.readings import PAPER, with_changes
+from tests.checker.helpers.random_questions_for_views import VARIED, random_values
+from tests.soaking import scaled, seed_range
 
 
 def test_no_reading_breaks_a_premise() -> None:

@@ -7,7 +7,6 @@ from dataclasses import replace
 from itertools import product
 
 import pytest
-from soaking import scaled
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -16,6 +15,7 @@ from poqi_checker.question import Question
 from poqi_core.config import Config
 from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
+from tests.soaking import scaled
 
 AGREEMENT = (property_named("agreement"),)
 

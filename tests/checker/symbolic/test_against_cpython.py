@@ -9,8 +9,6 @@ from collections import Counter
 from random import Random
 
 import pytest
-from soaking import seed_range
-from symbolic_programs import INPUTS, WIDTH, compare, program
 
 from poqi_checker.budget import ExhaustedError
 from poqi_checker.symbolic import terms
@@ -18,6 +16,8 @@ from poqi_checker.symbolic.executor import Executor
 from poqi_checker.symbolic.solver import Solver
 from poqi_checker.symbolic.terms import and_, eq, forget_terms, fresh, or_, term
 from poqi_checker.symbolic.values import Shape, Vector
+from tests.checker.helpers.symbolic_programs import INPUTS, WIDTH, compare, program
+from tests.soaking import seed_range
 
 STOP_GROWING = "if len(items) > 20 or len(alias) > 20: break"
 """Line that ends a loop that would append to its own list forever."""

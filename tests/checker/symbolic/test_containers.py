@@ -1,12 +1,12 @@
 """Symbolic containers are indexed, compared and searched as CPython's are, or refused."""
 
 import pytest
-from symbolic_programs import INPUTS, WIDTH, compare, program, refusals
 
 from poqi_checker.symbolic.containers import Containers
 from poqi_checker.symbolic.executor import Executor
 from poqi_checker.symbolic.terms import fresh
 from poqi_checker.symbolic.values import ItemSlot, Mutable, tuple_of
+from tests.checker.helpers.symbolic_programs import INPUTS, WIDTH, compare, program, refusals
 
 
 @pytest.mark.parametrize(

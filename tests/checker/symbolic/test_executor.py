@@ -4,12 +4,19 @@ import ast
 from functools import partial
 
 import pytest
-from symbolic_programs import INPUTS, WIDTH, compare, execute, program, refusals
 
 from poqi_checker.symbolic.executor import Executor
 from poqi_checker.symbolic.solver import Solver
 from poqi_checker.symbolic.terms import and_, eq, fresh, not_
 from poqi_checker.symbolic.values import Items, ItemSlot
+from tests.checker.helpers.symbolic_programs import (
+    INPUTS,
+    WIDTH,
+    compare,
+    execute,
+    program,
+    refusals,
+)
 
 RECORD = """
     @dataclass(frozen=True)

@@ -8,10 +8,10 @@ import sys
 from types import ModuleType
 
 import pytest
-from edited_functions import run_source
 
 from poqi_checker.symbolic.read_sets import ReadLog, ReadSet
 from poqi_common.fingerprint import Fingerprint
+from tests.checker.helpers.edited_functions import run_source
 
 IMPORTS = """\
 import logging, math, typing

@@ -1,7 +1,8 @@
 """The built-in functions of the subset give what CPython's give, or are refused."""
 
 import pytest
-from symbolic_programs import INPUTS, compare, program, refusals
+
+from tests.checker.helpers.symbolic_programs import INPUTS, compare, program, refusals
 
 OTHER_KEYS = "sorts any number of items by other keys than integers"
 

@@ -3,10 +3,10 @@
 import ast
 
 import pytest
-from symbolic_programs import compare, program
 
 from poqi_checker.symbolic.integers import Integers
 from poqi_checker.symbolic.terms import fresh, le
+from tests.checker.helpers.symbolic_programs import compare, program
 
 
 @pytest.mark.parametrize(

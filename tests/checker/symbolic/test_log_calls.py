@@ -3,7 +3,8 @@
 import logging
 
 import pytest
-from symbolic_programs import compare, program, refusals
+
+from tests.checker.helpers.symbolic_programs import compare, program, refusals
 
 LOGGER = """
     LOG = logging.getLogger("program")

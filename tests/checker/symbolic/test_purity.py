@@ -11,10 +11,10 @@ from functools import cache, cached_property
 from typing import NamedTuple
 
 import pytest
-from edited_functions import run_source
 
 from poqi_checker.symbolic.purity import code_behind, impurity_of
 from poqi_common.source import UnsupportedError
+from tests.checker.helpers.edited_functions import run_source
 
 
 def function_of(body, before=""):

@@ -3,11 +3,10 @@
 from itertools import product
 from random import Random
 
-from soaking import seed_range
-
 from poqi_checker.symbolic.solver import Solver
 from poqi_checker.symbolic.terms import add, and_, eq, forget_terms, fresh, le, times
 from poqi_checker.symbolic.values import divided
+from tests.soaking import seed_range
 
 MOST = 6
 

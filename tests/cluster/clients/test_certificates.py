@@ -5,8 +5,6 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from cluster_folders import create_cluster, description_in, verified
-from cluster_world import inputs, run_lab
 from cryptography import x509
 
 from poqi_cluster.certificate import Certificate, CertificateError, result_hash, verify
@@ -15,6 +13,8 @@ from poqi_cluster.decision import answers_of
 from poqi_cluster.inputs import request_of
 from poqi_cluster.network.wire import BatchPart
 from poqi_cluster.node.replies import ClientAnswers
+from tests.cluster.helpers.cluster_folders import create_cluster, description_in, verified
+from tests.cluster.helpers.cluster_world import inputs, run_lab
 
 INPUTS = inputs(3, 5)
 

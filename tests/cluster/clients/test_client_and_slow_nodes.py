@@ -7,11 +7,11 @@ import time
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
-from cluster_world import PATIENCE, free_port
 
 from poqi_cluster.admin.create import create
 from poqi_cluster.client import https
 from poqi_cluster.client.https import NodeRequests, UnreachableError
+from tests.cluster.helpers.cluster_world import PATIENCE, free_port
 
 
 class Quick(BaseHTTPRequestHandler):

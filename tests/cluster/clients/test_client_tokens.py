@@ -4,7 +4,6 @@ import asyncio
 from pathlib import Path
 
 import pytest
-from cluster_world import PATIENCE, Lab, inputs, run_lab
 
 from poqi.client import Cluster
 from poqi_cluster import auth
@@ -14,6 +13,7 @@ from poqi_cluster.client import https
 from poqi_cluster.config import NodeFolder, read_node
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.server.routes import HttpApi
+from tests.cluster.helpers.cluster_world import PATIENCE, Lab, inputs, run_lab
 
 SHOP = """
 [shop]

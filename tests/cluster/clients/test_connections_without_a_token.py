@@ -3,12 +3,11 @@
 import asyncio
 from contextlib import suppress
 
-from cluster_world import PATIENCE, run_lab
-
 from poqi_cluster.config import host_and_port
 from poqi_cluster.network import strangers
 from poqi_cluster.network.tls import client_context
 from poqi_cluster.server.routes import HttpApi
+from tests.cluster.helpers.cluster_world import PATIENCE, run_lab
 
 
 def question(path, token=""):

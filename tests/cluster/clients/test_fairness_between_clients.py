@@ -6,7 +6,6 @@ from functools import partial
 
 import numpy as np
 import pytest
-from cluster_world import QuickModel, inputs, run_lab
 
 from poqi_cluster.inputs import request_of
 from poqi_cluster.models import queue
@@ -14,6 +13,7 @@ from poqi_cluster.models.queue import Request
 from poqi_cluster.node.batching import next_batch
 from poqi_cluster.node.requests import BusyError, KeptForOthers, RequestPool
 from poqi_core.messages.prediction import ABSTAINS
+from tests.cluster.helpers.cluster_world import QuickModel, inputs, run_lab
 
 
 class HangingModel(QuickModel):
@@ -35,7 +35,7 @@ def test_an_input_that_hangs_every_model_delays_others_once_and_briefly(tmp_path
             await lab.ask(number + 10)
             await lab.ask(number + 20, at=3)
 
-    monkeypatch.setattr("cluster_world.QuickModel", HangingModel)
+    monkeypatch.setattr("tests.cluster.helpers.cluster_world.QuickModel", HangingModel)
     run_lab(tmp_path, scenario)
 
 

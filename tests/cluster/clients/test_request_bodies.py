@@ -5,13 +5,13 @@ import gzip
 import json
 
 import pytest
-from histories import create_single
-from http_requests import response
 from msgspec import msgpack
-from operators import run_with_operators
 
 from poqi_cluster.auth import Client
 from poqi_cluster.server import bodies
+from tests.cluster.helpers.histories import create_single
+from tests.cluster.helpers.http_requests import response
+from tests.cluster.helpers.operators import run_with_operators
 
 CLIENTS = '[batch]\ntoken = "batch"\ninputs_per_second = 0.001\n' + "".join(
     f'[{name}]\ntoken = "{name}"\n' for name in ("shop", "a", "b", "c")

@@ -1,12 +1,12 @@
 """Retries end at their deadline, however often and whatever the other side answers."""
 
 import pytest
-from cluster_world import free_port
 
 from poqi.client import Cluster, UnreachableError
 from poqi_cluster.admin.create import create
 from poqi_cluster.client.https import NodeRequests, RateError
 from poqi_common.retry import TransientError, retry, retry_after
+from tests.cluster.helpers.cluster_world import free_port
 
 
 @pytest.mark.parametrize("pause", [0, 3600])

@@ -9,11 +9,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import numpy as np
-from cluster_world import free_port
 from nacl.signing import SigningKey
 
 from poqi.client import Cluster
 from poqi.main import main
+from tests.cluster.helpers.cluster_world import free_port
 
 
 def _run(*words):

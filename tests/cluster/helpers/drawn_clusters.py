@@ -15,12 +15,6 @@ from random import Random
 
 import numpy as np
 import pytest
-from cluster_world import free_port
-from drawn_models import DrawnModels
-from faulty_member import PICTURE, FaultyMember, kind_of
-from mishaps import FLUSH, KINDS, Mishaps
-from promises import Promises, timeout
-from simulated_cluster import MACHINE, on_machine, run_simulated
 
 from poqi_cluster.admin.create import create
 from poqi_cluster.history import keeper
@@ -30,6 +24,12 @@ from poqi_cluster.network.wire import unpacked
 from poqi_cluster.node import replica
 from poqi_cluster.server import health, service
 from poqi_cluster.storage import journal
+from tests.cluster.helpers.cluster_world import free_port
+from tests.cluster.helpers.drawn_models import DrawnModels
+from tests.cluster.helpers.faulty_member import PICTURE, FaultyMember, kind_of
+from tests.cluster.helpers.mishaps import FLUSH, KINDS, Mishaps
+from tests.cluster.helpers.promises import Promises, timeout
+from tests.cluster.helpers.simulated_cluster import MACHINE, on_machine, run_simulated
 
 _STEPS = {4: 18, 7: 9}
 """Number of nodes -> number of clients in a run."""

@@ -4,7 +4,7 @@ import asyncio
 import time
 from random import Random
 
-from cluster_world import QuickModel
+from tests.cluster.helpers.cluster_world import QuickModel
 
 _FIRST_HARD = 150
 """The first number of an input from which honest models differ, even between two calls."""

@@ -14,10 +14,7 @@ from typing import NamedTuple, get_args
 
 import numpy as np
 import pytest
-from cluster_world import inputs
 from msgspec import json, structs
-from mutations import mutated
-from simulated_cluster import on_machine
 
 from poqi_cluster.history.entry import with_time
 from poqi_cluster.history.transfer import entries_after
@@ -27,6 +24,9 @@ from poqi_cluster.network.signatures import WireFormat
 from poqi_cluster.network.wire import BatchPart, packed, unpacked
 from poqi_core.messages.message_types import EVIDENCE_MESSAGES, BallotChange, SignedPrediction
 from poqi_core.messages.prediction import ABSTAINS, Batch
+from tests.cluster.helpers.cluster_world import inputs
+from tests.cluster.helpers.mutations import mutated
+from tests.cluster.helpers.simulated_cluster import on_machine
 
 KINDS = tuple(
     kind.__name__

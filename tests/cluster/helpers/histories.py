@@ -4,8 +4,6 @@ import sqlite3
 import time
 from contextlib import closing
 
-from cluster_world import PATIENCE, free_port
-
 from poqi_cluster.admin.create import create
 from poqi_cluster.config import read_cluster
 from poqi_cluster.history import clock
@@ -13,6 +11,7 @@ from poqi_cluster.history.audit import audit
 from poqi_cluster.history.reader import HistoryReader
 from poqi_cluster.history.store import HISTORY_FILE
 from poqi_cluster.membership.epochs import read_epochs, write_epochs
+from tests.cluster.helpers.cluster_world import PATIENCE, free_port
 
 
 def create_single(tmp_path):

@@ -1,9 +1,9 @@
 """Plain HTTPS requests to a node that runs in the test's process."""
 
 from aiohttp import ClientSession, ClientTimeout
-from cluster_world import PATIENCE
 
 from poqi_cluster.network.tls import client_context
+from tests.cluster.helpers.cluster_world import PATIENCE
 
 
 async def response(node, path, body=None, token=None, **headers):

@@ -3,9 +3,8 @@
 import asyncio
 import os
 
-from simulated_cluster import on_machine
-
 from poqi_cluster.storage.journal import JOURNAL, UNUSED_JOURNAL
+from tests.cluster.helpers.simulated_cluster import on_machine
 
 _SECTOR, _LEAST_ZEROS = 512, 72
 """Bytes that a disk loses together, and the fewest that a journal takes for lost, not damaged."""

@@ -7,10 +7,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import product
 
-from machines import Machine
 from msgspec import json
-from new_members import NewMember, approved_change
-from simulated_cluster import on_machine
+
+from tests.cluster.helpers.machines import Machine
+from tests.cluster.helpers.new_members import NewMember, approved_change
+from tests.cluster.helpers.simulated_cluster import on_machine
 
 KINDS = "crash", "cut", "clock", "slow call", "members"
 

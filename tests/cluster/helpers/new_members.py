@@ -2,12 +2,12 @@
 
 import shutil
 
-from cluster_world import free_port
 from msgspec import UNSET, json
 
 from poqi_cluster.config import read_cluster, read_node
 from poqi_cluster.membership.changes import propose_change
 from poqi_cluster.membership.keys import new_node, write_node
+from tests.cluster.helpers.cluster_world import free_port
 
 
 def approved_change(lab, cluster, members, approving, limits=(UNSET, UNSET)):

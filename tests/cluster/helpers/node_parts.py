@@ -4,8 +4,6 @@ import time
 from types import SimpleNamespace
 from unittest.mock import Mock
 
-from cluster_world import QuickModel, inputs
-
 from poqi_cluster.inputs import request_of
 from poqi_cluster.models.queue import Request
 from poqi_cluster.network.wire import BatchPart
@@ -17,6 +15,7 @@ from poqi_core.messages.message_types import BallotChange
 from poqi_core.messages.prediction import Batch
 from poqi_core.node.state import BallotLog
 from poqi_core.readings import HARDENED
+from tests.cluster.helpers.cluster_world import QuickModel, inputs
 
 
 class NodeParts:

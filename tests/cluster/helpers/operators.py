@@ -4,7 +4,6 @@ import asyncio
 import shutil
 
 import pytest
-from cluster_world import PATIENCE, free_port, inputs, run_lab
 
 from poqi.main import main
 from poqi_cluster.admin.create import create
@@ -12,6 +11,7 @@ from poqi_cluster.admin.supervisor import update_members
 from poqi_cluster.client import readiness
 from poqi_cluster.config import read_node_file
 from poqi_cluster.server.routes import HttpApi
+from tests.cluster.helpers.cluster_world import PATIENCE, free_port, inputs, run_lab
 
 
 class Operators:

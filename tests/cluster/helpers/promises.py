@@ -12,8 +12,6 @@ from functools import partial
 from itertools import islice
 
 import pytest
-from drawn_models import possible_labels
-from faulty_member import FORGED
 from msgspec import json
 
 from poqi_cluster.certificate import CertificateError, verify
@@ -29,6 +27,8 @@ from poqi_cluster.storage.journal import whole_journal
 from poqi_cluster.storage.records import MessageEntry
 from poqi_core.messages.prediction import ABSTAINS, labels_of
 from poqi_core.node.state import has_begun
+from tests.cluster.helpers.drawn_models import possible_labels
+from tests.cluster.helpers.faulty_member import FORGED
 
 TIMEOUTS = {0: 5, 1: 5, 2: 12}
 """Number of faulty members -> the guide's bound on the time to an answer, in multiples of T."""

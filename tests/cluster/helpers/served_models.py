@@ -7,7 +7,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from threading import Thread
 from typing import cast
 
-from cluster_world import free_port
+from tests.cluster.helpers.cluster_world import free_port
 
 
 class Server(HTTPServer):

@@ -16,7 +16,6 @@ from itertools import permutations
 from typing import NamedTuple
 
 import pytest
-from cluster_world import run_lab
 
 from poqi_cluster.history.keeper import HistoryKeeper
 from poqi_cluster.models import worker
@@ -24,6 +23,7 @@ from poqi_cluster.network import transport
 from poqi_cluster.network.wire import WireError
 from poqi_cluster.node import loop, replies
 from poqi_cluster.server import service
+from tests.cluster.helpers.cluster_world import run_lab
 
 _PASS = 0.000_01
 """Seconds that one pass of the event loop takes, so that a loop that never waits ends too."""

@@ -6,13 +6,13 @@ from itertools import count
 from random import Random
 
 import numpy as np
-from faulty_member import FaultyMember, Habit, kind_of
 from msgspec import json
 
 from poqi_cluster.network import wire
 from poqi_cluster.network.wire import unpacked
 from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.messages.prediction import ABSTAINS
+from tests.cluster.helpers.faulty_member import FaultyMember, Habit, kind_of
 
 REQUESTS, HONEST = ("ForwardedFrame", "AwaitedFrame"), (0, 1, 2)
 

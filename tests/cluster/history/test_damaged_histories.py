@@ -5,11 +5,7 @@ import shutil
 import tarfile
 
 import pytest
-from cluster_world import run_lab
-from histories import audit_of, create_single, edit, files_of, one_history
 from nacl.signing import SigningKey
-from new_members import begun
-from operators import run_with_operators
 
 from poqi_cluster.config import read_node_file
 from poqi_cluster.history import keeper
@@ -19,6 +15,10 @@ from poqi_cluster.history.tree import SHA256, read_leaf, with_leaves
 from poqi_cluster.server.health import health_of
 from poqi_cluster.storage import journal
 from poqi_core.ledger import Ledger, Tree
+from tests.cluster.helpers.cluster_world import run_lab
+from tests.cluster.helpers.histories import audit_of, create_single, edit, files_of, one_history
+from tests.cluster.helpers.new_members import begun
+from tests.cluster.helpers.operators import run_with_operators
 
 
 @pytest.fixture(autouse=True)

@@ -14,12 +14,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from cluster_folders import create_cluster, description_in
-from cluster_world import PATIENCE, QuickModel, inputs, run_lab
-from histories import audit_of, create_single, edit, files_of, one_history
 from msgspec import structs
-from new_members import NewMember, begun
-from operators import run_with_operators
 
 from poqi.main import main
 from poqi_cluster.auth import member_token
@@ -30,6 +25,11 @@ from poqi_cluster.history.checkpoint import SignedHead
 from poqi_cluster.history.store import HistoryStore
 from poqi_cluster.history.tree import TILE
 from poqi_core.messages.prediction import ZERO
+from tests.cluster.helpers.cluster_folders import create_cluster, description_in
+from tests.cluster.helpers.cluster_world import PATIENCE, QuickModel, inputs, run_lab
+from tests.cluster.helpers.histories import audit_of, create_single, edit, files_of, one_history
+from tests.cluster.helpers.new_members import NewMember, begun
+from tests.cluster.helpers.operators import run_with_operators
 
 GOPATH = Path("/usr/share/gocode")
 

@@ -6,10 +6,7 @@ from functools import partial
 from operator import setitem
 
 import pytest
-from cluster_world import PATIENCE, inputs, run_lab
-from histories import audit_of, create_single, files_of, one_history
 from msgspec import json, msgpack, structs
-from new_members import NewMember, begun
 
 from poqi_cluster.config import read_cluster
 from poqi_cluster.errors import ClusterError
@@ -22,6 +19,9 @@ from poqi_cluster.membership.changes import next_cluster, propose_change
 from poqi_cluster.network.wire import packed
 from poqi_cluster.node import requests
 from poqi_cluster.storage import journal
+from tests.cluster.helpers.cluster_world import PATIENCE, inputs, run_lab
+from tests.cluster.helpers.histories import audit_of, create_single, files_of, one_history
+from tests.cluster.helpers.new_members import NewMember, begun
 
 
 @pytest.fixture(autouse=True)

@@ -12,10 +12,6 @@ from signal import SIGKILL
 
 import numpy as np
 import pytest
-from clients_without_pause import POQI, Clients
-from cluster_world import PATIENCE, free_port
-from histories import edit
-from soaking import in_soak, scaled
 
 from poqi.client import Cluster
 from poqi_cluster.certificate import answer_bytes, certificate_text, verify
@@ -25,6 +21,10 @@ from poqi_cluster.history.store import HISTORY_FILE
 from poqi_cluster.history.tree import TILE, digest
 from poqi_cluster.inputs import request_of
 from poqi_cluster.membership.epochs import read_epochs
+from tests.cluster.helpers.clients_without_pause import POQI, Clients
+from tests.cluster.helpers.cluster_world import PATIENCE, free_port
+from tests.cluster.helpers.histories import edit
+from tests.soaking import in_soak, scaled
 
 KILLS = scaled(ci=1, soak=5)
 """The number of kills before, between and after the changes."""

@@ -8,16 +8,16 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from cluster_world import PATIENCE, QuickModel, inputs, run_lab
-from histories import create_single, files_of, one_history
-from simulated_cluster import run_simulated
-from soaking import seed_range
 
 from poqi_cluster.history.listing import ListedInput, Listing, Selection
 from poqi_cluster.history.reader import HistoryReader
 from poqi_cluster.inputs import inputs_of
 from poqi_cluster.models.queue import ModelQueue, Request
 from poqi_cluster.models.worker import ModelProcess
+from tests.cluster.helpers.cluster_world import PATIENCE, QuickModel, inputs, run_lab
+from tests.cluster.helpers.histories import create_single, files_of, one_history
+from tests.cluster.helpers.simulated_cluster import run_simulated
+from tests.soaking import seed_range
 
 
 class Versioned(QuickModel):
@@ -59,7 +59,7 @@ def test_the_last_vote_has_the_model_that_was_loaded_for_it(tmp_path, monkeypatc
         for node in lab.nodes.values():
             assert (node.status().model_digest, node.model_problem) == ("2", None)
 
-    monkeypatch.setattr("cluster_world.QuickModel", Versioned)
+    monkeypatch.setattr("tests.cluster.helpers.cluster_world.QuickModel", Versioned)
     votes = {(digest, label) for _, digest, label in votes_in(run_lab(tmp_path, scenario))}
     assert votes == {("1", 1), ("2", 2)}
 
@@ -83,7 +83,7 @@ def test_a_vote_is_not_repeated_for_a_batch_that_names_another_model(tmp_path, m
         await asked
         await one_history(lab)
 
-    monkeypatch.setattr("cluster_world.QuickModel", Versioned)
+    monkeypatch.setattr("tests.cluster.helpers.cluster_world.QuickModel", Versioned)
     votes = votes_in(run_simulated(tmp_path, scenario))
     assert len(votes) > 4
     assert [vote for vote in votes if vote[1] != str(vote[2])] == []
@@ -127,7 +127,7 @@ def test_models_and_nodes_restart_at_random_moments(tmp_path, monkeypatch, seed)
                 await lab.connected()
         await one_history(lab)
 
-    monkeypatch.setattr("cluster_world.QuickModel", Versioned)
+    monkeypatch.setattr("tests.cluster.helpers.cluster_world.QuickModel", Versioned)
     votes = votes_in(run_simulated(tmp_path, scenario))
     assert len({(node, digest) for node, digest, _ in votes}) > 8
     assert [vote for vote in votes if vote[1] != str(vote[2])] == []

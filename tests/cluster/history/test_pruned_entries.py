@@ -3,10 +3,6 @@
 import time
 
 import pytest
-from cluster_world import run_lab
-from histories import audit_of, create_single, edit, files_of, one_history
-from new_members import begun
-from operators import run_with_operators
 
 from poqi_cluster.history import keeper, losses
 from poqi_cluster.history.pruning import DAY
@@ -15,6 +11,10 @@ from poqi_cluster.history.store import HistoryStore
 from poqi_cluster.history.tree import SHA256, TILE, digest, with_leaves
 from poqi_cluster.network.wire import EntriesFrame, packed
 from poqi_core.ledger import Tree
+from tests.cluster.helpers.cluster_world import run_lab
+from tests.cluster.helpers.histories import audit_of, create_single, edit, files_of, one_history
+from tests.cluster.helpers.new_members import begun
+from tests.cluster.helpers.operators import run_with_operators
 
 
 @pytest.fixture(autouse=True)

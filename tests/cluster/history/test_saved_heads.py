@@ -8,10 +8,9 @@ import sys
 from pathlib import Path
 from random import Random
 
-from histories import create_single
-from operators import run_with_operators
-
 from poqi.main import main
+from tests.cluster.helpers.histories import create_single
+from tests.cluster.helpers.operators import run_with_operators
 
 PAGE = Path(__file__).parents[3] / "docs/guide/history.md"
 

@@ -8,10 +8,6 @@ from contextlib import closing
 from threading import Event
 
 import pytest
-from cluster_world import PATIENCE
-from histories import create_single, one_history
-from operators import run_with_operators
-from soaking import in_soak
 
 from poqi_cluster.config import host_and_port
 from poqi_cluster.errors import ClusterError
@@ -19,6 +15,10 @@ from poqi_cluster.history import keeper, reader, replica
 from poqi_cluster.history.asking import ask_nodes
 from poqi_cluster.history.audit import audit
 from poqi_cluster.server.routes import HttpApi
+from tests.cluster.helpers.cluster_world import PATIENCE
+from tests.cluster.helpers.histories import create_single, one_history
+from tests.cluster.helpers.operators import run_with_operators
+from tests.soaking import in_soak
 
 
 @pytest.fixture(autouse=True)

@@ -8,11 +8,6 @@ from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
-from cluster_folders import settings_of
-from cluster_world import free_port, run_lab
-from histories import create_single, files_of, one_history
-from new_members import begun
-from operators import run_with_operators
 
 from poqi_cluster.config import read_node
 from poqi_cluster.history import keeper, pruning
@@ -26,6 +21,11 @@ from poqi_cluster.history.tree import SHA256, leaf_bytes
 from poqi_cluster.network.wire import HistoryEntry
 from poqi_core import ledger
 from poqi_core.ledger import Leaf
+from tests.cluster.helpers.cluster_folders import settings_of
+from tests.cluster.helpers.cluster_world import free_port, run_lab
+from tests.cluster.helpers.histories import create_single, files_of, one_history
+from tests.cluster.helpers.new_members import begun
+from tests.cluster.helpers.operators import run_with_operators
 
 YEAR = 365 * DAY
 

@@ -5,12 +5,11 @@ import shutil
 import subprocess
 import time
 
-from clients_without_pause import POQI, Clients
-from cluster_world import free_port
-
 from poqi.client import Cluster
 from poqi_cluster.certificate import verify
 from poqi_cluster.membership.epochs import cluster_of
+from tests.cluster.helpers.clients_without_pause import POQI, Clients
+from tests.cluster.helpers.cluster_world import free_port
 
 
 def test_seven_processes_lose_no_answer_while_nodes_are_replaced_killed_and_moved(tmp_path):

@@ -9,10 +9,7 @@ from itertools import count
 from random import Random
 
 import pytest
-from cluster_world import Lab, check_journals, inputs, run_lab
 from msgspec import json
-from new_members import NewMember, begun
-from soaking import in_soak
 
 from poqi_cluster.certificate import CertificateError, verify
 from poqi_cluster.config import host_and_port, read_cluster
@@ -28,6 +25,9 @@ from poqi_cluster.membership.epochs import apply_changes, cluster_of, read_epoch
 from poqi_cluster.membership.keys import new_node, write_next_keys
 from poqi_cluster.node.loop import ClusterNode
 from poqi_cluster.server.service import Service
+from tests.cluster.helpers.cluster_world import Lab, check_journals, inputs, run_lab
+from tests.cluster.helpers.new_members import NewMember, begun
+from tests.soaking import in_soak
 
 
 def test_a_node_whose_disk_is_gone_is_replaced_while_clients_ask(tmp_path):

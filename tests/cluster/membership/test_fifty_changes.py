@@ -8,14 +8,13 @@ import threading
 import time
 from random import Random
 
-from clients_without_pause import POQI, Clients
-from cluster_world import free_port
-from soaking import scaled
-
 from poqi.client import Cluster
 from poqi_cluster.certificate import verify
 from poqi_cluster.config import read_cluster, read_node_file
 from poqi_cluster.membership.epochs import read_epochs
+from tests.cluster.helpers.clients_without_pause import POQI, Clients
+from tests.cluster.helpers.cluster_world import free_port
+from tests.soaking import scaled
 
 CHANGES = scaled(ci=2, soak=50)
 SECONDS = 1500

@@ -5,16 +5,16 @@ import shutil
 from functools import partial
 
 import pytest
-from cluster_folders import description_in, public_key, verified
-from cluster_world import QuickModel, check_journals, inputs
-from new_members import begun
-from operators import run_with_operators
 
 from poqi.client import Cluster
 from poqi_cluster.admin.folders import folders_to_start, move_away_when_stopped
 from poqi_cluster.admin.supervisor import update_members
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.node.reconfiguration import wait_to_join, waiting_node
+from tests.cluster.helpers.cluster_folders import description_in, public_key, verified
+from tests.cluster.helpers.cluster_world import QuickModel, check_journals, inputs
+from tests.cluster.helpers.new_members import begun
+from tests.cluster.helpers.operators import run_with_operators
 
 
 async def join(operators, number, folder):

@@ -7,10 +7,6 @@ from hashlib import sha256
 from http.client import HTTPSConnection
 
 import pytest
-from cluster_folders import description_in, public_key, settings_of
-from cluster_world import PATIENCE, free_port, inputs
-from new_members import begun
-from operators import run_with_operators
 
 from poqi.client import Cluster
 from poqi_cluster.admin.create import create
@@ -21,6 +17,10 @@ from poqi_cluster.errors import ClusterError
 from poqi_cluster.inputs import request_of
 from poqi_cluster.network.tls import client_context
 from poqi_cluster.node import replies
+from tests.cluster.helpers.cluster_folders import description_in, public_key, settings_of
+from tests.cluster.helpers.cluster_world import PATIENCE, free_port, inputs
+from tests.cluster.helpers.new_members import begun
+from tests.cluster.helpers.operators import run_with_operators
 
 
 def test_an_operator_of_all_nodes_needs_one_command_for_each_change(tmp_path, capsys):

@@ -4,7 +4,6 @@ from dataclasses import replace
 from unittest.mock import Mock
 
 import pytest
-from cluster_world import free_port
 from msgspec import json, structs
 from nacl.signing import SigningKey
 
@@ -23,6 +22,7 @@ from poqi_cluster.membership.epochs import (
 )
 from poqi_cluster.membership.keys import new_node
 from poqi_cluster.network.wire import StateFrame
+from tests.cluster.helpers.cluster_world import free_port
 
 LEFT = StateFrame(9, 12, ("1", "2", "3", "1/2"))
 

@@ -6,10 +6,6 @@ import shutil
 import tarfile
 
 import pytest
-from cluster_folders import create_cluster, description_in, public_key, settings_of, verified
-from cluster_world import free_port, inputs
-from new_members import begun
-from operators import run_on_machines, run_with_operators
 
 from poqi.client import Cluster
 from poqi.main import main
@@ -18,6 +14,16 @@ from poqi_cluster.admin.provision import model_of
 from poqi_cluster.admin.supervisor import update_members
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.monitoring.metrics import Counts, NodeStatus
+from tests.cluster.helpers.cluster_folders import (
+    create_cluster,
+    description_in,
+    public_key,
+    settings_of,
+    verified,
+)
+from tests.cluster.helpers.cluster_world import free_port, inputs
+from tests.cluster.helpers.new_members import begun
+from tests.cluster.helpers.operators import run_on_machines, run_with_operators
 
 
 def change_settings(folder, **settings):

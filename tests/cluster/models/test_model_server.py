@@ -6,12 +6,12 @@ from threading import Thread
 
 import numpy as np
 import pytest
-from cluster_world import free_port
-from served_models import Server, serving
 
 import poqi
 from poqi_cluster.models.labels import read_answer
 from poqi_runner.models.load import load_model
+from tests.cluster.helpers.cluster_world import free_port
+from tests.cluster.helpers.served_models import Server, serving
 
 ROWS = np.array([[5, 1], [1, 5]], np.uint8)
 

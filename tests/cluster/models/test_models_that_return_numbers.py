@@ -3,10 +3,6 @@
 import asyncio
 
 import pytest
-from cluster_folders import create_cluster, description_in, verified
-from cluster_world import check_journals, inputs, run_lab
-from operators import run_with_operators
-from served_models import serving
 
 from poqi.client import Cluster
 from poqi.main import main
@@ -14,6 +10,10 @@ from poqi_cluster.inputs import inputs_of
 from poqi_cluster.models.labels import labels_from_numbers, number_of, number_text
 from poqi_cluster.models.worker import ModelProcess
 from poqi_core.messages.prediction import ABSTAINS, ZERO
+from tests.cluster.helpers.cluster_folders import create_cluster, description_in, verified
+from tests.cluster.helpers.cluster_world import check_journals, inputs, run_lab
+from tests.cluster.helpers.operators import run_with_operators
+from tests.cluster.helpers.served_models import serving
 
 
 def test_numbers_are_the_same_after_they_were_labels():

@@ -5,13 +5,13 @@ import time
 from pathlib import Path
 
 import pytest
-from cluster_world import QuickModel, inputs
-from simulated_cluster import run_simulated
 
 from poqi_cluster.inputs import inputs_of
 from poqi_cluster.models import worker
 from poqi_cluster.models.worker import ModelProcess
 from poqi_core.messages.prediction import ABSTAINS
+from tests.cluster.helpers.cluster_world import QuickModel, inputs
+from tests.cluster.helpers.simulated_cluster import run_simulated
 
 MODEL = """
 import os

@@ -5,14 +5,14 @@ from random import Random
 
 import numpy as np
 import pytest
-from cluster_world import inputs, run_lab
-from simulated_cluster import run_simulated
-from soaking import seed_range
 
 from poqi_cluster.inputs import request_of
 from poqi_cluster.network.wire import AwaitedFrame, ForwardedFrame, packed
 from poqi_cluster.node import loop, requests, timeouts
 from poqi_cluster.server.health import health_of
+from tests.cluster.helpers.cluster_world import inputs, run_lab
+from tests.cluster.helpers.simulated_cluster import run_simulated
+from tests.soaking import seed_range
 
 
 @pytest.fixture(autouse=True)

@@ -4,16 +4,16 @@ import asyncio
 from functools import partial
 
 import pytest
-from cluster_world import inputs
-from histories import create_single
-from http_requests import response
-from operators import run_with_operators
 
 from poqi_cluster.network import transport
 from poqi_cluster.network.transport import Incoming
 from poqi_cluster.node import loop
 from poqi_cluster.server import routes
 from poqi_cluster.server.health import health_of
+from tests.cluster.helpers.cluster_world import inputs
+from tests.cluster.helpers.histories import create_single
+from tests.cluster.helpers.http_requests import response
+from tests.cluster.helpers.operators import run_with_operators
 
 BODY = b'{"inputs": [[1, 7]]}'
 

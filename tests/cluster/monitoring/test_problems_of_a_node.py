@@ -10,9 +10,7 @@ from urllib.request import Request, urlopen
 
 import numpy as np
 import pytest
-from cluster_world import PATIENCE, Lab, free_port, inputs, run_lab
 from msgspec import structs
-from new_members import NewMember, begun
 
 from poqi_cluster.config import read_cluster, write_cluster
 from poqi_cluster.network.wire import KnownSignaturesFrame, packed
@@ -21,6 +19,8 @@ from poqi_cluster.server import health as problems
 from poqi_cluster.server import service
 from poqi_cluster.server.routes import HttpApi
 from poqi_core.messages.prediction import ABSTAINS
+from tests.cluster.helpers.cluster_world import PATIENCE, Lab, free_port, inputs, run_lab
+from tests.cluster.helpers.new_members import NewMember, begun
 
 
 @pytest.fixture(autouse=True)

@@ -5,18 +5,6 @@ import time
 from unittest.mock import Mock
 
 import pytest
-from faulty_member import Habit, kind_of
-from node_parts import NodeParts
-from simulated_cluster import run_simulated
-from timed_requests import (
-    HONEST,
-    REQUESTS,
-    FaultyPeer,
-    new_input,
-    seconds_to_answer,
-    until_turn_of,
-    with_models,
-)
 
 from poqi_cluster.history.entry import with_time
 from poqi_cluster.inputs import request_of
@@ -25,6 +13,18 @@ from poqi_cluster.network.wire import packed, unpacked
 from poqi_cluster.node.slow_leaders import LeaderTurns
 from poqi_cluster.server.health import problems_of
 from poqi_core.node.state import Candidate
+from tests.cluster.helpers.faulty_member import Habit, kind_of
+from tests.cluster.helpers.node_parts import NodeParts
+from tests.cluster.helpers.simulated_cluster import run_simulated
+from tests.cluster.helpers.timed_requests import (
+    HONEST,
+    REQUESTS,
+    FaultyPeer,
+    new_input,
+    seconds_to_answer,
+    until_turn_of,
+    with_models,
+)
 
 
 class Observer(NodeParts):

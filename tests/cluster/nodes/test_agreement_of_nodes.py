@@ -8,10 +8,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from cluster_world import Lab, check_journals, free_port, has_signed, inputs, run_lab
-from histories import stop_the_clock
 from msgspec import json, structs
-from soaking import in_soak
 
 import poqi_traces
 from poqi_cluster.admin.create import create
@@ -30,6 +27,16 @@ from poqi_cluster.storage.export import decisions_in_words, trace_of
 from poqi_cluster.storage.journal import EARLIER_JOURNAL, JOURNAL, entries, latest_entries
 from poqi_cluster.storage.records import ClassifiedEntry, MessageEntry
 from poqi_core.messages.prediction import ABSTAINS
+from tests.cluster.helpers.cluster_world import (
+    Lab,
+    check_journals,
+    free_port,
+    has_signed,
+    inputs,
+    run_lab,
+)
+from tests.cluster.helpers.histories import stop_the_clock
+from tests.soaking import in_soak
 
 
 def test_four_nodes_agree_and_the_certificate_proves_it(tmp_path: Path) -> None:

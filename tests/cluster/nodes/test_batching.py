@@ -1,10 +1,10 @@
 """On which batch a node votes, how long it collects requests, and when it leaves a leader."""
 
 import pytest
-from node_parts import NodeParts
 
 from poqi_cluster.network.wire import BatchFrame
 from poqi_core.node.state import Candidate
+from tests.cluster.helpers.node_parts import NodeParts
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,6 @@ from datetime import date
 from pathlib import Path
 
 import pytest
-from cluster_folders import create_cluster, description_in
 from cryptography import x509
 from msgspec import structs
 
@@ -17,6 +16,7 @@ from poqi.main import main
 from poqi_cluster.config import host_and_port, read_cluster, read_node, write_cluster
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.network.tls import tls_context
+from tests.cluster.helpers.cluster_folders import create_cluster, description_in
 
 
 @pytest.fixture(scope="module")

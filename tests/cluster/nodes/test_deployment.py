@@ -10,15 +10,15 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from cluster_world import PATIENCE, free_port
-from histories import create_single
-from new_members import begun
-from operators import run_with_operators
 
 from poqi.client import Cluster
 from poqi.main import main
 from poqi_cluster.client.readiness import wait_for_answer
 from poqi_common.fileio import write_file
+from tests.cluster.helpers.cluster_world import PATIENCE, free_port
+from tests.cluster.helpers.histories import create_single
+from tests.cluster.helpers.new_members import begun
+from tests.cluster.helpers.operators import run_with_operators
 
 ROOT = Path(__file__).parents[3]
 USER = 54_321

@@ -4,8 +4,9 @@
 """
 
 import pytest
-from drawn_clusters import DrawnRun, create_folders
-from soaking import seed_range
+
+from tests.cluster.helpers.drawn_clusters import DrawnRun, create_folders
+from tests.soaking import seed_range
 
 
 @pytest.fixture(scope="module")

@@ -6,9 +6,6 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from cluster_world import PATIENCE, Lab, inputs, run_lab
-from histories import stop_the_clock
-from simulated_cluster import run_simulated
 
 from poqi_cluster.inputs import read_inputs, request_of
 from poqi_cluster.models.worker import Inputs, Labels
@@ -25,6 +22,9 @@ from poqi_cluster.network.wire import (
 )
 from poqi_cluster.node import catchup, timeouts
 from poqi_cluster.node.loop import ClusterNode
+from tests.cluster.helpers.cluster_world import PATIENCE, Lab, inputs, run_lab
+from tests.cluster.helpers.histories import stop_the_clock
+from tests.cluster.helpers.simulated_cluster import run_simulated
 
 
 def possess(node: ClusterNode) -> None:

@@ -11,12 +11,7 @@ from random import Random
 from typing import get_args
 
 import pytest
-from cluster_world import inputs, run_lab
-from histories import audit_of, one_history
 from msgspec import json, msgpack, structs
-from mutations import mutated
-from new_members import NewMember, begun
-from soaking import scaled, seed_range
 
 from poqi_cluster.history.transfer import entries_after
 from poqi_cluster.history.tree import digest, leaf_bytes, read_leaf
@@ -29,6 +24,11 @@ from poqi_cluster.network.signatures import WireFormat
 from poqi_cluster.network.wire import Frame, SignedStatement, WireError, packed, unpacked
 from poqi_core.messages.message_types import BallotChange, SignedPrediction
 from poqi_core.messages.prediction import ABSTAINS, Batch
+from tests.cluster.helpers.cluster_world import inputs, run_lab
+from tests.cluster.helpers.histories import audit_of, one_history
+from tests.cluster.helpers.mutations import mutated
+from tests.cluster.helpers.new_members import NewMember, begun
+from tests.soaking import scaled, seed_range
 
 PAGE = Path(__file__).parents[3] / "docs/guide/cluster.md"
 

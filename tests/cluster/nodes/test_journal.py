@@ -9,9 +9,6 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from cluster_world import QuickModel, check_journals, free_port, has_signed, inputs, run_lab
-from histories import stop_the_clock
-from simulated_cluster import run_simulated
 
 from poqi_cluster.admin.create import create
 from poqi_cluster.config import read_node
@@ -23,6 +20,16 @@ from poqi_cluster.storage import journal
 from poqi_cluster.storage.journal import JOURNAL, WRITER, entries
 from poqi_cluster.storage.records import FlushedEntry, TimerEntry, UnsignedBallotEntry, WriterEntry
 from poqi_core.messages.events import Sample
+from tests.cluster.helpers.cluster_world import (
+    QuickModel,
+    check_journals,
+    free_port,
+    has_signed,
+    inputs,
+    run_lab,
+)
+from tests.cluster.helpers.histories import stop_the_clock
+from tests.cluster.helpers.simulated_cluster import run_simulated
 
 OUTAGE = Path(__file__).parents[2] / "released" / "d83d1e6" / "outage.zip"
 

@@ -4,9 +4,7 @@ import socket
 from pathlib import Path
 
 import pytest
-from cluster_world import Lab, free_port, run_lab
 from msgspec import structs
-from new_members import NewMember, begun
 
 from poqi_cluster.admin.create import create
 from poqi_cluster.config import NodeFolder, host_and_port, read_cluster, read_node, write_cluster
@@ -18,6 +16,8 @@ from poqi_cluster.network.sockets import (
     listen_for_nodes,
     listen_setting,
 )
+from tests.cluster.helpers.cluster_world import Lab, free_port, run_lab
+from tests.cluster.helpers.new_members import NewMember, begun
 
 
 @pytest.mark.parametrize(

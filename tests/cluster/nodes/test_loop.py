@@ -4,11 +4,11 @@ import asyncio
 import time
 
 import pytest
-from simulated_cluster import run_simulated
-from timed_requests import seconds_to_answer
 
 from poqi_cluster.history.clock import TOLERANCE, ClusterClock
 from poqi_cluster.history.entry import with_time
+from tests.cluster.helpers.simulated_cluster import run_simulated
+from tests.cluster.helpers.timed_requests import seconds_to_answer
 
 
 @pytest.mark.parametrize(("error", "is_refused"), [(TOLERANCE - 1, False), (TOLERANCE + 1, True)])

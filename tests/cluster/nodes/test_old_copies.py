@@ -4,9 +4,7 @@ import asyncio
 import shutil
 
 import pytest
-from cluster_world import Lab, run_lab
 from msgspec import structs
-from operators import run_with_operators
 
 from poqi_cluster.config import read_node
 from poqi_cluster.errors import ClusterError
@@ -14,6 +12,8 @@ from poqi_cluster.network.wire import KnownSignaturesFrame, SignedStatement, pac
 from poqi_cluster.storage.journal import Journal, entries
 from poqi_cluster.storage.outdated import mark_outdated
 from poqi_cluster.storage.records import MessageEntry
+from tests.cluster.helpers.cluster_world import Lab, run_lab
+from tests.cluster.helpers.operators import run_with_operators
 
 
 def test_an_old_copy_stays_refused_after_its_peers_have_restarted(tmp_path, capsys):

@@ -3,10 +3,10 @@
 from itertools import permutations
 
 import pytest
-from cluster_world import QuickModel, inputs
 
 from poqi_cluster.models.queue import Request
 from poqi_cluster.node.requests import BusyError, KeptForOthers, RequestPool
+from tests.cluster.helpers.cluster_world import QuickModel, inputs
 
 NAME = b"name"
 LARGEST = bytes(1 << 25)

@@ -3,13 +3,13 @@
 import asyncio
 
 import pytest
-from cluster_world import inputs
 
 from poqi_cluster.admin.create import create
 from poqi_cluster.certificate import verify
 from poqi_cluster.config import read_cluster, read_node
 from poqi_cluster.inputs import request_of
 from poqi_cluster.node.replies import ClientAnswers
+from tests.cluster.helpers.cluster_world import inputs
 
 REQUEST, _ = request_of(inputs(1))
 ANSWER = ((REQUEST, (1,)),)

@@ -13,14 +13,14 @@ from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
 import pytest
-from cluster_folders import create_cluster, description_in
-from cluster_world import PATIENCE
 
 from poqi.client import Cluster
 from poqi_cluster.client.readiness import wait_for_answer
 from poqi_cluster.config import host_and_port
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.network.tls import client_context
+from tests.cluster.helpers.cluster_folders import create_cluster, description_in
+from tests.cluster.helpers.cluster_world import PATIENCE
 
 UNIT = Path(__file__).parents[3] / "docs/operating/poqi@.service"
 

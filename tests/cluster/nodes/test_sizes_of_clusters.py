@@ -4,10 +4,7 @@ import asyncio
 
 import numpy as np
 import pytest
-from cluster_world import PATIENCE, QuickModel, free_port, run_lab
-from histories import stop_the_clock
 from msgspec import json
-from soaking import in_soak
 
 from poqi_cluster.admin.create import create
 from poqi_cluster.inputs import MOST_BYTES, MOST_INPUTS
@@ -16,6 +13,9 @@ from poqi_cluster.node import timeouts
 from poqi_core.messages.message_limits import LARGEST_NUMBER
 from poqi_core.messages.message_types import PreparedCertificate, Proposal, SignedPrediction
 from poqi_core.messages.prediction import Batch
+from tests.cluster.helpers.cluster_world import PATIENCE, QuickModel, free_port, run_lab
+from tests.cluster.helpers.histories import stop_the_clock
+from tests.soaking import in_soak
 
 SMALL = [(1, 2), (1, 65_500), (1, 65_537), (MOST_INPUTS, 20)]
 LARGE = [(1, MOST_BYTES), (MOST_INPUTS, MOST_BYTES // MOST_INPUTS)]

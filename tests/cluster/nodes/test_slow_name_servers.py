@@ -5,12 +5,11 @@ import socket
 import time
 from contextlib import closing
 
-from cluster_world import PATIENCE, free_port
-from operators import run_with_operators
-
 from poqi.client import Cluster
 from poqi_cluster.admin.create import create
 from poqi_cluster.client import https
+from tests.cluster.helpers.cluster_world import PATIENCE, free_port
+from tests.cluster.helpers.operators import run_with_operators
 
 
 def test_a_slow_look_up_leaves_the_time_for_connecting(tmp_path, capsys, monkeypatch):

@@ -9,19 +9,6 @@ import time
 from statistics import median
 
 import pytest
-from cluster_world import QuickModel
-from faulty_member import KINDS, Habit
-from promises import timeout
-from simulated_cluster import run_simulated
-from timed_requests import (
-    HONEST,
-    REQUESTS,
-    FaultyPeer,
-    new_input,
-    seconds_to_answer,
-    until_turn_of,
-    with_models,
-)
 
 from poqi_cluster.history.clock import TOLERANCE
 from poqi_cluster.history.entry import signed_time
@@ -32,6 +19,19 @@ from poqi_cluster.node import catchup
 from poqi_cluster.server.health import problems_of
 from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.messages.prediction import Batch
+from tests.cluster.helpers.cluster_world import QuickModel
+from tests.cluster.helpers.faulty_member import KINDS, Habit
+from tests.cluster.helpers.promises import timeout
+from tests.cluster.helpers.simulated_cluster import run_simulated
+from tests.cluster.helpers.timed_requests import (
+    HONEST,
+    REQUESTS,
+    FaultyPeer,
+    new_input,
+    seconds_to_answer,
+    until_turn_of,
+    with_models,
+)
 
 
 def signed_times(node):

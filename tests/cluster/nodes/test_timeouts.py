@@ -6,10 +6,10 @@ The model takes a second, so the first ballot has a timeout of four seconds.
 from unittest.mock import Mock
 
 import pytest
-from node_parts import NodeParts
 
 from poqi_cluster.node.timeouts import DelayedAction, DelayedActions, Timeouts
 from poqi_core.messages.message_types import SignedPrediction
+from tests.cluster.helpers.node_parts import NodeParts
 
 
 class TimedNode(NodeParts):

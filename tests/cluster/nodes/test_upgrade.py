@@ -8,14 +8,14 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from cluster_world import PATIENCE, free_port, inputs, run_lab
 from msgspec import json
-from new_members import NewMember, begun
 
 from poqi_cluster.certificate import verify
 from poqi_cluster.config import read_cluster
 from poqi_cluster.network.wire import THIRD_FORMAT, Greeting
 from poqi_cluster.storage.export import trace_of
+from tests.cluster.helpers.cluster_world import PATIENCE, free_port, inputs, run_lab
+from tests.cluster.helpers.new_members import NewMember, begun
 
 ROOT = Path(__file__).parents[3]
 FIRST_RELEASE, SECOND_FORMAT = "d83d1e6", "1f481b8"

@@ -3,9 +3,6 @@
 from itertools import combinations, combinations_with_replacement
 
 import pytest
-from faulty_member import kind_of
-from simulated_cluster import run_simulated
-from timed_requests import new_input, until_turn_of
 
 from poqi_cluster.network.wire import unpacked
 from poqi_core import Config
@@ -13,6 +10,9 @@ from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.protocols.plurality import plurality
 from poqi_core.protocols.rules import is_tie
 from poqi_core.readings import PROFILES
+from tests.cluster.helpers.faulty_member import kind_of
+from tests.cluster.helpers.simulated_cluster import run_simulated
+from tests.cluster.helpers.timed_requests import new_input, until_turn_of
 
 CAT, DOG, BIRD = range(3)
 

@@ -4,12 +4,12 @@ import asyncio
 from itertools import islice
 
 import numpy as np
-from cluster_world import PATIENCE, run_lab
 
 from poqi_cluster.inputs import request_of
 from poqi_cluster.network import transport
 from poqi_cluster.network.transport import Incoming, Outgoing
 from poqi_cluster.node.replica import CoreAndJournal
+from tests.cluster.helpers.cluster_world import PATIENCE, run_lab
 
 
 def photo(label, size=300_000):

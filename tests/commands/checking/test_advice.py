@@ -8,10 +8,10 @@ import sys
 from itertools import product
 
 import pytest
-from soaking import in_soak
 
 from poqi.main import main
 from poqi_checker.actors.search import engines
+from tests.soaking import in_soak
 
 OPTIONS = r"--(?!max-seconds)[a-z-]+ [^\s,;)]+(?: --[a-z-]+ [^\s,;)]+)*"
 ADVICE = re.compile(rf"(?:add|with|or|use) ({OPTIONS})")

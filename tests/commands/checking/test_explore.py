@@ -15,9 +15,6 @@ from pathlib import Path
 from urllib.request import urlopen
 
 import pytest
-from served_explorer import Explorer, exploring, words
-from soaking import in_soak, seed_range
-from trace_runs import by_name
 
 import poqi_traces
 from poqi.explorer.poqi_protocol import ScenarioRun, scenario_of_question
@@ -26,6 +23,9 @@ from poqi_checker.instance import parse_patterns
 from poqi_checker.question import Question
 from poqi_core.messages.events import Received
 from poqi_core.readings import PROFILES
+from tests.soaking import in_soak, seed_range
+from tests.traces.helpers.served_explorer import Explorer, exploring, words
+from tests.traces.helpers.trace_runs import by_name
 
 
 def options(predictions: str, more: str = "", faults: int = 1) -> list[str]:

@@ -3,9 +3,9 @@
 from pathlib import Path
 
 import pytest
-from served_explorer import exploring
 
 from poqi.main import main
+from tests.traces.helpers.served_explorer import exploring
 
 PROTOCOL = """
 from poqi import Process, Protocol, timer

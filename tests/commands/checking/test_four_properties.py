@@ -8,7 +8,6 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
-from soaking import in_soak
 
 from poqi.checking import four_properties
 from poqi.main import main
@@ -16,6 +15,7 @@ from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, unanswered
 from poqi_checker.verdict import Verdict
 from poqi_core.properties import OF_THE_PAPER
+from tests.soaking import in_soak
 
 
 def checked(options: str, capsys) -> dict:

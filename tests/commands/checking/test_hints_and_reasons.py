@@ -3,9 +3,9 @@
 import shlex
 
 import pytest
-from check_command import refusal, report
 
 from poqi.main import main
+from tests.checker.helpers.check_command import refusal, report
 
 SMALL = "-n 2 -f 0 --predictions AA --views 1"
 

@@ -10,7 +10,8 @@ from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
-from soaking import in_soak
+
+from tests.soaking import in_soak
 
 ROOT = Path(__file__).parents[3]
 

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import itf_py
 import pytest
-from served_explorer import exploring
 
 from poqi.main import main
+from tests.traces.helpers.served_explorer import exploring
 
 PROTOCOL = """
 from poqi import Process, Protocol, timer

@@ -5,7 +5,6 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from trace_runs import by_name, question
 
 import poqi_traces
 from poqi.main import main
@@ -14,6 +13,7 @@ from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_core.properties import property_named
 from poqi_core.readings import PAPER
 from poqi_core.runs.possible_events import DepartureError
+from tests.traces.helpers.trace_runs import by_name, question
 
 NAMED = {"name_sample": "yes"}
 

@@ -20,16 +20,16 @@ from urllib.error import HTTPError
 
 import numpy as np
 import pytest
-from cluster_folders import description_in
-from cluster_world import PATIENCE, free_port
 from msgspec import structs
-from soaking import scaled
 
 from poqi.client import Cluster, load_inputs
 from poqi.main import main
 from poqi_cluster.client import https
 from poqi_cluster.config import read_cluster, write_cluster
 from poqi_cluster.errors import ClusterError
+from tests.cluster.helpers.cluster_folders import description_in
+from tests.cluster.helpers.cluster_world import PATIENCE, free_port
+from tests.soaking import scaled
 
 POQI = [sys.executable, "-m", "poqi", "cluster"]
 

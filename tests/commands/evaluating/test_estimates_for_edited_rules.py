@@ -7,7 +7,6 @@ import sys
 from dataclasses import replace
 
 import pytest
-from edited_functions import edit, run_source
 
 import poqi
 from poqi.main import main
@@ -22,6 +21,7 @@ from poqi_core import Config
 from poqi_core.messages import quoted_signatures
 from poqi_core.protocols import hardened, outcome_from_evidence, plurality, published, rules
 from poqi_core.readings import HARDENED, PAPER, PROFILES, SYNCHRONOUS
+from tests.checker.helpers.edited_functions import edit, run_source
 
 RENAMES = hardened, "_leader", "    return ", "    pass\n    return "
 EDITS_OUTCOME = plurality, "plurality", "-one)", "one)"

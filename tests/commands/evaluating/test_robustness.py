@@ -5,10 +5,10 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from soaking import in_soak
 
 import poqi
 from poqi.main import main
+from tests.soaking import in_soak
 
 
 @pytest.fixture

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from soaking import seed_range
 
 import poqi
 from poqi.evaluating import rule_certificates
 from poqi.main import main
 from poqi_runner.experiments import enumeration
+from tests.soaking import seed_range
 
 RULES = """
 import numpy as np

@@ -5,13 +5,13 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from soaking import scaled, seed_range
 
 import poqi
 from poqi.evaluating import searched_attacks
 from poqi.main import main
 from poqi_core.messages.events import Sample
 from poqi_core.messages.prediction import label_of
+from tests.soaking import scaled, seed_range
 
 CLASSES = ["cat", "dog", "fox"]
 SAMPLES = 6

@@ -8,8 +8,6 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from served_explorer import exploring
-from soaking import in_soak, scaled
 
 import poqi
 import poqi_traces
@@ -19,6 +17,8 @@ from poqi_checker.instance import QuestionError
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_types import Prepare
 from poqi_core.node.step_outputs import Send
+from tests.soaking import in_soak, scaled
+from tests.traces.helpers.served_explorer import exploring
 
 SPLIT_THEN_UNANIMOUS = "ann,bob,eve,joe,label\ncat,dog,cat,cat,cat\ndog,dog,dog,dog,dog\n"
 

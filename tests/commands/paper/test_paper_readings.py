@@ -5,13 +5,13 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from core_runs import execute, execution
-from goal_runs import played, reaching
 
 from poqi.commands.paper_readings import affects
 from poqi.main import main
 from poqi_core import ConfigError
 from poqi_core.readings import PROFILES, REGISTER, with_changes
+from tests.core.helpers.core_runs import execute, execution
+from tests.traces.helpers.goal_runs import played, reaching
 
 
 def test_every_reading_is_listed_with_its_question_its_values_and_who_takes_them(

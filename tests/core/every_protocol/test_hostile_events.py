@@ -8,14 +8,14 @@ from random import Random
 from typing import TypeVar
 
 import pytest
-from core_strategies import RandomEvents
-from soaking import scaled, seed_range
 
 from poqi_core import PROFILES, Config, Softmax, initial, step
 from poqi_core.messages.events import Event, NextSample, Received, Sample
 from poqi_core.messages.message_types import Commit, Decision, NodePrediction, Prepare, PrePrepare
 from poqi_core.node.reasons_to_ignore import Reason
 from poqi_core.node.step_outputs import AppliedRule, IgnoredEvent, Output, Send
+from tests.core.helpers.core_strategies import RandomEvents
+from tests.soaking import scaled, seed_range
 
 HUGE = 10**400
 """A number too large for floating point."""

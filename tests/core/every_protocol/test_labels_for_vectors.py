@@ -14,10 +14,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from random import Random
 
-from core_strategies import RandomEvents, configs
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from soaking import scaled
 
 from poqi_core import Config, NodeState, Softmax, initial, label_of, step
 from poqi_core.messages.events import Event, Received, Sample
@@ -25,6 +23,8 @@ from poqi_core.messages.message_types import Commit, Message, NodePrediction, Pr
 from poqi_core.messages.prediction import combine, label_or_batch_of
 from poqi_core.node.counted_messages import Tally
 from poqi_core.node.step_outputs import Output, Send
+from tests.core.helpers.core_strategies import RandomEvents, configs
+from tests.soaking import scaled
 
 
 def abstract_message(message: Message) -> Message:

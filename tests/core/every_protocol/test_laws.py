@@ -10,11 +10,8 @@ from dataclasses import replace
 from itertools import pairwise
 from random import Random
 
-from core_strategies import RandomEvents, configs
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from simulated_nodes import SimulatedNodes
-from soaking import scaled
 
 from poqi_core import Config, Label, NodeState, finished, initial, step
 from poqi_core.messages.events import Event, Received
@@ -30,6 +27,9 @@ from poqi_core.node.early_messages import can_affect, views_that_matter
 from poqi_core.node.state import BallotLog, BroadcastLog, Candidate, ViewLog
 from poqi_core.node.step_outputs import AppliedRule, Decided, IgnoredEvent, Output, Send, Undecided
 from poqi_core.protocols.running_timers import collection_timer, round_end, time_out
+from tests.core.helpers.core_strategies import RandomEvents, configs
+from tests.core.helpers.simulated_nodes import SimulatedNodes
+from tests.soaking import scaled
 
 SEEDS = st.integers(0, 2**32 - 1)
 

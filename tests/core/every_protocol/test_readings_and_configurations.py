@@ -3,7 +3,6 @@
 from dataclasses import fields, replace
 
 import pytest
-from core_strategies import values_of
 
 from poqi_core import LITERAL, PAPER, PROFILES, Config, ConfigError, Readings
 from poqi_core.readings import (
@@ -15,6 +14,7 @@ from poqi_core.readings import (
     reading,
     with_changes,
 )
+from tests.core.helpers.core_strategies import values_of
 
 by_name = pytest.mark.parametrize("entry", REGISTER, ids=lambda entry: entry.name)
 

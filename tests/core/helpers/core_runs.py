@@ -4,7 +4,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 import pytest
-from simulated_nodes import ONE, A
 
 from poqi_core import PAPER, Config, Readings
 from poqi_core.messages.events import Event, Received, Sample
@@ -13,6 +12,7 @@ from poqi_core.readings import with_changes
 from poqi_core.runs.faults_and_networks import Fault
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep, Execution
 from poqi_core.runs.run import Delivery, Run
+from tests.core.helpers.simulated_nodes import ONE, A
 
 PROPOSAL = PrePrepare(0, A, 0, ONE)
 

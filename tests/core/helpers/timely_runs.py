@@ -5,11 +5,10 @@ Inputs arrive at time 1.  While a quorum takes part, nodes leave ballot b at tim
 
 from dataclasses import replace
 
-from core_runs import execution
-
 from poqi_core.readings import HARDENED
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
 from poqi_core.runs.run import Delivery, Loop, Run
+from tests.core.helpers.core_runs import execution
 
 
 def timely_run(predictions: str, start: int, end: int, *lies: Delivery, **readings: str) -> Run:

@@ -4,7 +4,6 @@
 """
 
 import pytest
-from simulated_nodes import ONE, A, B, C, start_nodes
 
 from poqi_core.messages.message_types import (
     Commit,
@@ -16,6 +15,7 @@ from poqi_core.messages.message_types import (
     ViewChange,
 )
 from poqi_core.node.reasons_to_ignore import Reason
+from tests.core.helpers.simulated_nodes import ONE, A, B, C, start_nodes
 
 
 @pytest.mark.parametrize(

@@ -3,12 +3,12 @@
 from fractions import Fraction
 
 import pytest
-from simulated_nodes import ONE, A, B, C, objections, start_nodes
 
 from poqi_core.messages.message_types import Commit, PrePrepare
 from poqi_core.node.state import Conflict
 from poqi_core.node.step_outputs import Conflicted, Decided, DecisionRule, Rejected, Undecided
 from poqi_core.protocols.published import decide_conflict
+from tests.core.helpers.simulated_nodes import ONE, A, B, C, objections, start_nodes
 
 
 @pytest.mark.parametrize(("value", "views"), [("N", 3), ("1", 1), ("2", 2), ("5", 5)])

@@ -1,7 +1,6 @@
 """Tests of section III.2 of the paper, from a sample to its decision, under each reading."""
 
 import pytest
-from simulated_nodes import ONE, A, B, C, objections, start_nodes
 
 from poqi_core import LITERAL, Clause, Softmax, finished
 from poqi_core.messages.events import CollectionClosed, Sample
@@ -15,6 +14,7 @@ from poqi_core.messages.message_types import (
 )
 from poqi_core.node.reasons_to_ignore import Reason
 from poqi_core.node.step_outputs import Conflicted, Decided, DecisionRule, Rejected, Send
+from tests.core.helpers.simulated_nodes import ONE, A, B, C, objections, start_nodes
 
 PREPARE = Prepare(0, A, A, 0, ONE)
 

@@ -1,7 +1,6 @@
 """Tests of timeouts, early messages, and samples that nodes give up."""
 
 import pytest
-from simulated_nodes import ONE, A, B, objections, start_nodes
 
 from poqi_core import Clause, Config, initial, step
 from poqi_core.messages.events import NextSample, Received, Sample, TimeOut
@@ -9,6 +8,7 @@ from poqi_core.messages.message_types import Commit, PrePrepare, ViewChange
 from poqi_core.node.reasons_to_ignore import Reason
 from poqi_core.node.state import awaited_sample
 from poqi_core.node.step_outputs import Undecided
+from tests.core.helpers.simulated_nodes import ONE, A, B, objections, start_nodes
 
 
 @pytest.mark.parametrize("value", ["none", "vote"])

@@ -3,12 +3,12 @@
 from fractions import Fraction
 
 import pytest
-from simulated_nodes import ONE, A, B, objections, start_nodes
 
 from poqi_core import LITERAL, Clause
 from poqi_core.messages.events import NextSample
 from poqi_core.messages.message_types import Commit, Decision, Prepare, PrePrepare, ViewChange
 from poqi_core.node.reasons_to_ignore import Reason
+from tests.core.helpers.simulated_nodes import ONE, A, B, objections, start_nodes
 
 
 @pytest.mark.parametrize("view", range(9))

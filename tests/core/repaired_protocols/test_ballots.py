@@ -1,7 +1,5 @@
 """Tests of ballots: how nodes enter them, keep early messages, and catch up on decisions."""
 
-from simulated_nodes import A, B, SimulatedNodes, evidence, start_nodes
-
 from poqi_core import HARDENED, Config
 from poqi_core.messages.events import BallotCollectionClosed, BallotTimeOut, Sample
 from poqi_core.messages.message_types import (
@@ -16,6 +14,7 @@ from poqi_core.messages.message_types import (
 from poqi_core.messages.prediction import Batch
 from poqi_core.node.reasons_to_ignore import Reason
 from poqi_core.node.state import has_begun
+from tests.core.helpers.simulated_nodes import A, B, SimulatedNodes, evidence, start_nodes
 
 
 def proof(sample: int, sender: int = 0) -> DecisionProof:

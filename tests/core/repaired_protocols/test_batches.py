@@ -5,7 +5,6 @@ from fractions import Fraction
 from random import Random
 
 import pytest
-from simulated_nodes import SimulatedNodes
 
 from poqi_core import HARDENED, SYNCHRONOUS, Config
 from poqi_core.messages.events import BallotCollectionClosed, BallotTimeOut, RoundEnded, Sample
@@ -17,6 +16,7 @@ from poqi_core.misbehaviour import convictions
 from poqi_core.node.reasons_to_ignore import Reason
 from poqi_core.node.step_outputs import Send
 from poqi_core.protocols.outcome_from_evidence import Fact, compute_outcome
+from tests.core.helpers.simulated_nodes import SimulatedNodes
 
 A, B, C = range(3)
 CONFIG = Config(4, 1, HARDENED, keep_early=True)

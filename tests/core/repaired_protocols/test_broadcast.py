@@ -9,7 +9,6 @@ from dataclasses import replace
 from random import Random
 
 import pytest
-from simulated_nodes import ONE, A, B, C, SimulatedNodes, start_nodes
 
 from poqi_core import HARDENED, SYNCHRONOUS, Clause, Config, Label, Readings
 from poqi_core.messages.events import (
@@ -29,6 +28,7 @@ from poqi_core.properties import properties_for
 from poqi_core.readings import with_changes
 from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Delivery, Run
+from tests.core.helpers.simulated_nodes import ONE, A, B, C, SimulatedNodes, start_nodes
 
 
 def in_round(

@@ -7,7 +7,6 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 import pytest
-from simulated_nodes import ONE, A, B, SimulatedNodes, Step, evidence, start_nodes
 
 from poqi_core import HARDENED, PAPER, Clause, Config, ConfigError, Label
 from poqi_core.messages.events import BallotCollectionClosed, BallotTimeOut, NextSample, Sample
@@ -27,6 +26,15 @@ from poqi_core.node.reasons_to_ignore import Reason
 from poqi_core.node.state import Candidate
 from poqi_core.node.step_outputs import Decided, DecisionRule, Passed, Rejected, Undecided
 from poqi_core.readings import with_changes
+from tests.core.helpers.simulated_nodes import (
+    ONE,
+    A,
+    B,
+    SimulatedNodes,
+    Step,
+    evidence,
+    start_nodes,
+)
 
 SAID = evidence("AAA-")
 LOCK = PreparedCertificate(0, SAID, 0b111)

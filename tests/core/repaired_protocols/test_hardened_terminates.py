@@ -10,8 +10,6 @@ from itertools import count, permutations
 from random import Random
 
 import pytest
-from simulated_nodes import SimulatedNodes, evidence
-from soaking import in_soak, seed_range
 
 from poqi_core import HARDENED, Config, NodeState, finished, initial, step
 from poqi_core.messages.events import BallotTimeOut, Event, Received, Sample
@@ -19,6 +17,8 @@ from poqi_core.messages.message_types import DecisionProof
 from poqi_core.node.reasons_to_ignore import Reason
 from poqi_core.node.step_outputs import Decided, Send
 from poqi_core.protocols.running_timers import collection_timer, time_out
+from tests.core.helpers.simulated_nodes import SimulatedNodes, evidence
+from tests.soaking import in_soak, seed_range
 
 COLLECTION, TIME_OUT = 3.0, 10.0
 

@@ -3,11 +3,11 @@
 from dataclasses import replace
 
 import pytest
-from simulated_nodes import A, B, SimulatedNodes
 
 from poqi_core import HARDENED, Config, initial
 from poqi_core.messages.events import Sample
 from poqi_core.protocols.new_members import next_epoch
+from tests.core.helpers.simulated_nodes import A, B, SimulatedNodes
 
 CONFIG = Config(4, 1, replace(HARDENED, outcome="vote"), keep_early=True)
 

@@ -14,7 +14,6 @@ from typing import NamedTuple
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from simulated_nodes import SimulatedNodes
 
 from poqi_core import HARDENED, PAPER, SYNCHRONOUS, Config, Label
 from poqi_core.messages.message_types import Evidence, SignedPrediction
@@ -30,6 +29,7 @@ from poqi_core.node.step_outputs import (
 )
 from poqi_core.protocols.outcome_from_evidence import Fact, SampleOutcome, compute_outcome
 from poqi_core.protocols.rules import is_tie
+from tests.core.helpers.simulated_nodes import SimulatedNodes
 
 A, B, C = range(3)
 BY_VIEWS = replace(HARDENED, outcome="vote")

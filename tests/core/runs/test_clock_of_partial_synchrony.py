@@ -1,14 +1,14 @@
 """The clock of a timely network: when timers can expire, and what must happen by when."""
 
 import pytest
-from simulated_nodes import A
-from timely_runs import timely_run
 
 from poqi_core.messages.events import BallotCollectionClosed, BallotTimeOut, Received, Sample
 from poqi_core.messages.message_types import BallotChange
 from poqi_core.node.state import initial
 from poqi_core.node.step_outputs import Rejected, Send
 from poqi_core.runs.partial_synchrony import Clock, MessageInFlight, RunningTimers, has_effect
+from tests.core.helpers.simulated_nodes import A
+from tests.core.helpers.timely_runs import timely_run
 
 RUN = timely_run("AAA?", 0, 0)
 IDLE = initial(RUN.config, 1)

@@ -3,9 +3,6 @@
 from dataclasses import replace
 
 import pytest
-from core_runs import HEARD, classify, execution, perform
-from simulated_nodes import ONE
-from timely_runs import timely_run
 
 from poqi_core.config import Config
 from poqi_core.messages.events import BallotTimeOut, Received
@@ -25,6 +22,9 @@ from poqi_core.runs.endless_runs import (
 )
 from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Loop, Run
+from tests.core.helpers.core_runs import HEARD, classify, execution, perform
+from tests.core.helpers.simulated_nodes import ONE
+from tests.core.helpers.timely_runs import timely_run
 
 TERMINATION = property_named("termination")
 

@@ -1,13 +1,13 @@
 """Tests of lock-step rounds with lost messages, early timeouts, crashes and partitions."""
 
 import pytest
-from core_runs import HEARD, classify, execution, faulty, lossy, perform, refused
-from simulated_nodes import ONE, A
 
 from poqi_core.messages.events import Crash, Received, Sample, TimeOut
 from poqi_core.messages.message_types import NodePrediction
 from poqi_core.runs.faults_and_networks import CRASH, parse_partition
 from poqi_core.runs.possible_events import DepartureError
+from tests.core.helpers.core_runs import HEARD, classify, execution, faulty, lossy, perform, refused
+from tests.core.helpers.simulated_nodes import ONE, A
 
 
 @pytest.mark.parametrize(

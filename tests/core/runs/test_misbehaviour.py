@@ -9,7 +9,6 @@ from fractions import Fraction
 from random import Random
 
 import pytest
-from core_strategies import RandomEvents, configs
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -35,6 +34,7 @@ from poqi_core.misbehaviour import convictions
 from poqi_core.node.step_outputs import Send
 from poqi_core.properties import BLAME_SOUNDNESS
 from poqi_core.readings import HARDENED
+from tests.core.helpers.core_strategies import RandomEvents, configs
 
 NOTHING = Fraction(0)
 

@@ -4,8 +4,6 @@ from collections.abc import Sequence
 from fractions import Fraction
 
 import pytest
-from core_runs import PROPOSAL, classify, execute, execution, faulty, perform, refused
-from simulated_nodes import ONE, A, B, evidence
 
 from poqi_core import HARDENED, PAPER, SYNCHRONOUS, Config, Softmax
 from poqi_core.history import Entry, Facet, Record, Rewards, ViewOutcome, extend_record
@@ -42,6 +40,16 @@ from poqi_core.node.step_outputs import Conflicted, Decided, DecisionRule, Rejec
 from poqi_core.runs.faults_and_networks import CRASH, SILENCE
 from poqi_core.runs.possible_events import DepartureError
 from poqi_core.runs.run import Delivery, Run
+from tests.core.helpers.core_runs import (
+    PROPOSAL,
+    classify,
+    execute,
+    execution,
+    faulty,
+    perform,
+    refused,
+)
+from tests.core.helpers.simulated_nodes import ONE, A, B, evidence
 
 PREPARE = Prepare(0, A, A, 0, ONE)
 

@@ -4,8 +4,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 import pytest
-from core_runs import HEARD, classify, execution, faulty, lossy, perform, refused
-from simulated_nodes import ONE, A, B
 
 from poqi_core import HARDENED, SYNCHRONOUS
 from poqi_core.messages.events import (
@@ -23,6 +21,8 @@ from poqi_core.runs.faults_and_networks import CRASH, parse_partition
 from poqi_core.runs.lock_step_rounds import NodeInRound, RoundRules, Rounds
 from poqi_core.runs.possible_events import DepartureError, Execution
 from poqi_core.runs.run import Delivery
+from tests.core.helpers.core_runs import HEARD, classify, execution, faulty, lossy, perform, refused
+from tests.core.helpers.simulated_nodes import ONE, A, B
 
 
 def rounds(made: Execution) -> Rounds:

@@ -14,7 +14,6 @@ from time import process_time
 import numpy as np
 import pandas as pd
 import pytest
-from read_files import refusal_of, report_on, vote_on
 from scipy import sparse
 
 import poqi
@@ -23,6 +22,7 @@ from poqi_runner.formats import arrow
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.load import read
 from poqi_runner.reading.request import ReadRequest
+from tests.runner.helpers.read_files import refusal_of, report_on, vote_on
 
 NAMES = ["cat", "dog", "fox"]
 TRUE = np.random.default_rng(1).integers(3, size=12)

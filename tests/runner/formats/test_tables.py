@@ -10,10 +10,10 @@ import pandas as pd
 import pyarrow
 import pytest
 from pyarrow import parquet
-from read_files import vote_and_warnings, vote_on
 
 from poqi_runner.formats.registry import read_tables
 from poqi_runner.formats.table import TableOptions
+from tests.runner.helpers.read_files import vote_and_warnings, vote_on
 
 FRAME = pd.DataFrame({"image": ["a.png", "b.png"], "cat": [0.25, 0.5], "dog": [0.75, 0.5]})
 

@@ -9,7 +9,8 @@ from zipfile import ZipFile
 
 import numpy as np
 import pytest
-from read_files import vote_on
+
+from tests.runner.helpers.read_files import vote_on
 
 FILES = Path(__file__).parent / "pytorch"
 ROWS = np.arange(12).reshape(4, 3) / 8

@@ -9,7 +9,8 @@ import numpy as np
 import pandas as pd
 import pytest
 from openpyxl import Workbook
-from read_files import vote_on
+
+from tests.runner.helpers.read_files import vote_on
 
 ROWS = [["image", "cat", "dog"], ["a.png", 0.25, 0.75], ["b.png", 1, 0]]
 

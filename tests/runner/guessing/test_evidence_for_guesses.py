@@ -9,9 +9,9 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
-from read_files import offered_for, vote_and_warnings, vote_on
 
 import poqi
+from tests.runner.helpers.read_files import offered_for, vote_and_warnings, vote_on
 
 RANDOM = np.random.default_rng(0)
 MODELS = ("ann", "bob", "eve", "joe")

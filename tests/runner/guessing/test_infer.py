@@ -2,7 +2,8 @@
 
 import numpy as np
 import pandas as pd
-from read_files import vote_and_warnings
+
+from tests.runner.helpers.read_files import vote_and_warnings
 
 
 def test_layouts_with_the_same_description_are_named_once():

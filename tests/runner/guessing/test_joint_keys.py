@@ -3,8 +3,9 @@
 import numpy as np
 import pandas as pd
 import pytest
-from read_files import offered_for, vote_on
-from soaking import seed_range
+
+from tests.runner.helpers.read_files import offered_for, vote_on
+from tests.soaking import seed_range
 
 
 def write(folder, keys, seed, *, shuffles, drops=0):

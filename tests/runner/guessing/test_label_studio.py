@@ -9,7 +9,15 @@ from typing import Any
 
 import pandas as pd
 import pytest
-from read_files import models_in, offered_for, refusal_of, report_on, vote_and_warnings, vote_on
+
+from tests.runner.helpers.read_files import (
+    models_in,
+    offered_for,
+    refusal_of,
+    report_on,
+    vote_and_warnings,
+    vote_on,
+)
 
 Task = dict[str, Any]
 

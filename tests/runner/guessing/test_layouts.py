@@ -7,9 +7,9 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
-from read_files import models_in, report_on, vote_on
 
 from poqi_runner.load import read
+from tests.runner.helpers.read_files import models_in, report_on, vote_on
 
 ANIMALS = ["cat", "dog", "fox", "owl"]
 PICTURES = [f"{name}.jpg" for name in np.random.default_rng(5).permutation(90)[:30]]

@@ -7,7 +7,8 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
-from read_files import models_in, refusal_of, report_on, vote_on
+
+from tests.runner.helpers.read_files import models_in, refusal_of, report_on, vote_on
 
 TRUE = [row * row % 3 for row in range(12)]
 GRADES = {"ann": TRUE, "bob": [2, *TRUE[1:]], "eve": [*TRUE[:-1], 0]}

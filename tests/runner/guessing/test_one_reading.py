@@ -6,9 +6,10 @@ from random import Random
 import numpy as np
 import pandas as pd
 import pytest
-from fitted_panels import panel
-from read_files import offered_for, vote_and_warnings, vote_on
-from soaking import seed_range
+
+from tests.runner.helpers.fitted_panels import panel
+from tests.runner.helpers.read_files import offered_for, vote_and_warnings, vote_on
+from tests.soaking import seed_range
 
 Columns = dict[str, list]
 

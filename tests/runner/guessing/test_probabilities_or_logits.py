@@ -5,10 +5,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 from numpy.typing import NDArray
-from read_files import report_on, vote_and_warnings
 
 from poqi_runner.load import python_request
 from poqi_runner.load import read as read_answers
+from tests.runner.helpers.read_files import report_on, vote_and_warnings
 
 RANDOM = np.random.default_rng(3)
 LOGITS = 4 * np.eye(5)[RANDOM.integers(5, size=300)] + RANDOM.normal(size=(300, 5))

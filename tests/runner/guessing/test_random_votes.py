@@ -5,7 +5,8 @@ from random import Random
 
 import pandas as pd
 import pytest
-from read_files import vote_on
+
+from tests.runner.helpers.read_files import vote_on
 
 LABELS = (("cat", "dog", "fox", "owl"), ("A", "B", "C"), ("benign tumour", "normal"), ("yes", "no"))
 NETS = (

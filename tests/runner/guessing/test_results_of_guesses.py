@@ -7,8 +7,16 @@ from random import Random
 
 import pandas as pd
 import pytest
-from read_files import models_in, offered_for, refusal_of, report_on, vote_and_warnings, vote_on
-from soaking import seed_range
+
+from tests.runner.helpers.read_files import (
+    models_in,
+    offered_for,
+    refusal_of,
+    report_on,
+    vote_and_warnings,
+    vote_on,
+)
+from tests.soaking import seed_range
 
 Columns = dict[str, list[object]]
 

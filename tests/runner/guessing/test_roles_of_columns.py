@@ -9,7 +9,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 from numpy.typing import NDArray
-from read_files import report_on, true_labels, vote_and_warnings, vote_on
+
+from tests.runner.helpers.read_files import report_on, true_labels, vote_and_warnings, vote_on
 
 SAMPLES, CLASSES = 30, 4
 NAMES = ("cat", "dog", "fox", "owl")

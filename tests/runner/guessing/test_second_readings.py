@@ -6,8 +6,15 @@ from random import Random
 
 import pandas as pd
 import pytest
-from read_files import offered_for, refusal_of, report_on, vote_and_warnings, vote_on
-from soaking import seed_range
+
+from tests.runner.helpers.read_files import (
+    offered_for,
+    refusal_of,
+    report_on,
+    vote_and_warnings,
+    vote_on,
+)
+from tests.soaking import seed_range
 
 Row = dict[str, object]
 

@@ -5,9 +5,9 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
-from read_files import offered_for, vote_and_warnings, vote_on
 
 from poqi.main import main
+from tests.runner.helpers.read_files import offered_for, vote_and_warnings, vote_on
 
 
 def votes_on(truth: np.ndarray, random: np.random.Generator, skill: float = 0.85) -> np.ndarray:

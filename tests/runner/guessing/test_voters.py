@@ -3,7 +3,8 @@
 import numpy as np
 import pandas as pd
 import pytest
-from read_files import offered_for, vote_and_warnings
+
+from tests.runner.helpers.read_files import offered_for, vote_and_warnings
 
 TRUTH = np.random.default_rng(0).integers(3, size=45)
 

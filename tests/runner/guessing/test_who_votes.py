@@ -6,7 +6,8 @@ from random import Random
 
 import pandas as pd
 import pytest
-from read_files import report_on, vote_and_warnings, vote_on
+
+from tests.runner.helpers.read_files import report_on, vote_and_warnings, vote_on
 
 RISKS = ["low", "medium", "high"]
 LEVELS = [Random(row).random() for row in range(100)]

@@ -17,11 +17,11 @@ import pandas as pd
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from served_models import serving
 from sklearn.linear_model import LinearRegression, LogisticRegression
 from sklearn.model_selection import FixedThresholdClassifier
 
 import poqi
+from tests.cluster.helpers.served_models import serving
 
 MODELS = """
 import os, signal, time

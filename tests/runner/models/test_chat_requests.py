@@ -6,11 +6,11 @@ from pathlib import Path
 from threading import Barrier, Event, Lock
 
 import pytest
-from chat_servers import Asked, chat_server, reply
 
 import poqi
 from poqi.main import main
 from poqi_runner.models.load import digest_of, load_model
+from tests.runner.helpers.chat_servers import Asked, chat_server, reply
 
 pytestmark = pytest.mark.usefixtures("own_folder")
 

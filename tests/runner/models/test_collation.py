@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 from numpy.testing import assert_equal
-from stand_in_loader import Tensor
 
 from poqi_runner.models.data_sets import collation
+from tests.runner.helpers.stand_in_loader import Tensor
 
 
 @pytest.mark.parametrize(

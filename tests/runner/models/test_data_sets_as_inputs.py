@@ -10,14 +10,14 @@ from types import SimpleNamespace
 
 import numpy as np
 import pytest
-import stand_in_loader
 from PIL import Image
-from soaking import seed_range
-from stand_in_loader import Tensor
 
 import poqi
 from poqi_runner.models.data_sets import content as data_sets
 from poqi_runner.models.data_sets.own_batches import DictKeys
+from tests.runner.helpers import stand_in_loader
+from tests.runner.helpers.stand_in_loader import Tensor
+from tests.soaking import seed_range
 
 
 class Items:

@@ -4,9 +4,9 @@ from contextlib import nullcontext
 
 import numpy as np
 import pytest
-from chat_servers import Asked, chat_server, reply
 
 import poqi
+from tests.runner.helpers.chat_servers import Asked, chat_server, reply
 
 pytestmark = pytest.mark.usefixtures("own_folder")
 

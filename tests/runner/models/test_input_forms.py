@@ -5,13 +5,13 @@ from types import SimpleNamespace
 
 import numpy as np
 import pytest
-from stand_in_loader import Tensor
 
 from poqi_runner.models.asking.forms import CallInputs, InputForms
 from poqi_runner.models.data_sets.collation import LoopInputs, WholeBatch, leaves_of, mapped
 from poqi_runner.models.data_sets.parts import ItemPart, ItemParts
 from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.models.model import LoadedModel, UnansweredError
+from tests.runner.helpers.stand_in_loader import Tensor
 
 ROW = np.arange(3.0)
 IMAGE = np.zeros((32, 32, 3), np.uint8)

@@ -8,12 +8,12 @@ import tracemalloc
 import numpy as np
 import pandas as pd
 import pytest
-from read_files import vote_on
 from sklearn.linear_model import LinearRegression, RidgeClassifier
 from sklearn.naive_bayes import GaussianNB
-from soaking import seed_range
 
 import poqi
+from tests.runner.helpers.read_files import vote_on
+from tests.soaking import seed_range
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 

@@ -13,12 +13,12 @@ from typing import NamedTuple
 
 import numpy as np
 import pytest
-import stand_in_loader
 from PIL import Image
-from soaking import seed_range
 
 import poqi
 from poqi_runner.models.data_sets.loaders import LoaderPass, OwnBatch
+from tests.runner.helpers import stand_in_loader
+from tests.soaking import seed_range
 
 CLASSES = 3
 ITEMS = {

@@ -12,12 +12,12 @@ import joblib
 import numpy as np
 import pandas as pd
 import pytest
-from chat_servers import Asked, chat_server, reply
 from PIL import Image
 from sklearn.linear_model import LinearRegression
-from soaking import scaled
 
 import poqi
+from tests.runner.helpers.chat_servers import Asked, chat_server, reply
+from tests.soaking import scaled
 
 pytestmark = [pytest.mark.torch, pytest.mark.usefixtures("own_folder")]
 

@@ -5,11 +5,11 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 from numpy.testing import assert_equal
-from stand_in_loader import Tensor
 
 from poqi_runner.models.data_sets.items import Item
 from poqi_runner.models.data_sets.loaders import OwnBatch
 from poqi_runner.models.data_sets.own_batches import DictKeys, SplitBatch, split
+from tests.runner.helpers.stand_in_loader import Tensor
 
 X = np.array([[1, 2, 3], [4, 5, 6]])
 Y = np.array([1, 0])

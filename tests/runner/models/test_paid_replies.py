@@ -9,10 +9,10 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
-from chat_servers import Asked, chat_server, reply
 
 import poqi
 from poqi.main import main
+from tests.runner.helpers.chat_servers import Asked, chat_server, reply
 
 pytestmark = pytest.mark.usefixtures("own_folder")
 

@@ -18,9 +18,7 @@ from types import SimpleNamespace
 
 import numpy as np
 import pytest
-import stand_in_loader
 from PIL import Image
-from soaking import seed_range
 
 import poqi
 from poqi_common.errors import IN_COMMAND
@@ -32,6 +30,8 @@ from poqi_runner.models.images.preparation import ImagePreparer, UsualSteps
 from poqi_runner.models.inputs.input_set import read_input_set
 from poqi_runner.models.model import Features, LoadedModel
 from poqi_runner.models.networks.forward import ForwardSignature
+from tests.runner.helpers import stand_in_loader
+from tests.soaking import seed_range
 
 pytestmark = pytest.mark.usefixtures("own_folder")
 

@@ -11,13 +11,13 @@ from threading import Lock
 import joblib
 import numpy as np
 import pytest
-from chat_servers import Asked, chat_server, reply
 from sklearn.dummy import DummyClassifier
 
 import poqi
 from poqi.main import main
 from poqi_runner.models.servers import pacing
 from poqi_runner.models.servers.pacing import Deadline
+from tests.runner.helpers.chat_servers import Asked, chat_server, reply
 
 pytestmark = [
     pytest.mark.usefixtures("own_folder"),

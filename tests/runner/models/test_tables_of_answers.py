@@ -2,11 +2,11 @@
 
 import numpy as np
 import pytest
-from read_files import vote_on
 
 import poqi
 from poqi_runner.load import read
 from poqi_runner.reading.request import ReadRequest
+from tests.runner.helpers.read_files import vote_on
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 

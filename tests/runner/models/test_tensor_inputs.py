@@ -4,11 +4,11 @@ import sys
 
 import numpy as np
 import pytest
-import stand_in_loader
 from numpy.testing import assert_equal
-from stand_in_loader import Tensor
 
 from poqi_runner.models.inputs.input_set import InputColumns, read_input_set
+from tests.runner.helpers import stand_in_loader
+from tests.runner.helpers.stand_in_loader import Tensor
 
 ROW = np.array([1, 2])
 PIXELS = np.zeros((3, 8, 8), np.uint8)

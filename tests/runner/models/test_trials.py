@@ -5,9 +5,9 @@ import sys
 from pathlib import Path
 
 import pytest
-from soaking import scaled
 
 from poqi.main import main
+from tests.soaking import scaled
 
 MODELS = """
 import numpy as np

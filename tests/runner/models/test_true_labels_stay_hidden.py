@@ -6,10 +6,10 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
-from chat_servers import chat_server
 
 import poqi
 from poqi.main import main
+from tests.runner.helpers.chat_servers import chat_server
 
 pytestmark = pytest.mark.usefixtures("own_folder")
 

@@ -3,7 +3,8 @@
 import numpy as np
 import pandas as pd
 import pytest
-from read_files import vote_and_warnings
+
+from tests.runner.helpers.read_files import vote_and_warnings
 
 VOTES = {
     "ann": ["cat", "dog", "cat", "dog"] * 3,

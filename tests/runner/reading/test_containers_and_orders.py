@@ -10,10 +10,10 @@ import numpy as np
 import pandas as pd
 import polars as pl
 import pytest
-from read_files import refusal_of, report_on, vote_on
-from soaking import seed_range
 
 import poqi
+from tests.runner.helpers.read_files import refusal_of, report_on, vote_on
+from tests.soaking import seed_range
 
 Columns = dict[str, list[object]]
 

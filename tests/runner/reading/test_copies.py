@@ -6,10 +6,10 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
-from read_files import models_in, report_on, vote_and_warnings
-from soaking import seed_range
 
 import poqi
+from tests.runner.helpers.read_files import models_in, report_on, vote_and_warnings
+from tests.soaking import seed_range
 
 CLASSES = "cat,dog,fox"
 

@@ -3,7 +3,8 @@
 import numpy as np
 import pandas as pd
 import pytest
-from read_files import vote_and_warnings
+
+from tests.runner.helpers.read_files import vote_and_warnings
 
 CHANCES = np.array([0.3, 0.9] * 10) - np.arange(20) / 200
 AS_SCORES = [0, 1] * 10

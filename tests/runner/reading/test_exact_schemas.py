@@ -8,11 +8,11 @@ from random import Random
 
 import pandas as pd
 import pytest
-from read_files import vote_and_warnings, vote_on
 
 import poqi
 from poqi.main import main
 from poqi_runner.reading.schema import as_keys, keys_in, schemas_of
+from tests.runner.helpers.read_files import vote_and_warnings, vote_on
 
 ROOT = Path(__file__).parents[3]
 PAGES = "\n".join(path.read_text("utf-8") for path in sorted(ROOT.glob("docs/**/*.md")))

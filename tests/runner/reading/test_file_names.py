@@ -6,11 +6,11 @@ import numpy as np
 import pandas as pd
 import pytest
 from PIL import Image
-from read_files import vote_and_warnings, vote_on
 
 from poqi_runner.load import read
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Schema
+from tests.runner.helpers.read_files import vote_and_warnings, vote_on
 
 PETS = ["cat", "dog", "fox", "dog"]
 MODELS = ("forest", "logreg", "svm")

@@ -9,11 +9,11 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 import pytest
-from read_files import vote_on
-from soaking import seed_range
 
 import poqi
 from poqi.main import main
+from tests.runner.helpers.read_files import vote_on
+from tests.soaking import seed_range
 
 CLASSES = (("cat", "dog", "fox", "owl"), ("no", "yes"), (0, 1, 2), ("A", "B", "C", "D", "E"))
 MODELS = ("resnet", "vgg", "vit", "swin", "bert", "svm", "knn")

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from read_files import report_on, vote_on
 
 import poqi
+from tests.runner.helpers.read_files import report_on, vote_on
 
 
 def test_too_many_scores_are_refused_but_the_first_samples_are_read(

@@ -6,10 +6,10 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
-from read_files import report_on
 
 import poqi
 from poqi.main import main
+from tests.runner.helpers.read_files import report_on
 
 MODELS = ["ann", "bob", "eve", "joe"]
 PETS = np.array(["cat", "dog", "owl"])

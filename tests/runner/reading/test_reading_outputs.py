@@ -9,7 +9,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from numpy.typing import NDArray
-from read_files import models_in, refusal_of, report_on, true_labels, vote_of_a_certificate, vote_on
 
 from poqi_core.version import format_fields
 from poqi_runner.kinds.checks import warnings_about_accuracy
@@ -21,6 +20,14 @@ from poqi_runner.reading.bundled import (
     rounded,
     shipped_outputs,
     write_outputs,
+)
+from tests.runner.helpers.read_files import (
+    models_in,
+    refusal_of,
+    report_on,
+    true_labels,
+    vote_of_a_certificate,
+    vote_on,
 )
 
 LOGITS = np.array([[2.0, 0.0, -1.0], [0.0, -1.0, 5.0]], dtype=np.float32)

@@ -5,11 +5,11 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from read_files import vote_on
 
 from poqi_runner.paper.datasets import data_set
 from poqi_runner.paper.published import NETWORKS
 from poqi_runner.reading.bundled import SHIPPED, read_outputs, shipped_outputs
+from tests.runner.helpers.read_files import vote_on
 
 
 @pytest.mark.parametrize("name", SHIPPED)

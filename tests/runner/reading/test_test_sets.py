@@ -7,11 +7,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 from numpy.typing import NDArray
-from read_files import models_in, report_on, true_labels
 
 import poqi
 from poqi.main import main
 from poqi_runner.load import read
+from tests.runner.helpers.read_files import models_in, report_on, true_labels
 
 TRUTH = np.arange(60) % 4
 

@@ -6,9 +6,6 @@ from fractions import Fraction
 
 import numpy as np
 import pytest
-from edited_functions import edit
-from made_up_outputs import vectors_of
-from soaking import in_soak
 
 from poqi_core import HARDENED, PAPER, Config, Readings
 from poqi_core.node.node_in_step import Node
@@ -18,6 +15,9 @@ from poqi_runner.simulation import run
 from poqi_runner.simulation.attacks import ATTACKS, NOBODY
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import Simulation
+from tests.checker.helpers.edited_functions import edit
+from tests.runner.helpers.made_up_outputs import vectors_of
+from tests.soaking import in_soak
 
 record_reward = Node.record_reward
 on_preprepare = published.on_preprepare

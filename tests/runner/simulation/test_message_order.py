@@ -5,13 +5,13 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from made_up_outputs import evaluate, vectors_of
 
 from poqi_core import LITERAL, Config
 from poqi_core.messages.events import Sample
 from poqi_runner.simulation.attacks import NOBODY
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import Simulation
+from tests.runner.helpers.made_up_outputs import evaluate, vectors_of
 
 EACH_NETWORK = pytest.mark.parametrize("network", ["rounds", "asynchronous"])
 

@@ -5,13 +5,13 @@ from fractions import Fraction
 from random import Random
 
 import pytest
-from made_up_outputs import simulate
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
 from poqi_checker.question import Question
 from poqi_core import EXPERIMENTS
 from poqi_core.properties import property_named
+from tests.runner.helpers.made_up_outputs import simulate
 
 
 def plain_loop(rows: Sequence[Sequence[int]]) -> list[int | None]:

@@ -3,7 +3,8 @@
 from pathlib import Path
 
 import pytest
-from made_up_outputs import evaluate, simulate
+
+from tests.runner.helpers.made_up_outputs import evaluate, simulate
 
 
 @pytest.mark.parametrize("nodes", [3, 4, 7])

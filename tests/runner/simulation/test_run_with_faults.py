@@ -7,13 +7,13 @@ import numpy as np
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from made_up_outputs import vectors_of
 from numpy.typing import NDArray
 
 from poqi_core import PAPER, SYNCHRONOUS, Config, Readings
 from poqi_runner.simulation.attacks import Attack, AttackView, RandomOutputs
 from poqi_runner.simulation.network import NETWORKS, SendingOrder
 from poqi_runner.simulation.run import SimulatedRun, Simulation
+from tests.runner.helpers.made_up_outputs import vectors_of
 
 
 @dataclass(frozen=True, eq=False, kw_only=True)

@@ -3,8 +3,6 @@
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from made_up_outputs import expected_without_faults, simulate, vectors_of
-from soaking import scaled
 
 from poqi_core import Config
 from poqi_core.node.step_outputs import DecisionRule
@@ -13,6 +11,8 @@ from poqi_runner.reading.bundled import shipped_outputs
 from poqi_runner.simulation.attacks import NOBODY
 from poqi_runner.simulation.network import RandomOrder
 from poqi_runner.simulation.run import SimulatedRun, Simulation
+from tests.runner.helpers.made_up_outputs import expected_without_faults, simulate, vectors_of
+from tests.soaking import scaled
 
 SIZES = [(4, 1), (5, 1), (6, 2), (7, 2)]
 

@@ -4,7 +4,6 @@ from fractions import Fraction
 
 import numpy as np
 import pytest
-from made_up_outputs import simulate, vectors_of
 from numpy.typing import NDArray
 
 from poqi_core.node.step_outputs import DecisionRule
@@ -16,6 +15,7 @@ from poqi_runner.simulation.attacks import (
     Experts,
     RandomOutputs,
 )
+from tests.runner.helpers.made_up_outputs import simulate, vectors_of
 
 
 def view(labels: list[int], rewards: list[int] | None = None, classes: int = 10) -> AttackView:

@@ -6,7 +6,6 @@ from itertools import combinations
 
 import numpy as np
 import pytest
-from soaking import scaled
 
 from poqi_checker.poqi_protocol.analyses.worst_case import PublishedProtocol, RepairedProtocol
 from poqi_core import Config
@@ -16,6 +15,7 @@ from poqi_runner.reading.bundled import shipped_outputs
 from poqi_runner.simulation.attacks import ATTACKS
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import Simulation
+from tests.soaking import scaled
 
 NODES, FAULTS = 7, 2
 

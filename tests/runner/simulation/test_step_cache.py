@@ -7,7 +7,6 @@ import numpy as np
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from made_up_outputs import vectors_of
 
 from poqi_core import EXPERIMENTS, HARDENED, LITERAL, PAPER, SYNCHRONOUS, Config, Readings
 from poqi_core.messages.prediction import ABSTAINS
@@ -15,6 +14,7 @@ from poqi_runner.simulation import network, step_cache
 from poqi_runner.simulation.attacks import ATTACKS, NOBODY, Attack, Equivocating
 from poqi_runner.simulation.network import NETWORKS, RandomOrder, SendingOrder
 from poqi_runner.simulation.run import SimulatedRun, Simulation
+from tests.runner.helpers.made_up_outputs import vectors_of
 
 READINGS = {
     "paper": PAPER,

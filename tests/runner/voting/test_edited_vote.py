@@ -6,7 +6,6 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from edited_functions import edit
 from sklearn.dummy import DummyClassifier
 
 import poqi
@@ -33,6 +32,7 @@ from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.decisions import Gate, decide
 from poqi_runner.voting.edited_vote import MOST_NODES, decide_by_nodes
 from poqi_runner.voting.rules import Rules
+from tests.checker.helpers.edited_functions import edit
 
 VOTES = [[0, 1, 2], [0, 1, 2], [1, 1, 2], [1, 0, 2]]
 """Four models on three samples, of which the first is a tie."""

@@ -12,8 +12,8 @@ from functools import cache
 from hashlib import sha256
 from pathlib import Path
 
-from explored_core import Explored
-from tlc import SPEC, Model
+from tests.spec.helpers.explored_core import Explored
+from tests.spec.helpers.tlc import SPEC, Model
 
 FILE = Path(__file__).parents[1] / "compared_graphs.txt"
 

@@ -5,13 +5,12 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from tlc import SPEC, Model
-from translation import environment, losing
-
 from poqi_checker.instance import Instance, parse_patterns
 from poqi_checker.question import Question
 from poqi_core.readings import PROFILES, with_changes
 from poqi_core.runs.faults_and_networks import Partition, parse_partition
+from tests.spec.helpers.tlc import SPEC, Model
+from tests.spec.helpers.translation import environment, losing
 
 TABLE = SPEC / "configurations.txt"
 LARGER = SPEC / "larger-configurations.txt"

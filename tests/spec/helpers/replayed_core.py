@@ -2,9 +2,6 @@
 
 from typing import NamedTuple
 
-from tla_value import Value
-from translation import batches, of_event, of_fact, of_packet, of_record, of_state
-
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.monolithic.system import HonestMessage, PoqiSystem, PossibleEvent
 from poqi_core.history import EVERY_FACET, Record, extend_record
@@ -12,6 +9,15 @@ from poqi_core.messages.events import Event
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import IgnoredEvent
 from poqi_core.step import step
+from tests.spec.helpers.tla_value import Value
+from tests.spec.helpers.translation import (
+    batches,
+    of_event,
+    of_fact,
+    of_packet,
+    of_record,
+    of_state,
+)
 
 
 class Taken(NamedTuple):

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple, TypeAlias
 
-from tla_value import Function, Value, entries, written
+from tests.spec.helpers.tla_value import Function, Value, entries, written
 
 GlobalState: TypeAlias = tuple[Value, ...]
 """A global state: the values of all variables of a TLA+ module, in a fixed order."""

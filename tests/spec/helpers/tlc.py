@@ -16,8 +16,8 @@ from hashlib import sha256
 from importlib.util import find_spec
 from pathlib import Path
 
-from state_graph import GlobalState, StateGraph, Transition
-from tla_value import Reader, Value, parsed
+from tests.spec.helpers.state_graph import GlobalState, StateGraph, Transition
+from tests.spec.helpers.tla_value import Reader, Value, parsed
 
 SPEC = Path(__file__).parents[3] / "spec"
 

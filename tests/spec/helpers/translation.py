@@ -9,8 +9,6 @@ from collections.abc import Iterable, Iterator, Mapping
 from fractions import Fraction
 from itertools import islice
 
-from tla_value import Name, Value, function, record, written
-
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.byzantine import EvidenceAdversary
 from poqi_checker.poqi_protocol.monolithic.system import HonestMessage
@@ -49,6 +47,7 @@ from poqi_core.node.step_outputs import (
 )
 from poqi_core.readings import Value as Answer
 from poqi_core.runs.faults_and_networks import Partition
+from tests.spec.helpers.tla_value import Name, Value, function, record, written
 
 NO_LABEL = Name("NoLabel")
 
