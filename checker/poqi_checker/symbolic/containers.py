@@ -126,8 +126,13 @@ class Containers(Integers):
         x = self.contents(x)
         if in_order and x.cls is set:
             raise UnsupportedError("depends on the order of a set")
-        slots = (slot._replace(there=self.known(slot.there)) for slot in x.slots)
-        return [slot for slot in slots if slot.there is not False]
+        slots = []
+        for slot in x.slots:
+            there = self.known(slot.there)
+            if there is not False:
+                # Most slots stay as they are, and a copy of each is a large part of a proof's time.
+                slots.append(slot if there is slot.there else slot._replace(there=there))
+        return slots
 
     def singles(self, x: Value, *, in_order: bool = True) -> list[Case]:
         """Return each item of ``x``, with the condition that it is there."""

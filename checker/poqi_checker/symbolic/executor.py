@@ -133,6 +133,8 @@ class Executor(Functions):
         self._fields_of = cache(source.fields_of)
         self._methods = cache(self._method_for)
         self._signature = cache(_signature)
+        self._is_record = cache(is_record)
+        self._nodes_in = cache(_list_nodes)
         self._definition = cache(source.definition_of)
         self.natives |= {
             getattr: lambda x, name, default=MISSING: self.attribute(x, name, default),
@@ -147,7 +149,7 @@ class Executor(Functions):
 
     def lift(self, x: object) -> Value:
         """Return an object of the program as a symbolic value."""
-        if type(x) not in (tuple, list, dict, frozenset) and not is_record(type(x)):
+        if type(x) not in (tuple, list, dict, frozenset) and not self._is_record(type(x)):
             return x
         # The same object gets the same value, for `is`.  It is kept so that its id is not reused.
         if id(x) not in self._lifted:
@@ -381,9 +383,9 @@ class Executor(Functions):
             if name in scope.cells:
                 return self.read(scope.cells[name])
             scope = scope.outer
-        closure = dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
-        if name in closure:
-            return self.lift(closure[name].cell_contents)
+        free_names = function.__code__.co_freevars
+        if function.__closure__ and name in free_names:
+            return self.lift(function.__closure__[free_names.index(name)].cell_contents)
         if name in function.__globals__:
             return self.lift(function.__globals__[name])
         return self.lift(attrgetter("__builtins__")(function)[name])
@@ -554,7 +556,7 @@ class Executor(Functions):
     ) -> Callable[[], Items]:
         """Evaluate the first iterable at once, as CPython does, and return the rest of the work."""
         first = self._value(loops[0].iter, frame)
-        targets = (part for loop in loops for part in ast.walk(loop.target))
+        targets = (part for loop in loops for part in self._nodes_in(loop.target))
         cells = {target.id: Binding() for target in targets if isinstance(target, ast.Name)}
         inner = _Frame(frame.function, cells, frame)
 
@@ -946,7 +948,7 @@ class Executor(Functions):
         self, pattern: ast.pattern, x: Value, frame: _Frame, bound: dict[str, Value]
     ) -> Bool:
         captures = [
-            part for part in ast.walk(pattern) if isinstance(part, ast.MatchAs) and part.name
+            part for part in self._nodes_in(pattern) if isinstance(part, ast.MatchAs) and part.name
         ]
         match pattern:
             case ast.MatchAs(None, name):
@@ -1063,6 +1065,10 @@ def _signature(function: FunctionType | type) -> inspect.Signature:
     bare = FunctionType(function.__code__, {}, None, function.__defaults__, function.__closure__)
     bare.__kwdefaults__ = function.__kwdefaults__
     return inspect.signature(bare)
+
+
+def _list_nodes(tree: ast.AST) -> list[ast.AST]:
+    return list(ast.walk(tree))
 
 
 def _unmangled(name: str) -> str:

@@ -75,12 +75,12 @@ def and_(*conditions: Bool) -> Bool:
     for condition in conditions:
         if condition is False:
             return False
-        if isinstance(condition, Expr):
-            found.update(
-                parts(condition)
-                if condition.op == "and" and len(condition.args) < _FLATTENED
-                else (condition,)
-            )
+        if not isinstance(condition, Expr):
+            continue
+        if condition.op == "and" and len(condition.args) < _FLATTENED:
+            found.update(parts(condition))
+        else:
+            found.add(condition)
     if len(found) < 2:
         return found.pop() if found else True
     if not found.isdisjoint(map(_NEGATION, found)):  # Some part is there with its negation.
