@@ -13,6 +13,10 @@ from poqi_checker.poqi_protocol.conformance.duties import (
     PROOF,
     PROPOSAL,
 )
+from poqi_checker.poqi_protocol.conformance.summaries import state_summary
+from poqi_core import Config
+from poqi_core.node.state import initial
+from poqi_core.readings import HARDENED
 from tests.checker.helpers.boundary_cases import (
     MUST,
     MUST_NOT,
@@ -43,7 +47,7 @@ def state_of(*layers) -> duties.StateSummary:
     for node in range(4):
         held = [look_up(layers, name, node) for name in names]
         known.append(duties.PeerKnowledge(node, *held, *look_up(layers, "answered")))
-    fields = [look_up(layers, name) for name in duties.StateSummary._fields[1:-3]]
+    fields = [look_up(layers, name) for name in duties.StateSummary._fields[1:-4]]
     return duties.StateSummary(0, *fields, own=known[0], known=tuple(known), faults=1, quorum=3)
 
 
@@ -286,13 +290,25 @@ def test_a_duty_is_done_up_to_its_boundary_and_missed_beyond(duty):
     check_boundaries(lambda values: duty not in missed_in(values), BOUNDARIES[duty])
 
 
+def summarized_quorum(nodes: int, faults: int) -> int:
+    config = Config(nodes, faults, HARDENED)
+    return state_summary(config, initial(config, 0)).quorum
+
+
+@pytest.mark.parametrize(("edited", "counted"), [(4, 5), (5, 5), (6, 6), (7, 6)])
+def test_the_duties_take_the_codes_quorum_only_within_the_lemmas(edited, counted, monkeypatch):
+    monkeypatch.setattr(Config, "quorum", property(lambda config: edited))
+    assert summarized_quorum(7, 1) == counted
+
+
 @pytest.mark.parametrize(
     ("threshold", "least"),
     [(duties.more_than_f, 2), (duties.quorum, 5), (duties.all_but_f, 6), (duties.everyone, 7)],
 )
 def test_the_thresholds_among_seven_nodes_with_one_fault(threshold, least):
     usual = state_of(USUAL)
-    summary = usual._replace(known=tuple(usual.own._replace(node=node) for node in range(7)))
+    known = tuple(usual.own._replace(node=node) for node in range(7))
+    summary = usual._replace(known=known, quorum=summarized_quorum(7, 1))
     assert threshold(summary, lambda known: known.node < least)
     assert not threshold(summary, lambda known: known.node < least - 1)
 

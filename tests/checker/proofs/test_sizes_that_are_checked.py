@@ -120,6 +120,7 @@ def test_rules_that_no_proof_can_certify_get_the_quickest_check(nodes, edited, a
 
 
 UNDECIDED = "these edited rules are not proved to decide: node 0 fails"
+OTHER_READINGS = "edited rules are certified only with the readings of hardened or synchronous"
 
 
 @pytest.mark.parametrize(
@@ -129,13 +130,9 @@ UNDECIDED = "these edited rules are not proved to decide: node 0 fails"
         (of_size(4), MoveKind, UNDECIDED),
         (of_size(4), StepKind, UNDECIDED),
         (of_size(10), (), "this edited outcome is proved only at N=7"),
-        (of_size(11), (), "these edited rules are proved only at N=4"),
-        (of_size(4, VOTE), (), "outcome=vote is only tested for these edited rules"),
-        (
-            of_size(4, PAPER),
-            (),
-            "the premises of the search are only tested for these edited rules",
-        ),
+        (of_size(11), (), "edited rules are proved only up to N=10"),
+        (of_size(4, VOTE), (), OTHER_READINGS),
+        (of_size(4, PAPER), (), OTHER_READINGS),
     ],
 )
 def test_why_edited_rules_get_no_certificate(config, failing, gap, prover):
