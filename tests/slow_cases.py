@@ -34,9 +34,12 @@ GUARANTEES = {
     "tests/checker/reductions/test_node_alone.py::test_the_plain_search_agrees[question0]",
     "tests/checker/symbolic/test_against_cpython.py"
     "::test_random_programs_do_what_they_do_in_cpython",
+    "tests/python/test_requests_of_checks.py::test_drawn_arguments_give_one_request_both_ways",
     "tests/refuters/test_audit.py::test_an_audit_never_passes_a_history_that_was_changed",
     "tests/refuters/test_certified_samples.py"
     "::test_no_run_of_hardened_refutes_certify_robustness_or_liars_withstood[4-1]",
+    "tests/runner/models/test_parts_of_items.py"
+    "::test_a_further_part_is_used_or_named[stand_in-dict-data set]",
     "tests/spec/test_state_graphs.py::test_both_have_the_same_state_graph[P31]",
     "tests/test_holds_after_an_edit.py::test_random_runs_refute_a_holds_that_a_shortcut_got_wrong",
     "tests/test_mutants.py"
