@@ -8,13 +8,14 @@ import pytest
 
 from poqi.checking.scope import Scope
 from poqi.checking.scope_text import LEFT_TO_CI, tabulate_scope
+from poqi.main import main
 from poqi_checker.answer import answer
 from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.assumptions import authors, symmetry
 from poqi_checker.poqi_protocol.compositional import alone, independence, premises
 from poqi_checker.poqi_protocol.planner import directed
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
-from poqi_checker.poqi_protocol.results import tested_in_ci
+from poqi_checker.poqi_protocol.results import cache, tested_in_ci
 from poqi_checker.poqi_protocol.results.cache import cached_on_disk, notice_edits
 from poqi_checker.poqi_protocol.results.tested_in_ci import PREMISES, RUNS, count_tested_runs
 from poqi_checker.question import Question, properties_named
@@ -147,3 +148,20 @@ def test_the_scope_says_that_runs_were_left_out(judged) -> None:
         question = replace(LISTED, labels=labels)
         table = tabulate_scope(Scope("paper", question, answer(question)))
         assert (LEFT_TO_CI in " ".join(table.split()), not judged) == (is_left_out, is_left_out)
+
+
+def test_the_premises_of_a_certificate_for_the_stored_models_are_listed(monkeypatch) -> None:
+    answers = {}
+
+    def look_up(name: str, subject) -> bool:
+        answers[name] = tested_in_ci.is_premise_tested(name, subject)
+        return True
+
+    monkeypatch.setattr(cache, "is_premise_tested", look_up)
+    with monkeypatch.context() as edit:  # An edit makes this process forget what it has looked up.
+        edit.setattr(rules, "EARNED", 2)
+        notice_edits()
+    notice_edits()
+    assert main(["certify", "-f", "2", "--profile", "paper", "--samples", "5", "--json"]) == 0
+    assert answers["meets_premises"]
+    assert all(answers.values())

@@ -48,8 +48,8 @@ RUNS: Sequence[PlayedRuns] = (
 )
 """The runs of the plain check and of ``compare --paper``, with four nodes."""
 
-_PUBLISHED = Config(4, 1, PAPER, 1), Config(4, 1, PAPER, 2), Config(9, 2, PAPER, 1)
-"""The plain check's two questions, and the certificate for the paper's nine models."""
+_PUBLISHED = Config(4, 1, PAPER, 1), Config(4, 1, PAPER, 2), Config(7, 2, PAPER, 1)
+"""The plain check's two questions, and the certificate for the seven stored models."""
 
 _EACH_NODE_ALONE = (
     Question(4, 1, samples=2, adversary_labels=3).instance(((None, 0, 0, 0),) * 2),
