@@ -80,6 +80,7 @@ def surest(scores):
         (101, {"methods": surest}, "the method surest can see only 7"),
         (100, {"attacks": "random"}, ""),
         (101, {"attacks": "random", "liars": 0}, ""),
+        (101, {"attacks": "random", "liars": [0, 1]}, "the attack random can see only 7"),
         (101, {"attacks": "adaptive"}, ""),
     ],
 )
@@ -172,3 +173,12 @@ def test_three_liars_of_seven_are_tolerated_by_the_profile_experiments(
     assert ("tolerates only 2" in warned(scores, truth, methods=profile, liars=3)) == warns
     poqi.agree(scores, faulty=[0, 1, 2], attack="colluding", profile=profile)
     assert any("tolerates" in str(warning.message) for warning in recwarn) == warns
+
+
+@pytest.mark.parametrize(
+    ("attacks", "liars", "is_noted"),
+    [(["random", "adaptive"], [0, 1], True), ("adaptive", 0, False), ("random", 1, False)],
+)
+def test_one_adaptive_run_with_liars_is_enough_for_its_note(attacks, liars, is_noted, experiment):
+    result = experiment(methods=trusted, attacks=attacks, liars=liars)
+    assert any("other attacks can do" in note for note in result.caveats) == is_noted

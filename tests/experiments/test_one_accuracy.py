@@ -123,3 +123,13 @@ def test_a_huge_lie_does_what_a_large_one_does(size, drawn, experiment):
     for name in BASELINES if size > 0 else SHOWN[2:]:
         (large,), (huge,) = (runs[name, attack, (5, 6)] for attack in attacks)
         assert (large.right == huge.right).all(), name
+
+
+def test_among_scores_a_row_of_equal_ones_counts_like_any_other():
+    random = np.random.default_rng(0)
+    scores = random.dirichlet(np.ones(4), size=(5, 200))
+    scores[random.random((5, 200)) < 0.3] = 0.25
+    medians = np.median(scores, axis=0)
+    second, best = np.sort(medians)[:, -2:].T
+    (labels,) = Baselines(np.ones(5), 1, are_votes=False).aggregate(["median"], scores)
+    assert np.array_equal(labels[best > second], medians.argmax(axis=1)[best > second])

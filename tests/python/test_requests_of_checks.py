@@ -270,3 +270,12 @@ def test_the_unchanged_rules_lack_the_readings_and_share_the_time() -> None:
 )
 def test_the_paper_is_compared_with_the_fewest_nodes_for_its_quorum(nodes, faults, size) -> None:
     assert PaperComparisonRequest(nodes, faults).size == size
+
+
+@pytest.mark.parametrize("command", READERS)
+@pytest.mark.parametrize("names", [(), ("safe",), ("safe", "live")])
+def test_a_file_is_asked_for_the_named_properties_or_for_all(command, names):
+    options = "".join(f" --property {name}" for name in names)
+    request = type_in(f"{command} election.py --trace run.json{options}")
+    assert (request.file, request.properties) == ("election.py", names)
+    assert str(request.trace) == "run.json"

@@ -239,3 +239,17 @@ def test_leaders_must_take_turns_only_within_the_limits(monkeypatch):
     monkeypatch.setattr(Config, "leader", lambda config, sample, ballot: 0)
     assert missed(summaries.of_leaders(CONFIG, 5, BALLOTS - 1))
     assert not missed(summaries.of_leaders(CONFIG, 5, BALLOTS))
+
+
+@pytest.mark.parametrize(("quorum", "signers"), [(5, 4), (5, 5), (6, 5), (6, 6)])
+def test_a_lock_and_a_proof_need_the_quorum_of_the_code(quorum, signers, monkeypatch):
+    monkeypatch.setattr(Config, "quorum", property(lambda config: quorum))
+    evidence = evidence_of(1, nodes=6)
+    lock = PreparedCertificate(1, evidence, (1 << signers) - 1)
+    for message in (
+        BallotChange(0, 5, 2, lock),
+        Proposal(0, 5, 2, evidence, lock),
+        DecisionProof(0, 5, 0, evidence, lock.signers),
+    ):
+        summary = summaries.message_summary(replace(CONFIG, nodes=7), 0, message)
+        assert summary.is_valid == (signers >= quorum), message
