@@ -133,7 +133,7 @@ class Executor(Functions):
         self._fields_of = cache(source.fields_of)
         self._methods = cache(self._method_for)
         self._signature = cache(_signature)
-        self._is_record = cache(is_record)
+        self._is_record: Callable[[type], bool] = cache(is_record)
         self._nodes_in = cache(_list_nodes)
         self._definition = cache(source.definition_of)
         self.natives |= {
