@@ -45,7 +45,8 @@ class Claims(NamedTuple):
             history has been closed.
         is_enough: whether that is so, or files were named and all nodes' journals are at hand.
         settings: the limits that each known node has of its own, or else the default ones.
-        file_bytes: name of a running node -> the size of its history.
+        file_bytes: name of a running node -> the size of its history, by its own word.  An audit
+            of only the new entries has to trust it.
     """
 
     decided: Mapping[str, Place]
