@@ -3,7 +3,8 @@
 Such a run begins with ``start``, keeps each object to its end, and copies only messages.  It has
 ``C()`` itself in place of ``Rebuilt(C)``.  Each counterexample is replayed.  A verdict that rests
 on all runs needs some random ones, so this is a test, and can miss state that only a rare step
-depends on.
+depends on.  Each run has a process of its own, except on Windows or if a library's threads prevent
+a fork.
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence

@@ -31,7 +31,8 @@ class Coverage:
             any of these runs.
         unreached: the lines of the protocol's functions that nothing in the check has executed.
             None if that says too little: the search was resumed, has ended early with its answer,
-            or could watch no function.
+            or could watch no function.  It leaves out properties, lambdas, blocks that only raise
+            an error, and blocks on the line of their ``if``.
         unwatched: the functions of which ``unreached`` says nothing, for example since their file
             was edited after it was imported.
     """

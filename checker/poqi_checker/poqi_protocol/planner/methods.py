@@ -4,6 +4,15 @@ The methods are asked in order, for each property by itself.  A method either sa
 from the property, or tries to settle it.  What it leaves open goes on to the next.  So the choice
 for a property does not depend on the properties beside it.  ``docs/design/reductions.md`` has the
 premises of each method.
+
+The properties do share the effort.  So one can stay undetermined because of another, if
+
+- the other uses up the time or the states;
+- a random run violates ``evidence-agreement``: no search of unbounded lies begins then;
+- edited rules have left the proof and violate the other: ``termination`` then gets only its first
+  random runs;
+- the other is ``termination``: edited rules of ``hardened`` must then also conform for nodes that
+  keep decision proofs.
 """
 
 from collections.abc import Callable
