@@ -22,7 +22,8 @@ from poqi_checker.poqi_protocol.results.verdicts import (
 )
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
-from poqi_core.readings import HARDENED, Readings
+from poqi_core.properties import property_named
+from poqi_core.readings import HARDENED, SYNCHRONOUS, Readings
 from poqi_core.runs.faults_and_networks import NONE
 
 AGREEMENT = Question(4, 1, properties=properties_named(["agreement"]))
@@ -57,6 +58,30 @@ def test_the_line_names_samples_and_labels_and_each_has_a_command(changes, metho
     commands = " ".join(check.command for check in find_follow_ups("paper", question, result))
     assert (f"--labels {question.labels + 1}" in commands) == ("labels" in bounds)
     assert commands.count("poqi check") == ("one sample" in bounds) + ("labels" in bounds)
+
+
+@pytest.mark.parametrize("method", [CheckMethod.PROOF, CheckMethod.BROADCAST])
+@pytest.mark.parametrize(
+    ("outcome", "entry", "bounds"),
+    [
+        # The median of A, C and D is B, which nobody has predicted.
+        ("median", property_named("decided-validity"), "for 2 labels"),
+        ("plurality", property_named("agreement")._replace(name="mine"), "for 2 labels"),
+        ("vote", property_named("unanimity"), "for 2 labels"),
+        ("median", property_named("range-validity"), ""),
+        ("plurality", property_named("decided-validity"), ""),
+        ("plurality", property_named("participation"), ""),
+    ],
+    ids=lambda value: getattr(value, "name", None),
+)
+def test_the_labels_are_named_where_the_outcome_has_no_proof(
+    method, outcome, entry, bounds
+) -> None:
+    question = Question(4, 1, replace(SYNCHRONOUS, outcome=outcome), "rounds", properties=(entry,))
+    result = PropertyResult(entry.name, Verdict.HOLDS, method=method)
+    assert deciding_bounds(question, result) == bounds
+    changes = [check.change for check in find_follow_ups("synchronous", question, result)]
+    assert changes == (["with 3 labels"] if bounds else [])
 
 
 def test_no_command_goes_beyond_a_violation_a_vacuity_or_the_most_labels() -> None:

@@ -5,16 +5,14 @@ from dataclasses import replace
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
 from poqi_checker.question import Question
 from poqi_common.words import counted, joined
+from poqi_core.config import Config
+from poqi_core.properties import PARTICIPATION, VALIDITY, properties_for
 
-_ARGUMENTS = (
-    CheckMethod.ASSUMED,
-    CheckMethod.VACUOUS,
-    CheckMethod.PROOF,
-    CheckMethod.BROADCAST,
-    CheckMethod.DUTIES,
-    CheckMethod.ONE_NODE,
-)
+_ARGUMENTS = CheckMethod.ASSUMED, CheckMethod.VACUOUS, CheckMethod.DUTIES, CheckMethod.ONE_NODE
 """The methods that are no search through the predictions."""
+
+_BY_OUTCOMES = CheckMethod.PROOF, CheckMethod.BROADCAST
+"""The methods that prove agreement on evidence, and then go through the outcomes of each case."""
 
 
 def is_bound_by_samples(question: Question, result: PropertyResult) -> bool:
@@ -28,9 +26,17 @@ def is_bound_by_samples(question: Question, result: PropertyResult) -> bool:
 
 def is_bound_by_labels(question: Question, result: PropertyResult) -> bool:
     """Return whether a search that holds had too few labels for all honest nodes to differ."""
+    if result.method in _BY_OUTCOMES and _is_proved_of_outcome(question.config, result.name):
+        return False
     honest = question.nodes - question.faulty_count
     has_few_labels = question.predictions is None and question.labels < honest
     return bool(result) and has_few_labels and result.method not in _ARGUMENTS
+
+
+def _is_proved_of_outcome(config: Config, name: str) -> bool:
+    """Return whether the proofs about the plurality or the median cover a property."""
+    promised = VALIDITY, PARTICIPATION, *properties_for(config)
+    return config.orders_labels and any(entry.name == name for entry in promised)
 
 
 def deciding_bounds(question: Question, result: PropertyResult) -> str:
