@@ -265,7 +265,8 @@ class Draw:
         assert result.truth == (None if has_rival else TRUTH), about
         assert bool(result.said) == (passed != numeric), about
         assert ("usecols=" in result.said) == bool(result.said), about
-        assert ("label_col=" in result.said) == bool(has_rival), about
+        is_unnamed = not self.has_keys or self.container in ("nested", "dict and label")
+        assert ("label_col=" in result.said) == (is_unnamed and bool(result.said)), about
 
 
 @pytest.mark.parametrize("arrival", ARRIVALS)
@@ -342,6 +343,24 @@ def test_the_arguments_that_a_warning_names_settle_it(arrival, library):
     )
     with pytest.raises(ValueError, match=rf"no part 4, only {noun}.0. to {noun}.3."):
         ask(library.plain, inputs, label_col=4)
+
+
+@ANY_ARRIVAL
+@pytest.mark.parametrize("place", [1, 2])
+def test_the_warning_of_a_one_hot_array_says_what_is_taken_as_the_label(place, arrival, library):
+    columns = [IMAGE, np.eye(3)[LABEL]]
+    columns.insert(place, GROUP)
+    inputs = arrive(library, make_tuples(library, *columns), arrival)
+    noun = "item" if arrival == "data set" else "batch"
+    result = ask(library.plain, inputs)
+    assert result.truth == GROUP.tolist()
+    assert result.said.startswith(f"model does not get {noun}[{3 - place}]; ")
+    assert result.said.endswith(
+        f"; {noun}[{place}] is taken as the true label; choose another part with label_col="
+    )
+    assert "true label" not in ask(library.plain, inputs, label_col=place).said
+    result = ask(library.plain, inputs, label_col=3 - place)
+    assert (result.truth, "is taken" in result.said) == (None, False)
 
 
 @ANY_ARRIVAL

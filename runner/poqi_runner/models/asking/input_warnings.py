@@ -25,13 +25,20 @@ def list_usual_parts(inputs: InputSet, features: Features) -> list[ItemPart]:
 
 def warn_of_left_out(inputs: InputSet, passed: Collection[str]) -> Iterator[str]:
     """Yield a warning if the items have other arrays or numbers than the ``passed`` parts."""
-    numeric = inputs.parts.numeric if inputs.parts else ()
-    if left_out := [part.text for part in numeric if part.text not in passed]:
+    if inputs.parts is None:
+        return
+    if left_out := [part.text for part in inputs.parts.numeric if part.text not in passed]:
         advice = f"give the positions or keys of all its inputs with {setting('usecols')}"
         if inputs.are_named:
             advice = f"it does not take all that {setting('usecols')} names"
         elif not inputs.truth:
             advice += f", and that of a true label with {setting('label_col')}"
+        # What is left out can be the real label, such as a one-hot array.
+        if inputs.truth and (label := inputs.parts.unnamed_label):
+            advice += (
+                f"; {label.text} is taken as the true label; choose another part with "
+                f"{setting('label_col')}"
+            )
         yield f"does not get {first_of(left_out, _MOST_LISTED)}; {advice}"
 
 

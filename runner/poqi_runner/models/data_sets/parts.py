@@ -52,6 +52,7 @@ class ItemParts(NamedTuple):
         numeric: the parts with arrays or numbers, which no model may lack without a warning.
         keyed: the spare parts that a network can take by their keys.
         values: the parts of each input, or of its whole batch; empty if none is ``keyed``.
+        unnamed_label: the part taken as the true label, unless its key or the user says it is one.
     """
 
     arguments: Arguments
@@ -59,6 +60,7 @@ class ItemParts(NamedTuple):
     numeric: Sequence[ItemPart]
     keyed: Sequence[ItemPart] = ()
     values: Sequence[PartValues] = ()
+    unnamed_label: ItemPart | None = None
 
     def select_keyed(self, parameters: Collection[str]) -> list[ItemPart]:
         """Return the spare parts that a network with these parameters gets."""

@@ -78,7 +78,9 @@ def describe_parts(
         for part in parts
         if part != whole.select(keys.sample) and any(has_numbers(row.get(part)) for row in rows)
     ]
-    return ItemParts(arguments, usual, numeric, keyed, rows if keyed else ())
+    is_named = label_col is not None or any(part.is_called_label for part in labels)
+    unnamed_label = None if is_named else next(iter(labels), None)
+    return ItemParts(arguments, usual, numeric, keyed, rows if keyed else (), unnamed_label)
 
 
 def _name_arguments(content: DataSetContent, keys: RecordKeys) -> tuple[Arguments, list[ItemPart]]:
