@@ -401,6 +401,16 @@ def test_of_two_keys_like_label_none_is_taken_or_passed(arrival, library):
         assert (result.truth, are_close(result.scores, library.scores(IMAGE))) == (TRUTH, True)
 
 
+@ANY_ARRIVAL
+def test_another_key_like_label_reaches_a_network_only_by_usecols(arrival, library):
+    inputs = arrive(library, make_dicts(library, image=IMAGE, labels=LABEL, label=LABEL), arrival)
+    result = ask(library.trainable, inputs, label_col="label")
+    assert are_close(result.scores, library.scores(IMAGE))
+    assert (result.truth, "['labels']; give the positions or keys" in result.said) == (TRUTH, True)
+    result = ask(library.trainable, inputs, label_col="label", usecols=["image", "labels"])
+    assert are_close(result.scores, library.scores(IMAGE, LABEL))
+
+
 def test_a_key_that_the_model_was_fitted_on_is_no_rival_of_the_label():
     class Estimator:
         feature_names_in_ = np.array(["category"], object)

@@ -68,11 +68,8 @@ def describe_parts(
     # Whoever names the inputs has left out the other parts on purpose.
     if any(name.lstrip("-").isdecimal() or name in (part.key for part in passed) for name in used):
         parts = passed
-    keyed = [
-        part
-        for part in parts
-        if part.key and part not in passed and (label_col is not None or not part.is_called_label)
-    ]
+    # Many a ``forward`` has a parameter ``labels`` for training, which must not get the truth.
+    keyed = [part for part in parts if part.key and part not in passed and not part.is_called_label]
     numeric = [
         part
         for part in parts
