@@ -7,14 +7,6 @@ import numpy as np
 import pytest
 
 import poqi
-from poqi.experimenting import running
-
-
-@pytest.fixture(autouse=True)
-def _digest_of_the_core(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Spare the digest, which takes longer than a small experiment, unless a test edits rules."""
-    if "is_followed" not in request.node.name:
-        monkeypatch.setattr(running, "running_code", lambda: "the shipped core")
 
 
 @pytest.fixture
