@@ -22,7 +22,7 @@ def run_experiment(
     *,
     folder: Path | None,
     workers: int,
-    certify: Callable[[Runs], CertifiedColumn] = lambda runs: CertifiedColumn({}),
+    certify: Callable[[Runs], CertifiedColumn],
 ) -> Experiment:
     """Make the runs that ``folder`` lacks, or the user's cache folder, and sum them all up.
 
