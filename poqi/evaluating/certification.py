@@ -39,6 +39,7 @@ from poqi_core.readings import Readings, profile_named
 from poqi_runner.errors import setting
 from poqi_runner.kinds.outputs import LabelledScores
 from poqi_runner.report.page import ShortAnswer
+from poqi_runner.voting.accuracy import accuracy_of_models
 from poqi_runner.voting.decisions import Gate, decide
 from poqi_runner.voting.edited_vote import decide_by_nodes
 from poqi_runner.voting.rules import Rules
@@ -347,7 +348,7 @@ def _worst_cases(
 def certify_aggregations(scenario: AttackScenario) -> dict[str, Method]:
     """Return the baselines, in which each node aggregates what it has received, by their names."""
     truth = scenario.outputs.truth
-    weights = (scenario.outputs.votes == truth).sum(axis=1).astype(np.float64)
+    weights = np.nan_to_num(accuracy_of_models(scenario.outputs.votes, truth, is_truth=True))
     return {
         "majority voting": scenario.margins.harm_of_majority,
         "weighted average": partial(harm_of_average, scenario.outputs.vectors, weights, truth),

@@ -17,6 +17,7 @@ from poqi_checker.question import Question
 from poqi_core.history import Record
 from poqi_core.readings import HARDENED, PAPER, Readings
 from poqi_core.runs.possible_events import Execution
+from poqi_runner.experiments.methods import BaselineMethod, Ensemble
 from poqi_runner.kinds.outputs import LabelledScores
 from tests.soaking import in_soak
 
@@ -137,3 +138,23 @@ def test_no_lie_spoils_a_sample_that_a_baseline_certifies(nodes: int, faults: in
                 totals = np.tensordot(own, seen, 1)
                 winners = totals == totals.max(axis=1, keepdims=True)
                 assert (winners == np.eye(CLASSES)[truth])[certified].all()
+
+
+@pytest.mark.parametrize("gaps", [0.2, 0.7])
+def test_the_certified_average_is_the_one_that_runs_on_a_table_with_gaps(gaps, trials) -> None:
+    """If most answers are missing, a model's weight is its accuracy on those that it gives."""
+    for random in trials(3):
+        truth = random.integers(CLASSES, size=100)
+        is_right = random.random((8, 100)) < random.uniform(0.3, 0.9, (8, 1))
+        votes = np.where(is_right, truth, random.integers(CLASSES, size=(8, 100)))
+        votes[random.random(votes.shape) < gaps + random.uniform(-0.2, 0.2, (8, 1))] = -1
+        vectors = np.where(votes[..., None] < 0, 1 / CLASSES, np.eye(CLASSES)[votes])
+        outputs = LabelledScores(tuple("abcdefgh"), vectors, truth, votes, are_votes=True)
+        certify = certify_aggregations(AttackScenario(outputs, 1, 1, 1))["weighted average"]
+        average, ensemble = BaselineMethod("", "weighted_average"), Ensemble(outputs, 1)
+        for liars, label in product([(), (0,), (7,)], range(CLASSES)):
+            seen = vectors.copy()
+            seen[[*liars]] = np.eye(CLASSES)[label]
+            certified = certify(liars).certified
+            assert certified.any()
+            assert (average.decide(ensemble, seen) == truth)[certified].all()
