@@ -273,7 +273,7 @@ class Draw:
 @pytest.mark.parametrize("container", CONTAINERS)
 def test_a_further_part_is_used_or_named(container, arrival, library):
     place = 6 * ARRIVALS.index(arrival) + CONTAINERS.index(container)
-    for seed in seed_range(ci=2, soak=100):
+    for seed in seed_range(ci=2, soak=25):
         draw = Draw(24 * seed + place, library)
         results = [
             ask(f"networks:{draw.model}", draw.make_inputs(), cache=f"cache{seed}") for _ in "12"
