@@ -1,4 +1,7 @@
-"""A chat model while it answers the inputs: a request for each, and each reply stored at once."""
+"""A chat model while it answers the inputs: a request for each, and each reply stored at once.
+
+If a server stays down or rejects the key, the run ends; the answers so far are kept.
+"""
 
 import sys
 from collections import deque
