@@ -140,7 +140,8 @@ def certify(
             every choice of f models.
         profile: the protocol, ``hardened``, ``synchronous`` or ``paper``.
         rule: your own function of the votes, as for :func:`poqi.inside`, or ``FILE.py:NAME``.  It
-            decides in place of the plurality, inside ``hardened`` or ``synchronous``.
+            decides in place of the plurality, inside ``hardened`` or ``synchronous``.  It must be
+            deterministic, and decide each sample by its votes alone; PoQI only tests that.
         faulty_nodes: the models that lie, by name or number from 0, in place of every choice.
         workers: the number of processes; by default one for each core.
         kind: ``votes``, ``probabilities``, ``logits``, or None to infer it.

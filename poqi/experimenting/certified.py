@@ -1,6 +1,6 @@
 """The column ``certified`` of an experiment: what ``poqi certify`` promises for the same liars."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from itertools import product
 from typing import NamedTuple
@@ -10,7 +10,7 @@ from poqi.evaluating.certification import PROFILES_TO_CERTIFY, AttackScenario, c
 from poqi.evaluating.harm import Flags
 from poqi.evaluating.rule_certificates import certify_rule
 from poqi_checker.instance import QuestionError
-from poqi_common.words import counted
+from poqi_common.words import counted, joined
 from poqi_core import ConfigError
 from poqi_core.readings import profile_named
 from poqi_runner.experiments.design import Design
@@ -29,7 +29,7 @@ _BASELINES = {"majority": "majority voting", "weighted_average": "weighted avera
 
 
 class CertifiedColumn(NamedTuple):
-    """The accuracies that no attack can lower, and notes on the user's rules that have none."""
+    """The accuracies that no attack can lower, and notes on those of the user's rules."""
 
     shares: CertifiedShares
     notes: Sequence[str] = ()
@@ -66,7 +66,19 @@ def certify_design(
         warn("interrupted while certifying: the accuracies are complete, the certificates are not")
     for title, reason in reasons.items():
         warn(f"{title} is not certified: {reason}")
-    return CertifiedColumn(shares, [_explain(*key, numbers) for key, numbers in notes.items()])
+    refusals = [_explain(*key, numbers) for key, numbers in notes.items()]
+    return CertifiedColumn(shares, [*_state_premises(design, shares), *refusals])
+
+
+def _state_premises(design: Design, shares: CertifiedShares) -> Iterator[str]:
+    """Yield a note on what the certificates of users' rules assume, if there are any."""
+    certified = {title for title, _ in shares}
+    rules = [method.title for method in design.methods if isinstance(method, InsideMethod)]
+    if titles := [title for title in rules if title in certified]:
+        yield (
+            f"The certificates of {joined(titles)} assume that the rule draws no lots, and decides "
+            "each sample alone. That was only tested."
+        )
 
 
 def _explain(title: str, reason: str, numbers_of_liars: Sequence[str]) -> str:

@@ -117,6 +117,13 @@ def test_all_nodes_have_one_vote_of_a_liar_who_equivocates_or_none(profile, has_
     assert (row.accuracy, row.differ) == (has_vote, 0)
 
 
+def test_a_note_says_that_the_premises_of_a_certified_rule_are_only_tested(run):
+    methods = ["majority", poqi.inside("synchronous", plurality), poqi.inside("hardened", learning)]
+    (note,) = [note for note in run(methods=methods, liars=0).notes if "only tested" in note]
+    assert note.startswith("The certificates of synchronous+plurality assume that the rule")
+    assert "only tested" not in str(run(methods="majority", liars=0))
+
+
 def test_a_learning_rule_runs_without_a_certificate_and_notes_say_why(run):
     result = run(methods=["majority", poqi.inside("hardened", learning)], liars=[0, 1])
     assert [row.certified for row in result.rows][1::2] == [None, None]
