@@ -141,6 +141,7 @@ class _Votes:
         is_unsure = ((self._scores > 0.01) & (self._scores < 0.99)).any(axis=2)
         self._is_unsure = is_unsure & self._given[:, : is_unsure.shape[1]]
         self._unsure_rows = self._is_unsure.sum(axis=1).tolist()
+        self._is_hard: dict[tuple[int, bytes], bool] = {}
 
     def fullest_first(self) -> list[int]:
         """Return the voters in their order, but those with more gaps later, as likelier copies."""
@@ -160,7 +161,13 @@ class _Votes:
             return True
         both = self._given[one] & self._given[other]
         shared = self._votes[one][both]
-        return bool((shared != shared[0]).any()) and self._is_hard_task(one, both)
+        if (shared == shared[0]).all():
+            return False
+        # Each pair of equal voters asks this, and the answer takes a look at all voters.
+        task = one, np.packbits(both).tobytes()
+        if task not in self._is_hard:
+            self._is_hard[task] = self._is_hard_task(one, both)
+        return self._is_hard[task]
 
     def _differing(
         self, one: int, other: int, samples: "slice[None, None, int | None]" = _ALL

@@ -141,6 +141,16 @@ def test_equal_voters_are_copies_only_if_the_usual_other_differs(samples, errors
     assert any(warning.startswith("node 1: it has the same") for warning in said) == is_named
 
 
+def test_a_voter_that_skips_the_hard_samples_is_no_copy_beside_one_that_is():
+    truth = np.arange(60) % 3
+    others = dict.fromkeys("xyz", with_errors(truth, 0, 10).astype(float))
+    skipping = np.where(np.arange(60) < 10, np.nan, truth)
+    table = pd.DataFrame({"ann": truth, "bob": truth, "eve": skipping} | others, dtype="Int64")
+    named = [warning.partition(":")[0] for warning in vote_and_warnings(table)[1]]
+    assert "bob" in named
+    assert "eve" not in named
+
+
 @pytest.mark.parametrize(("errors", "is_named"), [(7, False), (8, True)])
 def test_the_same_errors_show_a_copy(errors, is_named):
     truth = np.arange(40) % 3
