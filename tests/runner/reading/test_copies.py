@@ -141,6 +141,14 @@ def test_equal_voters_are_copies_only_if_the_usual_other_differs(samples, errors
     assert any(warning.startswith("node 1: it has the same") for warning in said) == is_named
 
 
+def test_voters_that_always_give_one_class_are_no_copies():
+    truth = np.arange(60) % 3
+    constant = np.zeros(60, int)
+    others = [with_errors(truth, 10 * at, 10) for at in range(3)]
+    said = vote_and_warnings([constant, constant, *others])[1]
+    assert not any("the same outputs" in warning for warning in said)
+
+
 def test_a_voter_that_skips_the_hard_samples_is_no_copy_beside_one_that_is():
     truth = np.arange(60) % 3
     others = dict.fromkeys("xyz", with_errors(truth, 0, 10).astype(float))
