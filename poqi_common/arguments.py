@@ -2,8 +2,11 @@
 
 from collections.abc import Sequence
 from shlex import quote
+from typing import TypeVar
 
 from poqi_common.errors import IN_COMMAND
+
+_Text = TypeVar("_Text", str, list[str])
 
 _FLAGS = {"faults": "-f", "properties": "--property", "readings": "--reading"}
 """Argument -> its flag, where that is spelled differently."""
@@ -12,6 +15,16 @@ _FLAGS = {"faults": "-f", "properties": "--property", "readings": "--reading"}
 def spell_flag(name: str) -> str:
     """Return the flag of a command that stands for an argument of its function."""
     return _FLAGS.get(name, f"--{name.replace('_', '-')}")
+
+
+def spell_either(*, command: _Text, call: _Text) -> _Text:
+    """Return the text for a command or that for a call, where more differs than a flag.
+
+    Example:
+        >>> spell_either(command="add --exclude bob", call="leave it out")
+        'leave it out'
+    """
+    return command if IN_COMMAND.get() else call
 
 
 def spell_argument(

@@ -256,6 +256,12 @@ def test_only_the_command_line_knows_argparse() -> None:
     assert users == {"options", "command_line", "commands", "help.py", "completion.py"}
 
 
+def test_one_file_of_the_runner_knows_whether_a_command_called_it() -> None:
+    """The others word their messages through helpers such as ``setting``."""
+    readers = [one for one in imports_of("poqi_runner") if one.module.endswith(".IN_COMMAND")]
+    assert [one.path.name for one in readers] == ["errors.py"]
+
+
 def test_a_forbidden_import_would_be_noticed() -> None:
     tree = ast.parse("def later() -> None:\n    import random\n    from poqi.main import main\n")
     found = [found.module for found in imports(Path("x.py"), tree)]

@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeAlias, TypedDict
 
 from poqi.arguments.values import check_choice, check_optional_integer, plain_value, unwrap_scalar
-from poqi_common.arguments import spell_argument
-from poqi_common.errors import IN_COMMAND, CommandError
+from poqi_common.arguments import spell_argument, spell_either
+from poqi_common.errors import CommandError
 from poqi_runner.errors import DataError
 from poqi_runner.formats.table import NO_HEADER
 from poqi_runner.kinds.classes.numbering import GivenClasses, class_names
@@ -132,9 +132,10 @@ class AnswerSource:
             )
         if self.answers is not None and self.data_set is not None:
             raise CommandError(
-                "--data-set chooses outputs that come with PoQI; leave out --outputs"
-                if IN_COMMAND.get()
-                else "data_set chooses answers that come with PoQI; leave out your own"
+                spell_either(
+                    command="--data-set chooses outputs that come with PoQI; leave out --outputs",
+                    call="data_set chooses answers that come with PoQI; leave out your own",
+                )
             )
         self._build_settings()
 
@@ -170,7 +171,7 @@ class AnswerSource:
             "encoding": self.encoding,
         }
         try:
-            (settings,) = schemas_of(keys, "the command" if IN_COMMAND.get() else "the call")
+            (settings,) = schemas_of(keys, spell_either(command="the command", call="the call"))
         except DataError as error:
             raise CommandError(str(error)) from None
         return Schema(kind=self.kind, header=self.header).over(settings)

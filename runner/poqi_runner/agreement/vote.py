@@ -6,8 +6,8 @@ from functools import partial
 
 import numpy as np
 
+from poqi_common.arguments import spell_either
 from poqi_common.core_edits import describe_edits, edited_rules
-from poqi_common.errors import IN_COMMAND
 from poqi_core.history import Entry
 from poqi_core.protocols.rules import most_faults
 from poqi_runner.agreement.result import Agreement
@@ -67,7 +67,7 @@ def vote_on(answers: NodeAnswers, rules: Rules) -> Agreement:
     if rules.exchanges_messages:
         if rules.independent or rules.weights is not None:
             asked = "independent=True needs" if rules.independent else "weights need"
-            asked = "--weights needs" if IN_COMMAND.get() else asked
+            asked = spell_either(command="--weights needs", call=asked)
             raise ValueError(f"{asked} the profile hardened or synchronous, and no attack")
         return simulate(answers, _scores_of(answers, rules), rules)
     gate, weights = rules.gate(answers.votes, may_be_crowd=answers.may_be_crowd), None
@@ -76,7 +76,7 @@ def vote_on(answers: NodeAnswers, rules: Rules) -> Agreement:
         try:
             weights = weights_of(rules.weights, answers.votes, names)
         except ValueError as error:
-            raise ValueError(f"--weights: {error}" if IN_COMMAND.get() else str(error)) from None
+            raise ValueError(spell_either(command=f"--weights: {error}", call=str(error))) from None
     decided = partial(
         decide,
         answers.votes,

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from poqi_common.errors import IN_COMMAND
+from poqi_common.arguments import spell_argument
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.cells import as_text
@@ -168,8 +168,7 @@ def _count_of_samples(request: ReadRequest, axis: SampleAxis, unread: int) -> in
     total = axis.size + unread
     count = total if request.first is None else request.first
     if not 1 <= count <= axis.size:
-        option = "--samples" if IN_COMMAND.get() else "samples"
-        raise DataError(f"{option} must be from 1 to {total}, not {count}")
+        raise DataError(f"{spell_argument('samples')} must be from 1 to {total}, not {count}")
     return count
 
 

@@ -13,7 +13,7 @@ from statistics import median_low
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_common.errors import IN_COMMAND
+from poqi_common.arguments import spell_either
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 from poqi_runner.formats.cells import decimals
@@ -105,7 +105,7 @@ class Repetitions:
 
 
 def _how_to_exclude(name: str) -> str:
-    return f"add {setting('exclude', name)}" if IN_COMMAND.get() else "leave it out"
+    return spell_either(command=f"add {setting('exclude', name)}", call="leave it out")
 
 
 class _Votes:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_common.errors import IN_COMMAND
+from poqi_common.arguments import spell_either
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.errors import DataError, setting
 from poqi_runner.kinds.boxes.tables import not_for_boxes
@@ -266,7 +266,7 @@ class LoadedAnswers:
         if self.truth is None:
             raise DataError(
                 f"{self.sources[0].path} has outputs but no true labels; name a file of them with "
-                f"{setting('labels' if IN_COMMAND.get() else 'truth')}, or their column with "
+                f"{spell_either(command='--labels', call='truth=')}, or their column with "
                 f"{setting('truth')}"
             )
         scores = self.scores()

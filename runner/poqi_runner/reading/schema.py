@@ -13,7 +13,7 @@ from os import PathLike
 from pathlib import Path
 from typing import NamedTuple, TypeAlias, TypedDict
 
-from poqi_common.errors import IN_COMMAND
+from poqi_common.arguments import spell_either
 from poqi_common.toml import toml_lines
 from poqi_runner.errors import DataError, naming_errors
 from poqi_runner.formats.table import NO_HEADER, TableOptions
@@ -316,16 +316,15 @@ def as_toml(schemas: Sequence[Schema]) -> list[str]:
 
 def written(schemas: Sequence[Schema]) -> list[str]:
     """Write schemas for the user to edit: as TOML in a command, and else as an argument."""
-    if IN_COMMAND.get():
-        return as_toml(schemas)
-    return [f"schema={as_keys(schemas)!r}"]
+    return spell_either(command=as_toml(schemas), call=[f"schema={as_keys(schemas)!r}"])
 
 
 def how_to_give() -> str:
     """Say how the user gives a schema that :func:`written` has shown."""
-    if IN_COMMAND.get():
-        return f"save its lines as {SCHEMA_FILE} beside the data, or in a file for --schema"
-    return "pass it as an argument"
+    return spell_either(
+        command=f"save its lines as {SCHEMA_FILE} beside the data, or in a file for --schema",
+        call="pass it as an argument",
+    )
 
 
 def to_choose_from(offers: Mapping[str, Sequence[Schema]]) -> list[str]:

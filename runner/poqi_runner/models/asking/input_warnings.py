@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Iterator
 
-from poqi_common.errors import IN_COMMAND
+from poqi_common.arguments import spell_either
 from poqi_common.words import first_of
 from poqi_runner.errors import setting
 from poqi_runner.models.data_sets.parts import ItemPart
@@ -55,4 +55,4 @@ def warn_of_byte_images(inputs: InputSet, *, is_raw: bool) -> Iterator[str]:
 
 
 def _spell_scale(scale: int) -> str:
-    return f"--prepare scale={scale}" if IN_COMMAND.get() else f"prepare={{'scale': {scale}}}"
+    return spell_either(command=f"--prepare scale={scale}", call=f"prepare={{'scale': {scale}}}")

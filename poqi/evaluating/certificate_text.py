@@ -1,0 +1,125 @@
+"""Certificates as the text that ``poqi certify`` prints: the table, its legend and its scope."""
+
+from collections.abc import Iterator
+
+from poqi.checking.scope_table import scope_table
+from poqi.evaluating.certificates import (
+    COLUMNS,
+    Certificates,
+    Certified,
+    Shares,
+)
+from poqi.evaluating.certification import (
+    AttackScenario,
+)
+from poqi.evaluating.harm import number_of
+from poqi.evaluating.remarks import remarks
+from poqi_common.words import percent
+from poqi_runner.kinds.outputs import LoadedAnswers
+
+LEGEND = {
+    "certified": "the sample can end only with its true label, whichever F models lie",
+    "breakable": "some F liars can make an honest node decide a wrong label",
+    "differ": "some F liars can make honest nodes decide different labels",
+    "blocked": "some F liars can prevent an honest node from ever deciding",
+    "conflict": "some F liars can leave the vote without a clear winner",
+    "spoiled": "breakable, although a vote without liars gives the true label",
+}
+"""Column of the printed table -> its meaning; the help of ``poqi certify`` has the same."""
+
+_BOUNDS = "at least", *["at most"] * (len(COLUMNS) - 1)
+"""How each column relates to the truth: what cannot be ruled out counts as damage."""
+
+ABOUT_BOUNDS = (
+    "Damage is an upper bound: it assumes any label after a conflict or a tie, and once nodes can "
+    "be out of step."
+)
+
+_TITLE_WIDTH = 24
+IF_NAMED = "if samples are named"
+_ONLY_ESTIMATES = "undetermined: these are estimates, and no bounds"
+
+
+def format_certificates(
+    certificates: Certificates, reading: LoadedAnswers, *, is_verbose: bool
+) -> str:
+    """Format the result as a table, its legend, and what limits the figures of each protocol."""
+    scenario = certificates.scenario
+    nodes = (f"{node} {name}" for node, name in enumerate(scenario.outputs.names))
+    width = max([_TITLE_WIDTH, *map(len, certificates.rules)])
+    lines = [
+        f"nodes: {', '.join(nodes)}",
+        "",
+        f"{'% of samples':<{width}}" + "".join(f"{name:>11}" for name in COLUMNS),
+        " " * width + "".join(f"{bound:>11}" for bound in _BOUNDS),
+    ]
+    for name, figures in certificates.methods.items():
+        if isinstance(figures, str):
+            lines.append(f"{name:<{width}} undetermined: {figures}")
+            continue
+        lines.append(_format_row(name, figures.shares, width))
+        if figures.undetermined is not None:
+            lines.append(f"  {_ONLY_ESTIMATES}")
+        for degree, index in find_extremes(figures) if is_verbose else ():
+            title = f"  {degree} harm: node {','.join(map(str, scenario.placements[index]))}"
+            lines.append(_format_row(title, figures.by_placement[index], width))
+        if figures.if_named is not None:
+            lines.append(_format_row(f"  {IF_NAMED}", figures.if_named.shares, width))
+    legend = (f"{column:<12}{meaning}" for column, meaning in LEGEND.items())
+    lines += ["", *legend, ABOUT_BOUNDS]
+    for remark in remarks(certificates, reading):
+        lines += ["", remark]
+    return "\n".join(lines)
+
+
+def find_extremes(figures: Certified) -> Iterator[tuple[str, int]]:
+    """Yield the placements of the liars that do "most" and "least" harm, unless all are alike."""
+    certified = [shares["certified"] or 0 for shares in figures.by_placement]
+    if len(set(certified)) > 1:
+        yield "most", certified.index(min(certified))
+        yield "least", certified.index(max(certified))
+
+
+def _format_row(title: str, shares: Shares, width: int) -> str:
+    """Return a row of the printed table, with shares of the samples in per cent."""
+    cells = ("-" if share is None else percent(share, 2) for share in shares.values())
+    return f"{title:<{width}}" + "".join(f"{cell:>11}" for cell in cells)
+
+
+def _describe_liars(scenario: AttackScenario) -> str:
+    if len(scenario.placements) == 1:
+        names = (f"{node} {scenario.outputs.names[node]}" for node in scenario.placements[0])
+        return f"faulty nodes: {', '.join(names) or 'none'}"
+    choices = f" ({len(scenario.placements)} choices)" if scenario.placements else ""
+    return f"any {number_of(scenario.liars)} of them faulty{choices}"
+
+
+def _describe_network(certificates: Certificates) -> str:
+    any_order = "messages in any order, also in lock-step rounds"
+    if "synchronous" not in certificates.protocols:
+        return any_order
+    return f"{any_order}; synchronous needs rounds"
+
+
+def describe_scope(certificates: Certificates) -> str:
+    """Return a sentence that states which models, samples and liars the figures cover."""
+    scenario = certificates.scenario
+    return (
+        f"Scope: {scenario.outputs.samples:,} samples of {scenario.outputs.nodes} nodes with "
+        f"quorums for f={scenario.faults}; {_describe_liars(scenario)}; one sample after the "
+        f"other, from every view to begin with; {_describe_network(certificates)}."
+    )
+
+
+def format_scope_table(certificates: Certificates) -> str:
+    """Return what :func:`describe_scope` says, as a table."""
+    scenario = certificates.scenario
+    samples = scenario.outputs.samples
+    return scope_table(
+        [
+            ("protocol", f"N={scenario.outputs.nodes} nodes, with quorums for f={scenario.faults}"),
+            ("faults", _describe_liars(scenario)),
+            ("network", _describe_network(certificates)),
+            ("bounds", f"{samples:,} samples, one after the other, from every start view"),
+        ]
+    )
