@@ -7,7 +7,7 @@ Examples:
 
 With --reading, --profile or --property, the same events happen under other rules, or are judged by
 another property.  The answer says whether the run still violates the property, or at which step it
-parts from the record.  The profile and the property are by default those of the file.
+diverges from the trace.  The profile and the property are by default those of the file.
 
 A custom protocol is code.  For its trace, this runs the Python file that the trace names, if the
 file is seen to define a protocol, and is in the working folder, beside the trace, or one that you
@@ -131,7 +131,7 @@ def _answer(
     assert departure is not None
     why = departure.reason
     if not isinstance(departure, NotViolatedError):
-        why = f"it parts from the record at step {departure.step} of {recorded.steps}: {why}"
+        why = f"it diverges from the trace at step {departure.step} of {recorded.steps}: {why}"
     if name is None:
         return f"the run differs\n{why}"
     verdict = "no longer violates" if is_same else "does not violate"

@@ -116,7 +116,7 @@ def test_a_trace_is_read_from_a_path_given_as_text(tmp_path: Path) -> None:
 def test_a_conflict_that_nodes_decide_differently_is_explained() -> None:
     story = " ".join(poqi_traces.show(seven_nodes()).split())
     assert "node 0 had proposed C to node 2 and D to node 3." in story
-    assert "Messages name no sample" not in story
+    assert "Messages carry no sample number" not in story
 
 
 def test_a_commit_that_counts_for_another_sample_is_named_with_its_quorum(tmp_path: Path) -> None:
@@ -126,11 +126,13 @@ def test_a_commit_that_counts_for_another_sample_is_named_with_its_quorum(tmp_pa
     trace = poqi_traces.read(file)
     story = " ".join(poqi_traces.show(trace).split())
     why = re.search(
-        r"Messages name no sample, so node \d counted the commit.*? sample (\d)\.", story
+        r"Messages carry no sample number, so node (\d) counted the commit.*? sample (\d)\.", story
     )
     assert re.search(r"decided [AB] for sample \d on the commits of nodes \d, \d and \d", story)
     words = [text.strip() for text in ElementTree.fromstring(poqi_traces.svg(trace)).itertext()]
     assert why[0] in " ".join(filter(None, words))
-    assert f"which counts for sample {why[1]}" in words
+    assert f"node {why[1]} counts this commit for sample {why[2]}" in " ".join(
+        " ".join(words).split()
+    )
     assert any(re.fullmatch(r"on commits of \d, \d, \d", line) for line in words)
     assert any(line.startswith("vote against the primary to") for line in words)

@@ -20,6 +20,7 @@ from poqi_traces.counterfactuals.needed_faults import Cause
 from poqi_traces.drawings.overview import Overview
 from poqi_traces.drawings.table import CellLine, table_slide
 from poqi_traces.text.episodes import Episode, episodes, sentences
+from poqi_traces.text.explanation import Miscount
 from poqi_traces.text.run import describe_steps
 from tests.traces.helpers.slide_tables import cells_of, shapes_of
 from tests.traces.helpers.trace_runs import NOTHING, by_name, evidence
@@ -27,6 +28,7 @@ from tests.traces.helpers.trace_runs import NOTHING, by_name, evidence
 A, B = 0, 1
 PROPOSAL, COMMIT = PrePrepare(0, B, 0, NOTHING), Commit(1, A, A, 0, NOTHING)
 VOTE = ViewChange(1, 1, True, NOTHING)
+MISCOUNT = Miscount(1, 2, COMMIT, sent_for=0, counted_for=2)
 OWN, EARLIER = Decided(1, A, 0, DecisionRule.CONSENSUS), Decided(0, B, 0, DecisionRule.EXPERTS)
 
 
@@ -49,8 +51,8 @@ def in_view_0(**deeds) -> Episode:
             "rejected the primary",
         ),
         (
-            {"received": {1: [PROPOSAL]}, "sent": {1: [COMMIT]}, "counted_for": {1: 2}},
-            "commits A / which counts for sample 2",
+            {"received": {1: [PROPOSAL]}, "sent": {1: [COMMIT]}, "miscounted": {1: MISCOUNT}},
+            "commits A / node 2 counts this commit for sample 2",
             "last sent commit A (counted towards sample 2)",
         ),
         (

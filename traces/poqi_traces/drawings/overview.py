@@ -241,5 +241,6 @@ def _about_labels(episode: Episode, node: int) -> Iterator[CellLine]:
     for commit in commits[-1:]:
         says = message_label(commit)[1]
         yield CellLine("label", f"commits {says}", says)
-    if node in episode.counted_for:
-        yield CellLine("name", f"which counts for sample {episode.counted_for[node]}")
+    if (miscount := episode.miscounted.get(node)) is not None:
+        counts = f"node {miscount.receiver} counts this {name_in_words(type(miscount.message))}"
+        yield CellLine("name", f"{counts} for sample {miscount.counted_for}")

@@ -37,7 +37,7 @@ from poqi_core.node.step_outputs import (
     Undecided,
 )
 from poqi_core.runs.possible_events import ExecutedStep
-from poqi_traces.text.explanation import miscounts, quorum_of
+from poqi_traces.text.explanation import Miscount, miscounts, quorum_of
 from poqi_traces.text.steps import Step, message_in_short, name_in_words
 from poqi_traces.text.words import evidence_in_words, letter, node_names
 from poqi_traces.trace import Trace
@@ -67,7 +67,7 @@ class Episode:
         crashed: the nodes that crashed.
         settled: node -> the evidence from which it computed the label.
         quorums: node -> the nodes on whose commits it decided.
-        counted_for: node -> another sample, towards which a peer counted its commit or decision.
+        miscounted: node -> its commit or decision that a peer counted towards another sample.
         samples: node -> its sample, in the published protocol.
     """
 
@@ -82,7 +82,7 @@ class Episode:
     crashed: list[int] = field(default_factory=list)
     settled: dict[int, Evidence] = field(default_factory=dict)
     quorums: dict[int, tuple[int, ...]] = field(default_factory=dict)
-    counted_for: dict[int, int] = field(default_factory=dict)
+    miscounted: dict[int, Miscount] = field(default_factory=dict)
     samples: dict[int, int] = field(default_factory=dict)
 
     def elsewhere(self, node: int) -> str:
@@ -119,7 +119,7 @@ def episodes(
     for miscount in miscounts(trace, executed, steps):
         if isinstance(miscount.message, Commit | Decision):
             if view := found.get((0, miscount.message.view)):
-                view.counted_for[miscount.sender] = miscount.counted_for
+                view.miscounted[miscount.sender] = miscount
     return [found[key] for key in sorted(found)]
 
 
@@ -228,14 +228,14 @@ def _lies(episode: Episode) -> Iterator[str]:
 def _results(episode: Episode, config: Config, *, has_samples: bool) -> Iterator[str]:
     did: dict[int, str] = {}
     # If the view did not end, the reader wants to know how far it got.
-    unfinished = episode.counted_for.keys() if episode.results else episode.sent.keys()
+    unfinished = episode.miscounted.keys() if episode.results else episode.sent.keys()
     for node in sorted((unfinished & episode.sent.keys()) - episode.results.keys()):
         # A node hands in its prediction again whenever it leaves a ballot.
         sent = episode.sent[node]
         message = ([one for one in sent if not isinstance(one, SignedPrediction)] or sent)[-1]
         did[node] = f"last sent {_named(message, episode)}"
-        if node in episode.counted_for:
-            did[node] += f" (counted towards sample {episode.counted_for[node]})"
+        if node in episode.miscounted:
+            did[node] += f" (counted towards sample {episode.miscounted[node].counted_for})"
     for node, outputs in episode.results.items():
         # The repaired protocols only compute their views from the evidence.
         shown = [one for one in outputs if not (config.uses_evidence and isinstance(one, Rejected))]

@@ -152,7 +152,7 @@ def _waiting(trace: Trace) -> str:
     commits = max((one.senders.bit_count() for at in states for one in at.log.commits), default=0)
     return (
         f"In view {first.view}, no waiting node has more than {against} against the primary "
-        f"({(config.nodes + 1) // 2} reject it) or {counted(commits, 'commit')} "
+        f"({config.objections_needed} reject it) or {counted(commits, 'commit')} "
         f"({config.quorum} decide){timer}."
     )
 
@@ -242,6 +242,6 @@ def _samples_mixed(found: Sequence[Miscount], involved: Sequence[int]) -> str:
     )
     kind = name_in_words(form) + ("s" if len(alike) > 1 else "")
     return (
-        f"Messages name no sample, so node {last.receiver} counted the {kind} of "
+        f"Messages carry no sample number, so node {last.receiver} counted the {kind} of "
         f"{node_names(alike)} for sample {last.sent_for} towards sample {last.counted_for}."
     )

@@ -348,8 +348,8 @@ def _in_the_view(config: Config, before: NodeState, after: NodeState) -> Iterato
         yield "votes against the primary"
     if new.objectors != old.objectors:
         yield (
-            f"has {new.objectors.bit_count()} of {(config.nodes + 1) // 2} votes against the "
-            f"primary ({node_names(nodes_of(new.objectors))})"
+            f"has {new.objectors.bit_count()} of {config.objections_needed} view-change votes, "
+            f"from {node_names(nodes_of(new.objectors))}"
         )
     if not is_primary or not new.prepared:
         yield from _collected(config, old, new)
