@@ -6,14 +6,15 @@ rewards stands here.  Nodes that hold the same rewards, and whose steps had the 
 ones, share the result.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field
 from fractions import Fraction
 from typing import NamedTuple, TypeAlias
 
 from poqi_core import Config, Label, initial, step
 from poqi_core.messages.message_types import Evidence
 from poqi_core.node.state import Conflict
-from poqi_core.node.step_outputs import Decided
+from poqi_core.node.step_outputs import Conflicted, Decided, Output, Undecided
 from poqi_runner.simulation.step_cache import BookEntry, Renumbering
 
 
@@ -30,6 +31,27 @@ RewardChanges: TypeAlias = list[_RewardChange]
 """The changes that the core has computed for the current sample."""
 
 
+@dataclass
+class Disputes:
+    """The samples on which a node has found no consensus, oldest first.
+
+    Attributes:
+        conflicts: those that it has declared conflict samples.
+        undecided: those that the nodes have agreed to leave without a label.
+    """
+
+    conflicts: list[int] = field(default_factory=list)
+    undecided: list[int] = field(default_factory=list)
+
+    def extend(self, outputs: Iterable[Output], first_sample: int = 0) -> None:
+        """Add the samples that ``outputs`` name, in which ``first_sample`` has the number 0."""
+        for output in outputs:
+            if isinstance(output, Conflicted):
+                self.conflicts.append(first_sample + output.sample)
+            elif isinstance(output, Undecided) and output.agreed:
+                self.undecided.append(first_sample + output.sample)
+
+
 class Books:
     """What an honest node has recorded so far.
 
@@ -37,6 +59,7 @@ class Books:
         node: its number.
         rewards: the rewards of all nodes, as this node counts them.
         decided: its decisions in order.
+        disputes: its conflict samples so far, and the samples without a label.
         conflicts: the conflict samples that wait for their decision.
         settled: the evidence agreed for the latest sample, or empty.  Its labels are indices in
             :attr:`Renumbering.labels`.
@@ -47,6 +70,7 @@ class Books:
         self.node = node
         self.rewards = list(initial(config, node).rewards)
         self.decided: list[Decided] = []
+        self.disputes = Disputes()
         self.settled: Evidence = ()
         self.conflicts: tuple[Conflict, ...] = ()
 
@@ -101,6 +125,7 @@ class Books:
         heard.update(enumerate(after.heard))
         self.conflicts = _translated(after.conflicts, numbers.sample, numbers.label)
         self.decided += [numbers.decided(fact) for fact in outputs if isinstance(fact, Decided)]
+        self.disputes.extend(outputs, numbers.sample)
 
 
 def _translated(

@@ -13,6 +13,7 @@ from poqi_core.messages.events import Event, NextSample, Received, Sample
 from poqi_core.node.step_outputs import Decided, Send, Settled
 from poqi_core.protocols.running_timers import collection_timer, round_end, time_out
 from poqi_runner.errors import DataError
+from poqi_runner.simulation.books import Disputes
 from poqi_runner.simulation.evidence import SignedLabels, read_signed_labels
 from poqi_runner.simulation.network import (
     NodeCopy,
@@ -32,6 +33,7 @@ class PlainNode:
     decided: list[Decided] = field(default_factory=list)
     settled: SignedLabels = ()
     """The evidence on which it has agreed for the latest sample."""
+    disputes: Disputes = field(default_factory=Disputes)
 
 
 class PlainExchange:
@@ -135,6 +137,7 @@ class PlainExchange:
         if after is node.state:
             return False
         node.state = after
+        node.disputes.extend(outputs)
         for output in outputs:
             if isinstance(output, Decided):
                 node.decided.append(output)

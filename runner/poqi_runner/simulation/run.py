@@ -26,13 +26,14 @@ from numpy.typing import NDArray
 from poqi_common.core_edits import edited_rules
 from poqi_common.garbage import collector_paused
 from poqi_core import Config, Label
-from poqi_core.history import Entry
+from poqi_core.history import Entry, Record
 from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.messages.prediction import Batch
 from poqi_core.node.step_outputs import Decided, DecisionRule
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
 from poqi_runner.arrays import row_slices
 from poqi_runner.simulation.attacks import Attack, AttackView
+from poqi_runner.simulation.books import Disputes
 from poqi_runner.simulation.equivalence import SimilarSamples
 from poqi_runner.simulation.evidence import EvidenceLog
 from poqi_runner.simulation.network import MessageExchange, SendingOrder, SentCounts, initial_copies
@@ -48,13 +49,21 @@ class NodeRun:
     """Result of an honest node.
 
     ``decided`` contains its decisions in order.  ``rewards`` contains the rewards of all nodes at
-    the end, as this node counts them.
+    the end, as this node counts them.  ``conflicts`` and ``undecided`` are those of its
+    :attr:`record`.
     """
 
     node: int
     samples: int
     decided: tuple[Decided, ...]
     rewards: tuple[Fraction, ...]
+    conflicts: tuple[int, ...] = ()
+    undecided: tuple[int, ...] = ()
+
+    @property
+    def record(self) -> Record:
+        """What the node has decided, as :mod:`poqi_core.properties` reads it."""
+        return Record(self.history, self.conflicts, undecided=self.undecided)
 
     @property
     def history(self) -> tuple[Entry, ...]:
@@ -260,7 +269,10 @@ class Simulation:
                 self._log.record(sample, [node.settled for node in plain.honest])
 
         self._each_sample(decide, lambda: plain.honest[0].state.rewards, watch, progress)
-        nodes = [(node.state.node, node.decided, node.state.rewards) for node in plain.honest]
+        nodes = [
+            (node.state.node, node.decided, node.state.rewards, node.disputes)
+            for node in plain.honest
+        ]
         return self._result(nodes, plain.interventions, plain.sent)
 
     def _run_with_caches(self, watch: Watch, progress: Callable[[int], object]) -> SimulatedRun:
@@ -269,7 +281,10 @@ class Simulation:
         else:
             self._each_sample(self._decide_and_check, self._rewards, watch, progress)
         self._compute_skipped(self.signed.shape[1])
-        nodes = [(books.node, books.decided, books.rewards) for books in self._exchange.books]
+        nodes = [
+            (books.node, books.decided, books.rewards, books.disputes)
+            for books in self._exchange.books
+        ]
         return self._result(nodes, self._exchange.interventions, self._exchange.sent + self._sent)
 
     def _each_sample(
@@ -359,16 +374,25 @@ class Simulation:
 
     def _result(
         self,
-        nodes: Iterable[tuple[int, Sequence[Decided], Sequence[Fraction]]],
+        nodes: Iterable[tuple[int, Sequence[Decided], Sequence[Fraction], Disputes]],
         interventions: Sequence[int],
         messages: SentCounts,
     ) -> SimulatedRun:
-        """Put a run together from the number, decisions and rewards of each honest node."""
+        """Put a run together from each honest node's number, decisions, rewards and disputes."""
         runs: list[NodeRun] = []
-        for node, decisions, rewards in nodes:
+        for node, decisions, rewards, disputes in nodes:
             decided = tuple(decisions)
             same = (run.decided for run in runs if run.decided == decided)
-            runs.append(NodeRun(node, self.signed.shape[1], next(same, decided), tuple(rewards)))
+            runs.append(
+                NodeRun(
+                    node,
+                    self.signed.shape[1],
+                    next(same, decided),
+                    tuple(rewards),
+                    tuple(disputes.conflicts),
+                    tuple(disputes.undecided),
+                )
+            )
         sent = Counter[str]()
         for (kind, _), number in messages.items():
             sent[kind] += number
@@ -441,6 +465,8 @@ class Simulation:
         rewards = tuple(self._exchange.books[0].rewards)
         outcome = compute_outcome(self.config, view, rewards, begin, evidence)
         decided = [fact for fact in outcome.facts if isinstance(fact, Decided)]
+        others = [fact for fact in outcome.facts if not isinstance(fact, Decided)]
         for books in self._exchange.books:
             books.decided += decided
+            books.disputes.extend(others)
         self._exchange.start_at(until, outcome.view, outcome.rewards)

@@ -120,7 +120,14 @@ class _SimulatedVoters:
         if self._lasting is None:
             return None
         honest = tuple(
-            NodeRun(node.state.node, self._sample, tuple(node.decided), node.state.rewards)
+            NodeRun(
+                node.state.node,
+                self._sample,
+                tuple(node.decided),
+                node.state.rewards,
+                tuple(node.disputes.conflicts),
+                tuple(node.disputes.undecided),
+            )
             for node in self._lasting.honest
         )
         sent = Counter({kind: count for (kind, _), count in self._lasting.sent.items()})
