@@ -4,14 +4,21 @@ from collections.abc import Iterator, Mapping, Sequence
 from math import isnan, nan
 from pathlib import Path
 from statistics import fmean
+from typing import cast
 
 from poqi.evaluating.fields import partly_decided
+from poqi.evaluating.inputs import describe_reading
+from poqi.evaluating.requests import EvaluateRequest
 from poqi_common.core_edits import describe_edits
-from poqi_common.terminal import fitted, printable
+from poqi_common.terminal import fitted, printable, table
 from poqi_common.words import counted, first_of, percent
+from poqi_runner.agreement.result import Agreement
+from poqi_runner.kinds.comparison import TruthComparison
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.models.result import AskedModels
 from poqi_runner.reading.names import ColumnRole
 from poqi_runner.report.suspicion import outsider_of
+from poqi_runner.report.vote import vote_report
 from poqi_runner.simulation.run import SimulatedRun
 from poqi_runner.voting.accuracy import Accuracy
 from poqi_runner.voting.baselines import WEIGHTS
@@ -38,6 +45,36 @@ _AUDIT = "notes on the baselines, each model's mistakes, rewards, messages and t
 
 _BASELINES = ("weighted average", "majority", "median", "trimmed mean", "geometric median")
 _COLUMNS = ("weighted", "majority", "  median", " trimmed", "geometric")
+
+_OWN_PROFILE = "This is the paper's protocol"
+_PROFILE_OF_TABLES = "For the paper's figure, add --profile experiments"
+
+
+def format_report(
+    request: EvaluateRequest,
+    reading: LoadedAnswers,
+    rules: Rules,
+    comparison: TruthComparison[object],
+    seconds: float,
+    *,
+    is_verbose: bool,
+) -> str:
+    """Return the whole report on any kind of answers."""
+    source = request.source
+    if not reading.has_classes:
+        summary, *tables = comparison.paragraphs
+        if comparison.rows:
+            tables.append(table(comparison.rows))
+        # Only the sentences are wrapped: a wrapped row would stand under the wrong names.
+        return "\n\n".join([fitted(summary), *tables]) + describe_reading(source, reading)
+    vote = cast("Agreement", comparison.result)
+    if isinstance(source.answers, AskedModels) and vote.run is None:
+        return fitted(vote_report(vote).text())
+    text = as_text(vote, rules, reading, seconds, is_verbose=is_verbose)
+    if request.profile is None and rules.profile == "paper":
+        about = _PROFILE_OF_TABLES if source.is_bundled else _OWN_PROFILE
+        text += f"\n\n{about}; with --profile hardened, most votes win."
+    return text + describe_reading(source, reading)
 
 
 def as_text(
