@@ -13,7 +13,7 @@ from poqi import commands
 from poqi.commands import COMMANDS, FAMILIES, module_of
 from poqi.old_names import OLD_SPELLINGS, command_today, options_today
 from poqi_common.errors import CommandError, Exit
-from poqi_common.terminal import columns
+from poqi_common.terminal import columns, wrapped
 
 _GROUPS = {
     "check the protocol": ("check", "compare", "simulate", "prove"),
@@ -28,13 +28,15 @@ usage: poqi COMMAND [OPTION ...]     poqi COMMAND --help     poqi --version
 {commands}
 Examples:
   poqi compare --paper
-  poqi check --profile paper -n 5 -f 1 --property agreement
-  poqi check FILE.py      # your own protocol, written in Python
+  poqi check -n 4 -f 1 --samples 2 --network rounds --trace out.itf.json
+  poqi trace replay out.itf.json
   poqi evaluate --outputs DIR --labels FILE --faulty-nodes 3,5
+  poqi check FILE.py      # your own protocol, written in Python
 
-For completion by Tab, run: eval "$(poqi --completion bash)"   (or zsh, or fish)
-The file - is standard input or output.  Exit status: 0 holds or done, 1 violated, 2 misuse,
-3 undetermined, 4 PoQI or the machine failed, 130 interrupted.
+For completion by Tab: eval "$(poqi --completion bash)"   (or zsh, or fish)
+The file - is standard input or output.  Exit status: 0 holds or done,
+1 violated, 2 misuse, 3 undetermined, 4 PoQI or the machine failed,
+130 interrupted.
 """
 """Template of ``poqi --help``; ``{commands}`` is replaced by the list of commands."""
 
@@ -58,7 +60,7 @@ def _summary(name: str) -> str:
     """Return a command's summary, which is the first line of its module docstring."""
     if name in FAMILIES:
         members = ", ".join(one.split()[1] for one in _members(name))
-        return "\n             ".join(wrap(f"{FAMILIES[name]}: {members}", 87))
+        return "\n             ".join(wrap(f"{FAMILIES[name]}: {members}", 67))
     # Read the file instead of importing it, as importing every command would be slow.
     with Path(commands.__path__[0], f"{name.replace(' ', '_')}.py").open(encoding="utf-8") as text:
         return text.readline().strip('"\n')
@@ -136,7 +138,13 @@ class _WholeHelp(argparse.Action):
 
 
 class _Formatter(argparse.RawDescriptionHelpFormatter):
-    """Help that shows only today's spelling of each option."""
+    """Help that fits the terminal, and shows only today's spelling of each option."""
+
+    def _fill_text(self, text: str, width: int, indent: str) -> str:
+        # A docstring is wrapped for the source.  Examples and the exit status begin their own line.
+        joined = re.sub(r"^(\S.*)\n(?=\S)(?!Exit status|\w+:$)", r"\1 ", text, flags=re.M)
+        lines = (part for line in joined.split("\n") for part in wrapped(line, width))
+        return super()._fill_text("\n".join(lines), width, indent)
 
     def add_argument(self, action: argparse.Action) -> None:
         shown = copy.copy(action)

@@ -23,7 +23,7 @@ def main(arguments: Sequence[str]) -> int:
     from poqi.commands import FAMILIES
     from poqi.help import prepare
     from poqi_common.progress import progress_times
-    from poqi_common.terminal import printable
+    from poqi_common.terminal import print_message
 
     progress_times.begin()
     program = " ".join(["poqi", *arguments[: 2 if arguments and arguments[0] in FAMILIES else 1]])
@@ -37,7 +37,7 @@ def main(arguments: Sequence[str]) -> int:
             sys.stdout.flush()
     except (Exception, KeyboardInterrupt) as error:
         said, status = failure(error, arguments)
-        print("\n".join(map(printable, f"{program}: {said}".split("\n"))), file=sys.stderr)
+        print_message(f"{program}: {said}", sys.stderr)
     finally:
         IN_COMMAND.reset(before)
         COMMAND.reset(words)

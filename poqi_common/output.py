@@ -8,6 +8,7 @@ import re
 import sys
 from collections.abc import Sequence
 from pathlib import Path
+from typing import TextIO
 
 from poqi_common.errors import CommandError, Exit
 from poqi_common.fileio import write_file
@@ -112,7 +113,12 @@ def print_answer(text: str, file: Path | None) -> None:
 
     ``file`` is the command's output file, such as a trace, or None if it writes none.
     """
-    print(text, file=sys.stderr if file == STANDARD_STREAM else sys.stdout, flush=True)
+    print(text, file=stream_for_answer(file), flush=True)
+
+
+def stream_for_answer(file: Path | None) -> TextIO:
+    """Return the stream on which :func:`print_answer` prints."""
+    return sys.stderr if file == STANDARD_STREAM else sys.stdout
 
 
 def write_result(path: Path, content: str | bytes) -> None:

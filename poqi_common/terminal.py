@@ -8,6 +8,7 @@ import shutil
 import sys
 import textwrap
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, TextIO
 
 from poqi_common.errors import CommandError, Exit
@@ -42,32 +43,63 @@ def printable(line: str) -> str:
     return _CONTROLS.sub(lambda found: ascii(found[0])[1:-1], line)
 
 
-def fitted(text: str) -> str:
-    """Wrap lines to the width of the terminal, and colour the verdicts.
+_COMMAND = re.compile(r"\s*poqi (?![a-z-]+( [a-z]+)?: )")
+"""The start of a command to copy.  A message, such as ``poqi check: ...``, is none."""
 
-    Lines that start with ``poqi`` are not wrapped, so that the command can be copied.
-    """
-    width = columns()
-    lines: list[str] = []
-    for line in map(printable, text.split("\n")):
-        inner = line.lstrip()
-        if len(line) <= width or inner.startswith("poqi "):
-            lines.append(line)
-            continue
-        indent = len(line) - len(inner)
-        lines += textwrap.wrap(
-            line,
-            width,
-            subsequent_indent=" " * (indent + 2 if indent else 0),
-            break_long_words=False,
-            break_on_hyphens=False,
-        )
-    whole = "\n".join(lines)
+_LAST_COMMAND = re.compile(r"(?<=:) (?=poqi )")
+"""The gap between a sentence and the command that it introduces."""
+
+
+def wrapped(line: str, width: int) -> list[str]:
+    """Break a line between words, but keep a command whole, so that it can be copied."""
+    if len(line) <= width or _COMMAND.match(line):
+        return [line]
+    sentence, *commands = _LAST_COMMAND.split(line, maxsplit=1)
+    if commands and "; " in commands[0]:  # The sentence goes on after the command.
+        sentence, commands = line, []
+    indent = len(line) - len(line.lstrip())
+    lines = textwrap.wrap(
+        sentence,
+        width,
+        subsequent_indent=" " * (indent + 2 if indent else 0),
+        break_long_words=False,
+        break_on_hyphens=False,
+    )
+    return [*lines, *(f"{' ' * (indent + 2)}{command}" for command in commands)]
+
+
+def fitted(text: str) -> str:
+    """Wrap lines to the width of the terminal, and colour the verdicts."""
+    whole = _wrap_text(text, columns())
     if not has_colours():
         return whole
     return _VERDICT.sub(
         lambda found: f"{found[1]}\x1b[{_COLOURS[found[2]]}m{found[2]}\x1b[0m", whole
     )
+
+
+def _wrap_text(text: str, width: int) -> str:
+    return "\n".join(part for line in text.split("\n") for part in wrapped(printable(line), width))
+
+
+def print_message(text: str, file: TextIO | None = None) -> None:
+    """Print a message, such as an error, to ``file`` or stdout.
+
+    Lines are wrapped for a terminal, or if ``COLUMNS`` is set.  In a log or a pipe they stay whole,
+    so that programs can search them.
+    """
+    file = file or sys.stdout
+    print(_wrap_text(text, _measure_width(file)), file=file, flush=True)
+
+
+def _measure_width(file: TextIO) -> int:
+    """Return the width of the terminal that shows ``file``; without one, there is no limit."""
+    with suppress(KeyError, ValueError):
+        if (stated := int(os.environ["COLUMNS"])) > 0:
+            return stated
+    with suppress(AttributeError, OSError, ValueError):
+        return os.get_terminal_size(file.fileno()).columns or sys.maxsize
+    return sys.maxsize
 
 
 def table(rows: Sequence[Sequence[str]]) -> str:
@@ -81,9 +113,9 @@ def table(rows: Sequence[Sequence[str]]) -> str:
 
 
 def print_warnings(command: str, warnings: Sequence[str]) -> None:
-    """Print warnings of a command to stderr, one on each line."""
+    """Print warnings of a command to stderr, each as a message of its own."""
     for warning in warnings:
-        print(f"poqi {command}: warning: {printable(warning)}", file=sys.stderr)
+        print_message(f"poqi {command}: warning: {printable(warning)}", sys.stderr)
 
 
 def has_colours() -> bool:

@@ -1,4 +1,4 @@
-"""Say which nodes provably lied in a recorded run, and which messages prove it.
+"""Say which nodes provably lied in a trace, and show the proof.
 
 Examples:
   poqi check -n 5 -f 1 --property agreement --trace out.itf.json

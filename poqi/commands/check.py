@@ -1,4 +1,4 @@
-"""Search all runs of the protocol, within limits, for one that breaks a property.
+"""Search all runs within bounds for one that violates a property.
 
 Examples:
   poqi check -n 4 -f 1

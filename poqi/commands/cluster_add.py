@@ -14,6 +14,7 @@ from poqi.options.common import add_tolerance_option, model_name, whole_number_f
 from poqi_cluster.admin.folders import how_to_start
 from poqi_cluster.admin.nodes import add
 from poqi_common.errors import Exit
+from poqi_common.terminal import print_message
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -36,11 +37,11 @@ def run(arguments: argparse.Namespace) -> int:
     """Create the folder of the new node, and let the cluster accept the node."""
     new = add(arguments.cluster, arguments.host, arguments.model, arguments.faulty, arguments.port)
     takes_part = "is to take part" if new.todo else "takes part"
-    print(f"node {new.number} {takes_part}; of {new.number + 1} nodes {new.faults} may lie")
+    print_message(f"node {new.number} {takes_part}; of {new.number + 1} nodes {new.faults} may lie")
     for remark in new.remarks:
-        print(remark)
+        print_message(remark)
     if start := how_to_start(new.folder):
-        print(start, end="")
+        print_message(start)
         if new.cluster.config.nodes_needed == new.number and not new.todo:
-            print(f"until it runs, all {new.number} other nodes must run")
+            print_message(f"until it runs, all {new.number} other nodes must run")
     return Exit.OK

@@ -1,4 +1,4 @@
-"""Approve that nodes join or leave a cluster, as the operator of one node.
+"""Approve that nodes join or leave, as the operator of one node.
 
 Examples:
   poqi cluster approve change.json node1
@@ -16,6 +16,7 @@ from pathlib import Path
 from poqi_cluster.admin.membership import ProposedChange
 from poqi_cluster.config import ClusterDescription, limits_in_words
 from poqi_common.errors import Exit
+from poqi_common.terminal import print_message
 from poqi_common.words import counted
 
 
@@ -37,18 +38,20 @@ def run(arguments: argparse.Namespace) -> int:
     """Show which nodes would join or leave a cluster; with ``--yes``, approve this change."""
     change = ProposedChange(arguments.file, arguments.node)
     if change.after is None:
-        print("the nodes have decided this change already")
+        print_message("the nodes have decided this change already")
         return Exit.OK
     for line in _told(change.before, change.after):
-        print(line)
+        print_message(line)
     if not arguments.yes:
-        print("approve it with --yes")
+        print_message("approve it with --yes")
         return Exit.OK
     missing, is_decided = change.approve()
     if missing > 0:
-        print(f"{missing} more must approve it; give them {arguments.file}")
+        print_message(f"{missing} more must approve it; give them {arguments.file}")
     else:
-        print("the nodes have decided it" if is_decided else "the nodes have not decided it yet")
+        print_message(
+            "the nodes have decided it" if is_decided else "the nodes have not decided it yet"
+        )
     return Exit.OK
 
 

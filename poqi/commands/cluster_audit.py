@@ -1,4 +1,4 @@
-"""Check that all nodes have one whole history, and that its labels follow from the votes.
+"""Check that all nodes have one whole history, with the right labels.
 
 Examples:
   poqi cluster audit lab
@@ -29,9 +29,9 @@ from poqi_cluster.history.audit import Audit, ReplicaAudit, audit
 from poqi_cluster.history.checkpoint import SignedHead, base64
 from poqi_cluster.history.reader import HistoryReader
 from poqi_common.errors import CommandError, Exit
-from poqi_common.output import check_writable, print_answer, write_result
+from poqi_common.output import check_writable, print_answer, stream_for_answer, write_result
 from poqi_common.progress import StepProgress
-from poqi_common.terminal import printable
+from poqi_common.terminal import print_message, printable
 from poqi_common.words import joined
 from poqi_core.ledger import Head
 from poqi_core.version import format_fields
@@ -102,7 +102,10 @@ def run(arguments: argparse.Namespace) -> int:
             )
         lines = map(printable, _lines(found, reader, since))
         report = json.dumps(_fields(found, reader)) if arguments.json else "\n".join(lines)
-    print_answer(report, arguments.save)
+    if arguments.json:
+        print_answer(report, arguments.save)
+    else:
+        print_message(report, stream_for_answer(arguments.save))
     is_sound = found.verdict != "violated" and not found.doubt
     # The next audit of what is new would skip whatever this one could not check.
     may_save = found.verdict == "holds" if arguments.only_new else is_sound

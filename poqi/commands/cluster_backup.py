@@ -7,8 +7,12 @@ Examples:
 The backup has the settings, tokens and history of the nodes that run from the folder, but no
 private keys.  To restore it after all nodes were lost:
 
-  tar -xzf lab.tgz        (the backup of a node: mkdir lab; tar -xzf node0.tgz -C lab)
+  tar -xzf lab.tgz
   poqi cluster recover lab
+
+To unpack the backup of a single node:
+
+  mkdir lab; tar -xzf node0.tgz -C lab
 """
 
 import argparse
@@ -16,7 +20,7 @@ from pathlib import Path
 
 from poqi_cluster.admin.backup import back_up
 from poqi_common.errors import Exit
-from poqi_common.terminal import print_warnings
+from poqi_common.terminal import print_message, print_warnings
 from poqi_traces.text.words import node_names
 
 
@@ -31,8 +35,12 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Write the backup, and say which nodes it has."""
     made = back_up(arguments.folder, arguments.file)
-    print(f"{arguments.file} has {node_names(made.included)}, with tokens but no private keys")
+    print_message(
+        f"{arguments.file} has {node_names(made.included)}, with tokens but no private keys"
+    )
     print_warnings("cluster backup", made.damaged)
     if made.missing:
-        print(f"it lacks {node_names(made.missing)}; one node is enough to recover the cluster")
+        print_message(
+            f"it lacks {node_names(made.missing)}; one node is enough to recover the cluster"
+        )
     return Exit.OK

@@ -27,8 +27,9 @@ from poqi_cluster.client.readiness import LOADING, wait_for_answer
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.inputs import Inputs, inputs_of
 from poqi_common.errors import CommandError, Exit
-from poqi_common.output import check_writable, print_answer, write_result
+from poqi_common.output import check_writable, print_answer, stream_for_answer, write_result
 from poqi_common.progress import TaskProgress
+from poqi_common.terminal import print_message
 from poqi_core.version import format_fields
 from poqi_traces.text.words import node_names
 
@@ -70,7 +71,9 @@ def _answer(cluster: Cluster, inputs: Inputs, wait: float) -> Answer:
 
         def say() -> None:
             line.clear()
-            print(f"poqi cluster classify: waiting up to {wait:g} s for the nodes", file=sys.stderr)
+            print_message(
+                f"poqi cluster classify: waiting up to {wait:g} s for the nodes", file=sys.stderr
+            )
 
         return wait_for_answer(partial(cluster.classify, inputs), wait, say)
 
@@ -97,13 +100,14 @@ def run(arguments: argparse.Namespace) -> int:
         answer = _answer(cluster, inputs, arguments.wait)
         milliseconds = 1000 * (perf_counter() - began)
         if arguments.json:
-            said = json.dumps({**format_fields(1, "schema"), kind: what, **answer_fields(answer)})
+            fields = {**format_fields(1, "schema"), kind: what, **answer_fields(answer)}
+            print_answer(json.dumps(fields), save)
         else:
             said = _told(what, answer, cluster.description.faults, milliseconds)
-        print_answer(said, save)
+            print_message(said, stream_for_answer(save))
         if not _has_label(answer):
             status = Exit.UNDETERMINED
-            print(
+            print_message(
                 f"poqi cluster classify: the nodes did not agree on a label for {what}; if "
                 "their models cannot read it, the logs of the nodes say why",
                 file=sys.stderr,

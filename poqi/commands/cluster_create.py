@@ -1,4 +1,4 @@
-"""Create the folder of a new cluster, with a folder and keys for each node.
+"""Create a new cluster, with a folder and keys for each node.
 
 Examples:
   poqi cluster create lab
@@ -22,6 +22,7 @@ from poqi_cluster.errors import as_misuse
 from poqi_cluster.models.labels import DECIMALS, MOST_DECIMALS, number_text
 from poqi_cluster.network.sockets import listen_setting
 from poqi_common.errors import CommandError, Exit
+from poqi_common.terminal import print_message
 from poqi_common.words import counted
 from poqi_core.messages.message_limits import LARGEST_NUMBER
 
@@ -113,17 +114,21 @@ def run(arguments: argparse.Namespace) -> int:
                 *(folder, hosts, models, arguments.faulty, classes, arguments.port),
                 *(arguments.listen, decimals),
             )
-    print(f"{folder}: {counted(len(cluster.members), 'node')}, of which {cluster.faults} may lie")
+    print_message(
+        f"{folder}: {counted(len(cluster.members), 'node')}, of which {cluster.faults} may lie"
+    )
     if decimals is not None:
         most = number_text(LARGEST_NUMBER, decimals)
-        print(f"answers are numbers with {decimals} decimals, from -{most} to {most}")
+        print_message(f"answers are numbers with {decimals} decimals, from -{most} to {most}")
     if not cluster.faults:
-        print("to tolerate a node that lies, create at least 4")
+        print_message("to tolerate a node that lies, create at least 4")
     if files:
-        print(f"copy cluster.toml and token from {folder} into each node's folder, and start it")
+        print_message(
+            f"copy cluster.toml and token from {folder} into each node's folder, and start it"
+        )
     elif not models:
-        print(f"try: poqi cluster start {folder}")
-        print(f"and: poqi cluster classify {folder} {folder / 'images' / '7.png'}")
+        print_message(f"try: poqi cluster start {folder}")
+        print_message(f"and: poqi cluster classify {folder} {folder / 'images' / '7.png'}")
     return Exit.OK
 
 

@@ -52,7 +52,7 @@ from poqi_common.errors import CommandError, Exit
 from poqi_common.fileio import replacing
 from poqi_common.output import STANDARD_STREAM, check_writable, print_answer, write_result
 from poqi_common.progress import StepProgress, TaskProgress
-from poqi_common.terminal import print_warnings, printable
+from poqi_common.terminal import print_message, print_warnings, printable
 from poqi_common.words import counted, joined
 from poqi_core.version import format_fields
 from poqi_runner.models.load import kind_of_digest
@@ -138,11 +138,11 @@ def run(arguments: argparse.Namespace) -> int:
     selection = _selection(arguments)
     _check_options(arguments, selection)
     if arguments.start:
-        print(start_history(arguments.cluster))
+        print_message(start_history(arguments.cluster))
         return Exit.OK
     if arguments.days or arguments.gigabytes:
         limits = arguments.days or UNSET, arguments.gigabytes or UNSET
-        print(set_limits(arguments.cluster, limits))
+        print_message(set_limits(arguments.cluster, limits))
         return Exit.OK
     check_writable(arguments.out)
     with opened_history(arguments.cluster, arguments.file) as reader:
@@ -178,7 +178,7 @@ def _list(reader: HistoryReader, selection: Selection, arguments: argparse.Names
         print_warnings("cluster history", [f"the entries before {pruned:,} are pruned"])
     if not found:
         why = _NOT_BY_INPUT if selection.requests else ""
-        print(f"poqi cluster history: nothing was found{why}", file=sys.stderr)
+        print_message(f"poqi cluster history: nothing was found{why}", file=sys.stderr)
     return Exit.OK if found or not is_search else Exit.VIOLATED
 
 
@@ -196,7 +196,7 @@ def _export(reader: HistoryReader, folder: Path) -> int:
         raise CommandError(f"{folder} exists, and is not an export of this history; name a new one")
     with StepProgress(None, "entries") as progress:
         export_tiles(reader, folder, progress.of)
-    print(f"{folder} has the history up to its checkpoint of {reader.head.size:,} entries")
+    print_message(f"{folder} has the history up to its checkpoint of {reader.head.size:,} entries")
     return Exit.OK
 
 
@@ -211,7 +211,7 @@ def _print(listed: Iterable[Listed], reader: HistoryReader, as_json: bool) -> in
             )
         else:
             time = datetime.fromtimestamp(one.time)
-            print(printable(f"{time:%Y-%m-%d %H:%M:%S}  {_told(one, reader.cluster)}"))
+            print_message(printable(f"{time:%Y-%m-%d %H:%M:%S}  {_told(one, reader.cluster)}"))
     return lines
 
 

@@ -1,4 +1,4 @@
-"""Make the keys of a node on its own machine, before its cluster is created.
+"""Make a node's keys on its own machine, before the cluster exists.
 
 Examples:
   poqi cluster keygen node0 --host 10.0.0.1 --model my_models:resnet
@@ -15,6 +15,7 @@ from poqi.options.common import model_name, whole_number_from
 from poqi_cluster.admin.create import FIRST_PORT, MEMBER_FILE, create_keys
 from poqi_cluster.errors import as_misuse
 from poqi_common.errors import Exit
+from poqi_common.terminal import print_message
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -44,7 +45,9 @@ def run(arguments: argparse.Namespace) -> int:
     folder: Path = arguments.folder
     with as_misuse():
         member = create_keys(folder, arguments.host.strip(" []"), arguments.port, arguments.model)
-    print(f"{folder} has the keys of a node at {member.address}")
-    print(f"give {folder / MEMBER_FILE}, which is public, to poqi cluster create --member")
-    print(f"then copy cluster.toml and token into {folder}, and run: poqi cluster start {folder}")
+    print_message(f"{folder} has the keys of a node at {member.address}")
+    print_message(f"give {folder / MEMBER_FILE}, which is public, to poqi cluster create --member")
+    print_message(
+        f"then copy cluster.toml and token into {folder}, and run: poqi cluster start {folder}"
+    )
     return Exit.OK

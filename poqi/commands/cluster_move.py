@@ -15,6 +15,7 @@ from poqi.options.common import whole_number_from
 from poqi_cluster.admin.folders import how_to_start
 from poqi_cluster.admin.nodes import move
 from poqi_common.errors import CommandError, Exit
+from poqi_common.terminal import print_message
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -40,6 +41,7 @@ def run(arguments: argparse.Namespace) -> int:
         raise CommandError("name the new address with --host, --port or both")
     node = move(arguments.cluster, arguments.node, arguments.host, arguments.port)
     for remark in node.remarks:
-        print(remark)
-    print(how_to_start(node.folder), end="")
+        print_message(remark)
+    if start := how_to_start(node.folder):
+        print_message(start)
     return Exit.OK

@@ -19,8 +19,8 @@ from poqi_cluster.certificate import CertificateError, certificate_of, read_cert
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.receipt import UnprovableError, receipt_for
 from poqi_common.errors import CommandError, Exit
-from poqi_common.output import check_writable, print_answer, write_result
-from poqi_common.terminal import print_warnings
+from poqi_common.output import check_writable, stream_for_answer, write_result
+from poqi_common.terminal import print_message, print_warnings
 from poqi_traces.text.words import node_names
 
 
@@ -61,13 +61,18 @@ def run(arguments: argparse.Namespace) -> int:
                 signers(reader.clusters[certificate.epoch], certificate)
             receipt = receipt_for(reader, certificate)
         except CertificateError as error:
-            print_answer(f"{path} is not in the history: {error}", out)
+            print_message(f"{path} is not in the history: {error}", stream_for_answer(out))
             return Exit.VIOLATED
         except UnprovableError as error:
-            print_answer(f"{path} cannot be proved to be in the history: {error}", out)
+            print_message(
+                f"{path} cannot be proved to be in the history: {error}", stream_for_answer(out)
+            )
             return Exit.UNDETERMINED
     write_result(out, str(receipt))
     place = f"entry {receipt.position:,} of {reader.head.size:,}"
     signing = node_names(receipt.checkpoint.signers(reader.cluster))
-    print_answer(f"{path} is {place}, under a head of {signing}; the proof is in {out}", out)
+    print_message(
+        f"{path} is {place}, under a head of {signing}; the proof is in {out}",
+        stream_for_answer(out),
+    )
     return Exit.OK

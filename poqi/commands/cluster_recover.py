@@ -1,4 +1,4 @@
-"""Make a new cluster from the survivors or a backup, if too many nodes were lost.
+"""Make a new cluster from survivors or a backup, after a large loss.
 
 Examples:
   poqi cluster recover lab
@@ -16,6 +16,7 @@ from poqi.options.common import model_name, whole_number_from
 from poqi_cluster.admin.recovery import recover
 from poqi_cluster.history.pruning import Retention
 from poqi_common.errors import Exit
+from poqi_common.terminal import print_message
 from poqi_common.words import counted
 
 
@@ -40,25 +41,25 @@ def run(arguments: argparse.Namespace) -> int:
     folder: Path = arguments.cluster
     made = recover(folder, arguments.model, arguments.without)
     members = counted(len(made.cluster.members), "node")
-    print(f"{folder} is a new cluster of {members}, of which {made.cluster.faults} may lie")
+    print_message(f"{folder} is a new cluster of {members}, of which {made.cluster.faults} may lie")
     for number, node in made.stay.items():
-        print(f"node {number} is kept: {node.path}")
+        print_message(f"node {number} is kept: {node.path}")
     for number, node in made.new.items():
-        print(f"node {number} is new: {node.path}, with the model {node.model}")
-    print(
+        print_message(f"node {number} is new: {node.path}, with the model {node.model}")
+    print_message(
         f"it resumes after sample {made.sample - 1}: decisions that only the lost nodes knew are "
         "gone, so the most recent inputs can get different labels; earlier certificates stay "
         "valid"
     )
     if made.cluster.history:
-        print(
+        print_message(
             "a new history begins; the nodes keep the earlier one as history.ID.sqlite, which "
             "poqi cluster history and audit read with --file"
         )
         for limits in sorted({Retention.of(node) for node in made.new.values()}):
-            print(
+            print_message(
                 f"new nodes prune at {limits}; poqi cluster history --days --gigabytes changes that"
             )
-    print("give every client the new cluster.toml and epochs.json")
-    print(f"start it: poqi cluster start {folder}")
+    print_message("give every client the new cluster.toml and epochs.json")
+    print_message(f"start it: poqi cluster start {folder}")
     return Exit.OK

@@ -16,6 +16,7 @@ from poqi.options.common import add_tolerance_option
 from poqi_cluster.admin.nodes import remove
 from poqi_cluster.errors import LeftError
 from poqi_common.errors import Exit
+from poqi_common.terminal import print_message
 from poqi_common.words import counted
 
 
@@ -36,13 +37,17 @@ def run(arguments: argparse.Namespace) -> int:
     try:
         left = remove(arguments.cluster, arguments.node, arguments.faulty, is_sure=arguments.yes)
     except LeftError as error:
-        print(error)
+        print_message(str(error))
         return Exit.OK
-    print(f"node {left.number} leaves; of {counted(left.members, 'node')} {left.faults} may lie")
+    print_message(
+        f"node {left.number} leaves; of {counted(left.members, 'node')} {left.faults} may lie"
+    )
     if not left.faults:
-        print("one faulty node can now give wrong answers; to tolerate one, have at least 4 nodes")
+        print_message(
+            "one faulty node can now give wrong answers; to tolerate one, have at least 4 nodes"
+        )
     if left.todo:
-        print(left.todo)
+        print_message(left.todo)
     for number, folder in left.renumbered.items():
-        print(f"{folder} is node {number} from now on")
+        print_message(f"{folder} is node {number} from now on")
     return Exit.OK

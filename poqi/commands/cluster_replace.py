@@ -1,4 +1,4 @@
-"""Replace a node of a running cluster, if its disk or its key was lost.
+"""Replace a node of a running cluster, if its disk or key was lost.
 
 Examples:
   poqi cluster replace lab 2
@@ -15,6 +15,7 @@ from poqi.options.common import model_name, whole_number_from
 from poqi_cluster.admin.folders import how_to_start
 from poqi_cluster.admin.nodes import replace
 from poqi_common.errors import Exit
+from poqi_common.terminal import print_message
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -38,8 +39,9 @@ def run(arguments: argparse.Namespace) -> int:
     new = replace(
         arguments.cluster, arguments.node, arguments.host, arguments.model, arguments.port
     )
-    print(f"node {new.number} {'gets' if new.todo else 'has'} new keys")
+    print_message(f"node {new.number} {'gets' if new.todo else 'has'} new keys")
     for remark in new.remarks:
-        print(remark)
-    print(how_to_start(new.folder), end="")
+        print_message(remark)
+    if start := how_to_start(new.folder):
+        print_message(start)
     return Exit.OK

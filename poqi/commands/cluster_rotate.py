@@ -1,4 +1,4 @@
-"""Give a running node new keys, for example because somebody may have copied the old ones.
+"""Give a running node new keys, in case the old ones were copied.
 
 Examples:
   poqi cluster rotate lab 2
@@ -13,6 +13,7 @@ from pathlib import Path
 
 from poqi_cluster.admin.nodes import rotate
 from poqi_common.errors import Exit
+from poqi_common.terminal import print_message
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -28,7 +29,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Create new keys for the node, and let the cluster accept them."""
     node = rotate(arguments.cluster, arguments.node)
-    print(f"node {node.number} {'gets' if node.todo else 'has'} new keys")
+    print_message(f"node {node.number} {'gets' if node.todo else 'has'} new keys")
     for remark in node.remarks:
-        print(remark)
+        print_message(remark)
     return Exit.OK

@@ -19,6 +19,7 @@ from poqi_cluster.history.pruning import Retention
 from poqi_cluster.monitoring.metrics import HistoryStatus
 from poqi_common.errors import Exit
 from poqi_common.progress import TaskProgress
+from poqi_common.terminal import print_message
 from poqi_common.words import counted
 from poqi_core.version import format_fields
 from poqi_runner.models.load import kind_of_digest
@@ -59,9 +60,9 @@ def run(arguments: argparse.Namespace) -> int:
         folders = node_folders(arguments.cluster, cluster.description)
         for node, (member, status) in enumerate(zip(members, statuses, strict=True)):
             if isinstance(status, str):
-                print(f"node {node}  {status}")
+                print_message(f"node {node}  {status}")
             else:
-                print(
+                print_message(
                     f"node {node}  {member.http}  "
                     f"{counted(status.counts.labels, 'label')} since its start, "
                     f"outvoted on {status.counts.outvoted}; "
@@ -71,12 +72,12 @@ def run(arguments: argparse.Namespace) -> int:
                 if status.model:
                     digest = status.model_digest
                     digest = digest and f" ({kind_of_digest(digest)} {digest[:12]})"
-                    print(f"        model {status.model}{digest}; lag {status.lag}")
+                    print_message(f"        model {status.model}{digest}; lag {status.lag}")
                 if status.history and status.history.origin:
-                    print(f"        {_history_line(status.history)}")
+                    print_message(f"        {_history_line(status.history)}")
                 for problem in status.problems:
-                    print(f"        {problem}")
+                    print_message(f"        {problem}")
             if node in folders and folders[node].path.resolve().name != f"node{node}":
-                print(f"        its folder is {folders[node].path}")
+                print_message(f"        its folder is {folders[node].path}")
     needed = cluster.description.config.nodes_needed
     return Exit.OK if len(answering(statuses)) >= needed else Exit.FAILED

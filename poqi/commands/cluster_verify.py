@@ -1,4 +1,4 @@
-"""Check the proof of an answer (a certificate), without asking the cluster.
+"""Check the certificate of an answer, without asking the cluster.
 
 Examples:
   poqi cluster verify cat.cert cat.png --cluster lab
@@ -24,6 +24,7 @@ from poqi_cluster.history.receipt import Receipt
 from poqi_cluster.inputs import Inputs, inputs_of
 from poqi_cluster.membership.epochs import cluster_of, read_epochs
 from poqi_common.errors import CommandError, Exit
+from poqi_common.terminal import print_message
 from poqi_core.version import format_fields
 from poqi_traces.text.words import node_names
 
@@ -109,7 +110,10 @@ def run(arguments: argparse.Namespace) -> int:
     except CertificateError as error:
         told = f"{arguments.certificate} proves nothing about {what}: {error}"
         refusal = {kind: what, "proved": False, "error": str(error)}
-        print(json.dumps({**format_fields(1, "schema"), **refusal}) if arguments.json else told)
+        if arguments.json:
+            print(json.dumps({**format_fields(1, "schema"), **refusal}))
+        else:
+            print_message(told)
         return Exit.VIOLATED
     if arguments.json:
         proof = {kind: what, "proved": True, **answer_fields(answer)}
@@ -121,5 +125,5 @@ def run(arguments: argparse.Namespace) -> int:
         told = f"{signers} {verb} so{f'; {ties}' if ties else ''}"
         if receipt is not None:
             told += f"; it is entry {receipt.position:,} of the history"
-        print(f"{what} is {', '.join(answer.names)}: {told}")
+        print_message(f"{what} is {', '.join(answer.names)}: {told}")
     return Exit.OK

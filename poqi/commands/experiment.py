@@ -1,4 +1,4 @@
-"""Compare rules of deciding under attacks, and write the table and the figure.
+"""Compare rules of deciding under attacks, in a table and a figure.
 
 Examples:
   poqi experiment --methods hardened hardened+rules.py:weighted --save table.tex figure.pdf

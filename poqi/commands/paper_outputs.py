@@ -1,4 +1,4 @@
-"""Run trained models on a test set, and write their softmax outputs to one file.
+"""Run trained models on a test set, and save their softmax outputs.
 
 Examples:
   poqi paper outputs --weights resnet20.safetensors --output resnet20.npz

@@ -1,4 +1,4 @@
-"""Repeat the experiments of the paper, and print the results beside its Tables I and II.
+"""Repeat the paper's experiments, and print its Tables I and II.
 
 Examples:
   poqi paper tables > tables.md

@@ -1,4 +1,4 @@
-"""Prove properties of the protocol for any number of nodes and faults.
+"""Prove properties of the protocol for any N and f.
 
 Examples:
   poqi prove

@@ -1,4 +1,4 @@
-"""Print or draw a recorded run (a trace file): who did what, what broke, and why.
+"""Print or draw a trace: who did what, what broke, and why.
 
 Examples:
   poqi show out.itf.json

@@ -1,4 +1,4 @@
-"""Try random runs of the protocol, if there are too many for poqi check.
+"""Try random runs, if there are too many for poqi check.
 
 Examples:
   poqi simulate -n 100 -f 33 --max-seconds 60

@@ -1,4 +1,4 @@
-"""Shorten a recorded run (a trace file) to the steps that its violation needs.
+"""Shorten a trace to the steps that its violation needs.
 
 Examples:
   poqi trace shrink long.itf.json -o short.itf.json

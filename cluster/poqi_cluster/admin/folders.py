@@ -99,7 +99,7 @@ def folders_to_start(folder: Path) -> list[Path]:
 
 def how_to_start(folder: Path) -> str:
     """Return a line with the command that starts a node; "" if the node is already running."""
-    return "" if is_running(folder) else f"start it: poqi cluster start {folder}\n"
+    return "" if is_running(folder) else f"start it: poqi cluster start {folder}"
 
 
 def move_away_when_stopped(folder: Path) -> None:

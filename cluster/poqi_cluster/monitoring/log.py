@@ -6,6 +6,8 @@ import sys
 from datetime import UTC, datetime
 from time import monotonic
 
+from poqi_common.terminal import print_message
+
 LOG = logging.getLogger("poqi.cluster")
 
 _FIRST_PAUSE, _LONGEST_PAUSE = 10.0, 3600.0
@@ -56,7 +58,7 @@ class NodeLog:
         if self.in_json:
             LOG.log(logging.ERROR if is_error else logging.INFO, "%s", text)
         else:
-            print(text, file=sys.stderr if is_error else sys.stdout, flush=True)
+            print_message(text, sys.stderr if is_error else sys.stdout)
 
 
 class RepeatedWarning:
