@@ -4,9 +4,10 @@ An *edit* is named by its place.  ``protocols/hardened.py:_decide`` is the param
 of a function.  ``protocols/hardened.py`` is all else in that module: its imports, constants,
 classes, decorators and default values, and the names that it has.
 
-Files count by their syntax, so comments, docstrings and layout are no edits.  What is replaced in
-memory, as in a notebook, counts too.  Both are compared with the digests in ``shipped_core.json``.
-This command makes the present core the shipped one::
+Files count by their syntax, so comments, docstrings and layout are no edits, and neither is a new
+version number.  What is replaced in memory, as in a notebook, counts too.  Both are compared with
+the digests in ``shipped_core.json``.  For a change that goes to ``main``, this command tests the
+core, and then makes it the shipped one (:mod:`poqi_common.shipping`)::
 
     python -m poqi_common.core_edits
 """
@@ -199,7 +200,7 @@ def _digest_syntax(text: str) -> dict[str, str]:
         # The text of ast.dump differs between versions of Python.  Inside a function, the prefix
         # is None; elsewhere, it names the enclosing classes.
         if isinstance(node, list):
-            children = (describe(child, prefix) for child in node if not _is_docstring(child))
+            children = (describe(child, prefix) for child in node if not _is_remark(child))
             return f"[{', '.join(children)}]"
         if not isinstance(node, ast.AST):
             return repr(node)
@@ -227,8 +228,12 @@ def _digest_syntax(text: str) -> dict[str, str]:
     return {name: _digest(description) for name, description in parts.items()}
 
 
-def _is_docstring(node: object) -> bool:
-    return isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)
+def _is_remark(node: object) -> bool:
+    """Return whether a statement is a docstring or the version number, which are no rules."""
+    match node:
+        case ast.Expr(ast.Constant()) | ast.Assign([ast.Name("__version__")], ast.Constant()):
+            return True
+    return False
 
 
 def _digest(text: str) -> str:
@@ -250,4 +255,6 @@ def digest_core() -> dict[str, _ModuleDigests]:
 
 
 if __name__ == "__main__":
-    Path(__file__).with_name(DIGESTS_FILE).write_text(json.dumps(digest_core(), indent=1) + "\n")
+    from poqi_common.shipping import main
+
+    sys.exit(main(Path(__file__).with_name(DIGESTS_FILE)))

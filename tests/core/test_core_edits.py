@@ -30,7 +30,7 @@ RULES = "protocols/rules.py"
 
 
 def test_the_core_is_the_shipped_one_and_is_compared_once(monkeypatch) -> None:
-    assert edited_rules() == (), f"to ship these edits, run: python -m {core_edits.__name__}"
+    assert edited_rules() == (), "expected while you try an edit; see docs/contributing/rules.md"
     monkeypatch.setattr(source, "module_source", None)
     assert edited_rules() == ()
 
@@ -209,6 +209,17 @@ def test_a_comment_is_no_edit_of_an_imported_file(site: Path) -> None:
     file = site / "poqi_core" / RULES
     file.write_text(f"# A first line moves all others.\n{file.read_text()}")
     assert is_shipped_in(site)
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "is_shipped"),
+    [("__version__", "'99.0.1'", True), ("__version__", "str(1)", False), ("BEHAVIOUR", 99, False)],
+)
+@pytest.mark.slow  # Starts Python.
+def test_a_new_version_number_is_no_edit(name, value, is_shipped, site: Path) -> None:
+    file = site / "poqi_core/version.py"
+    file.write_text(re.sub(rf"(?m)^{name} = .*", f"{name} = {value}", file.read_text()))
+    assert is_shipped_in(site) == is_shipped
 
 
 def test_a_module_that_cannot_be_imported_is_an_edit(site: Path) -> None:

@@ -8,6 +8,7 @@ from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.analyses.worst_case import RepairedProtocol
 from poqi_checker.poqi_protocol.conformance import shipped, start
 from poqi_checker.poqi_protocol.conformance.check import forbidden_step, forbidden_step_if_edited
+from poqi_checker.poqi_protocol.conformance.concrete_checks import wrong_threshold
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_core import Config
 from poqi_core.protocols import plurality
@@ -15,7 +16,7 @@ from poqi_core.readings import HARDENED, SYNCHRONOUS
 from tests.checker.helpers.edited_functions import edit
 from tests.soaking import in_soak
 
-OUTDATED = "the rules have changed; write their digest with: python -m poqi_common.core_edits"
+OUTDATED = "expected while you try an edit; see docs/contributing/rules.md"
 
 
 @pytest.fixture(autouse=True)
@@ -24,6 +25,13 @@ def _no_verdict_outlasts_an_edit(monkeypatch):
     yield
     monkeypatch.undo()
     notice_edits()
+
+
+@pytest.mark.parametrize("readings", [HARDENED, SYNCHRONOUS], ids=["hardened", "synchronous"])
+def test_the_thresholds_suffice_at_every_size(readings) -> None:
+    for nodes in range(1, 41):
+        for faults in range((nodes - 1) // (3 if readings == HARDENED else 2) + 1):
+            assert wrong_threshold(Config(nodes, faults, readings)) is None
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,117 @@
+"""Make the core of a clone the shipped one, after the tests for which its digests stand.
+
+Commands skip proofs and take shortcuts for the shipped rules.  ``tests/shipping.toml`` lists the
+tests that justify each of these.  They run on a copy of the clone, which has the new digests and an
+empty cache.  So the clone never has digests that have not passed, even after an interruption.
+"""
+
+import argparse
+import os
+import shutil
+import subprocess
+import sys
+import tomllib
+from collections.abc import Sequence
+from importlib.resources import files
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from xml.etree import ElementTree
+
+from poqi_common.errors import CommandError, Exit
+from poqi_common.fileio import write_file
+from poqi_common.terminal import fitted
+
+TESTS_FILE = "tests/shipping.toml"
+
+_IMPORT_ROOTS = ".", "checker", "traces", "runner", "cluster"
+_COPIED = "poqi", "poqi_common", "poqi_core", "tests", *_IMPORT_ROOTS[1:]
+_WRITE_DIGESTS = """\
+import json, pathlib, sys
+from poqi_common.core_edits import digest_core
+pathlib.Path(sys.argv[1]).write_text(json.dumps(digest_core(), indent=1) + "\\n")
+"""
+
+
+def main(digests: Path) -> Exit:
+    """Run the command, which replaces the file ``digests`` if all tests pass."""
+    argparse.ArgumentParser(
+        prog="python -m poqi_common.core_edits",
+        description="Make the core of this clone the shipped one, for a change that goes to main. "
+        f"First run the proofs and tests that {TESTS_FILE} lists, and write nothing if one fails. "
+        "To try an edit, you do not need this command.",
+    ).parse_args()
+    try:
+        ship(digests.resolve())
+    except CommandError as error:
+        print(fitted(f"The digests are unchanged: {error}"), file=sys.stderr)
+        return error.status
+    except KeyboardInterrupt:
+        print("The digests are unchanged: interrupted", file=sys.stderr)
+        return Exit.INTERRUPTED
+    print(f"All tests have passed, so this core is now the shipped one.\nCommit {digests.name}.")
+    return Exit.OK
+
+
+def ship(digests: Path) -> None:
+    """Test a copy of the clone that has the file ``digests``, and then write that file.
+
+    Raises:
+        CommandError: a test has not passed, or the tests cannot be run.
+    """
+    clone = digests.parents[1]
+    _check_clone(clone)
+    stages = tomllib.loads((clone / TESTS_FILE).read_text(encoding="utf-8"))["stage"]
+    with TemporaryDirectory(prefix="poqi-shipping-") as folder:
+        copy = Path(folder, "clone")
+        for name in _COPIED:
+            shutil.copytree(clone / name, copy / name, ignore=shutil.ignore_patterns("__pycache__"))
+        shutil.copy(clone / "pyproject.toml", copy)
+        new_digests = copy / digests.relative_to(clone)
+        if _run_python(copy, "-c", _WRITE_DIGESTS, str(new_digests)):
+            raise CommandError("the core cannot be imported; see above", Exit.VIOLATED)
+        for number, stage in enumerate(stages, 1):
+            print(fitted(f"{number} of {len(stages)}: {stage['claim']}"), flush=True)
+            _run_tests(copy, stage["tests"])
+        # These are the digests of what was tested, even if the clone was edited meanwhile.
+        write_file(digests, new_digests.read_bytes())
+
+
+def _check_clone(clone: Path) -> None:
+    """Refuse a folder without the tests, or one whose core is not the imported one."""
+    if not (clone / TESTS_FILE).is_file():
+        raise CommandError(
+            f"the rules must pass their tests first, but {clone} has no {TESTS_FILE}; run this "
+            "command in a clone of PoQI that is installed with: pip install -e '.[dev]'"
+        )
+    try:
+        core = Path(str(files("poqi_core"))).resolve()
+    except Exception as error:  # An edit can raise anything.
+        raise CommandError(f"the core cannot be imported: {error!r}", Exit.VIOLATED) from None
+    if core != clone / "poqi_core":
+        raise CommandError(f"Python imports the rules in {core}; move your edit into {clone}")
+
+
+def _run_tests(copy: Path, tests: Sequence[str]) -> None:
+    """Run ``tests``, slow or not, up to the first failure.  A skipped test has not passed."""
+    report = copy.with_name("report.xml")
+    status = _run_python(copy, "-m", "pytest", "-qx", "-m", "", f"--junitxml={report}", *tests)
+    if status:
+        raise CommandError("the tests above have not passed", Exit.VIOLATED)
+    if ElementTree.parse(report).find(".//skipped") is not None:
+        raise CommandError("a test was skipped; install what it needs", Exit.UNDETERMINED)
+
+
+def _run_python(copy: Path, *arguments: str) -> int:
+    """Run Python on the packages in ``copy``, with the cache beside it; return its exit status."""
+    # Such variables could select tests, rewrite expected results, or name a filled cache.
+    environment = {
+        name: value
+        for name, value in os.environ.items()
+        if not name.startswith(("PYTEST_", "POQI_", "PYTHONOPTIMIZE"))
+    }
+    environment["PYTHONPATH"] = os.pathsep.join(str(copy / root) for root in _IMPORT_ROOTS)
+    cache = copy.with_name("cache")
+    cache.mkdir(exist_ok=True)
+    # The stages share the cache, so that a proof is made once.
+    environment["XDG_CACHE_HOME"] = environment["POQI_TEST_CACHE"] = str(cache)
+    return subprocess.run([sys.executable, *arguments], cwd=copy, env=environment).returncode

@@ -1,0 +1,125 @@
+"""The digests of the core are written only after the tests for which they stand have passed."""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tomllib
+from pathlib import Path
+
+import pytest
+
+from poqi_common.core_edits import DIGESTS_FILE
+from poqi_common.shipping import TESTS_FILE
+from tests.test_architecture import FOLDERS, PACKAGES, ROOT, sources
+
+LISTED = tomllib.loads((ROOT / TESTS_FILE).read_text(encoding="utf-8"))
+ASKS_FOR_EDITS = re.compile(
+    r"\b(edited_rules|is_edited|is_outcome_edited|is_proved_as_shipped|find_unlisted_edit"
+    r"|is_premise_tested|count_tested_runs)\b"
+)
+DIGESTS = f"poqi_common/{DIGESTS_FILE}"
+RULES = "poqi_core/protocols/rules.py"
+
+
+def test_each_module_that_trusts_the_digests_has_tests_in_the_list() -> None:
+    asking = {
+        ".".join(path.relative_to(ROOT / FOLDERS.get(package, "")).with_suffix("").parts)
+        for package in PACKAGES
+        for path in sources(package)
+        if ASKS_FOR_EDITS.search(path.read_text(encoding="utf-8"))
+    }
+    tested = {name for stage in LISTED["stage"] if stage["tests"] for name in stage["trusted_by"]}
+    listed = {*tested, *LISTED["trust_nothing"], "poqi_common.core_edits"}
+    assert asking == listed, f"bring {TESTS_FILE} up to date"
+
+
+def test_each_listed_test_exists() -> None:
+    for test in (test for stage in LISTED["stage"] for test in stage["tests"]):
+        path, _, name = test.partition("::")
+        assert (ROOT / path).exists(), test
+        assert not name or f"def {name}(" in (ROOT / path).read_text(encoding="utf-8"), test
+
+
+@pytest.fixture
+def clone(tmp_path: Path) -> Path:
+    ignored = shutil.ignore_patterns(".*", "__pycache__", "build", "dist")
+    return shutil.copytree(ROOT, tmp_path / "clone", ignore=ignored)
+
+
+def edit(file: Path, old: str, new: str) -> None:
+    text = file.read_text(encoding="utf-8")
+    assert old in text
+    file.write_text(text.replace(old, new, 1), encoding="utf-8")
+
+
+def list_only(clone: Path, *bodies: str) -> None:
+    """Replace the stages by one for each of these bodies of a test."""
+    stages = ""
+    for number, body in enumerate(bodies):
+        test = f"tests/test_stage_{number}.py"
+        (clone / test).write_text(f"import os, pytest\ndef test_it():\n    {body}\n")
+        stages += f"[[stage]]\nclaim = 'claim {number}'\ntests = ['{test}']\n"
+    (clone / TESTS_FILE).write_text(stages)
+
+
+def python(clone: Path, *arguments: str, **variables: str) -> subprocess.CompletedProcess[str]:
+    command = [sys.executable, *arguments]
+    environment = os.environ | variables
+    return subprocess.run(command, cwd=clone, env=environment, capture_output=True, text=True)
+
+
+def ship(clone: Path, **variables: str) -> subprocess.CompletedProcess[str]:
+    return python(clone, "-m", "poqi_common.core_edits", **variables)
+
+
+def has_old_digests(clone: Path) -> bool:
+    return (clone / DIGESTS).read_bytes() == (ROOT / DIGESTS).read_bytes()
+
+
+@pytest.mark.slow  # Runs the first stage.
+def test_a_quorum_that_is_right_only_for_3f_plus_1_nodes_is_refused(clone: Path) -> None:
+    edit(clone / RULES, "(self.nodes + self.faults) // 2 + 1", "2 * self.faults + 1")
+    ended = ship(clone, PYTEST_ADDOPTS="--collect-only")
+    assert ended.returncode == 1
+    assert "FAILED tests/checker/proofs/" in ended.stdout
+    assert "2 of " not in ended.stdout
+    assert has_old_digests(clone)
+
+
+@pytest.mark.slow  # Runs pytest.
+def test_the_tests_see_the_new_rules_as_shipped_and_an_empty_cache(clone: Path, tmp_path) -> None:
+    edit(clone / RULES, "EARNED = 1", "EARNED = 2")
+    filled = tmp_path / "cache"
+    (filled / "poqi").mkdir(parents=True)
+    is_shipped = (
+        "from poqi_common.core_edits import edited_rules; from poqi_core.protocols import rules; "
+        "assert (rules.EARNED, edited_rules()) == (2, ())"
+    )
+    is_empty = "assert not os.listdir(os.environ['XDG_CACHE_HOME'])"
+    is_unwritten = f"assert open({str(clone / DIGESTS)!r}).read() != open({DIGESTS!r}).read()"
+    list_only(clone, f"{is_empty}; {is_shipped}; {is_unwritten}")
+    assert python(clone, "-c", is_shipped).returncode == 1
+    ended = ship(clone, XDG_CACHE_HOME=str(filled), POQI_TEST_CACHE=str(filled))
+    assert ended.returncode == 0, ended.stdout
+    assert python(clone, "-c", is_shipped).returncode == 0
+
+
+@pytest.mark.slow  # Runs pytest.
+@pytest.mark.parametrize(("last", "status"), [("assert False", 1), ("pytest.skip('no z3')", 3)])
+def test_nothing_is_written_unless_the_last_stage_passes_too(last, status, clone: Path) -> None:
+    edit(clone / RULES, "EARNED = 1", "EARNED = 2")
+    list_only(clone, "pass", last)
+    assert ship(clone).returncode == status
+    assert has_old_digests(clone)
+
+
+@pytest.mark.slow  # Starts Python.
+def test_nothing_is_written_without_the_tests(clone: Path) -> None:
+    edit(clone / RULES, "EARNED = 1", "EARNED = 2")
+    shutil.rmtree(clone / "tests")
+    ended = ship(clone)
+    assert ended.returncode == 2
+    assert TESTS_FILE in ended.stderr
+    assert has_old_digests(clone)
