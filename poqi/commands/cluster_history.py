@@ -9,8 +9,7 @@ Examples:
   poqi cluster history lab --days 3650 --gigabytes 500
 
 The history has the hash of each request, so --input finds a file that was sent as one request.
-Decisions and their times are checked against a head that enough nodes have signed.  A cluster that
-PoQI 0.3 created keeps a history after --start.
+Decisions and their times are checked against a head that enough nodes have signed.
 
 Exit status: 0 done, 1 a search finds nothing, 2 wrong options or no right to read, 4 no answer.
 """
