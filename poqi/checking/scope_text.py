@@ -32,8 +32,8 @@ _PREMISES: dict[Assumed | OnlyTested, str] = {
 }
 """The plain words of the short table.  The whole table says the same exactly, with the methods."""
 
-LEFT_TO_CI = "those that PoQI's test suite plays on these rules were not repeated"
-"""What follows a number of random runs, if it includes runs of CI."""
+LEFT_TO_CI = "PoQI's test suite covers the rest"
+"""What follows the tests that a check has made, if it has left some to CI."""
 
 _SEARCHED = {
     CheckMethod.ASSUMED: "nothing, as the network's assumption settles it",
@@ -65,6 +65,8 @@ def describe_scope(scope: Scope) -> str:
         parts.append(
             "what the search assumes of the rules, such as symmetry, was tested on random events"
         )
+        if scope.answer.premises_left_to_ci:
+            parts[-1] += " by PoQI's test suite"
     return f"{'; '.join(parts)}."
 
 
@@ -232,17 +234,24 @@ def describe_tested_code(scope: Scope) -> str:
 def _describe_tests(scope: Scope) -> str:
     """Say what was only tried on the code: beyond the conformance check, and in random runs."""
     answer = scope.answer
-    if not (answer.random_runs and scope.has_holds):
+    is_left = answer.relies_on_ci or answer.premises_left_to_ci
+    if not (scope.has_holds and (answer.random_runs or is_left)):
         return ""
+    parts = describe_tested_code(scope), _describe_random_runs(scope), LEFT_TO_CI if is_left else ""
+    return "; ".join(filter(None, parts))
+
+
+def _describe_random_runs(scope: Scope) -> str:
+    answer = scope.answer
+    if not answer.random_runs:
+        return "no random run in this check"
     runs = counted(answer.random_runs, "random run")
     if answer.rests_on_proof and scope.question.config.has_ballots:
         runs += f", with up to {replace(scope.question, drawn=True).ballots_a_sample} ballots,"
     runs += " found no violation"
     if answer.verdict is Verdict.VIOLATED:
         runs += " of what holds"
-    if answer.relies_on_ci:
-        runs += f" ({LEFT_TO_CI})"
-    return "; ".join(filter(None, [describe_tested_code(scope), runs]))
+    return runs
 
 
 def _list_termination(scope: Scope) -> list[tuple[str, str]]:

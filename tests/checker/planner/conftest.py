@@ -29,6 +29,7 @@ def runs(monkeypatch) -> SimpleNamespace:
         self.error = script.error
         while self.runs < count and not is_enough():
             self.runs += 1
+            self.played += 1
             for name in {entry.name for entry in self.properties} - self.violations.keys():
                 script.played[name] += 1
                 if script.violate.get(name) == self.runs:

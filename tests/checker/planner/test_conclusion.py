@@ -52,7 +52,8 @@ def test_a_fallback_counts_only_without_another_verdict(result, verdict) -> None
     [
         ("auto", None, {}, "holds", 10),
         ("auto", None, {"agreement": 10}, "violated", 10),
-        ("auto", Resource.CTRL_C, {}, "undetermined", 0),
+        ("auto", Resource.CTRL_C, {}, "holds", 10),
+        ("auto", Resource.CTRL_C, {"agreement": 10}, "violated", 10),
         ("full", None, {"agreement": 1}, "holds", 0),
     ],
 )
@@ -63,6 +64,14 @@ def test_a_holds_with_reductions_must_survive_runs(engine, end, violate, verdict
     answer.take_untested([HOLDS])
     runs.violate = violate
     assert (verdicts(conclude(answer)), runs.played["agreement"]) == (verdict, played)
+
+
+def test_a_second_ctrl_c_ends_the_last_runs_and_nothing_holds_without_them(runs) -> None:
+    answer = begun(asked())
+    answer.take_untested([HOLDS])
+    runs.is_interrupted = True
+    whole = conclude(answer)
+    assert (verdicts(whole), whole.exhausted) == ("undetermined", Resource.CTRL_C)
 
 
 def test_nothing_holds_if_a_rule_raises_in_the_last_runs(runs) -> None:

@@ -87,8 +87,22 @@ def test_each_listed_premise_is_tested_and_met(name: str, index: int, monkeypatc
 def test_only_the_listed_runs_of_listed_properties_are_left_out(judged) -> None:
     question = replace(LISTED, properties=properties_named(["agreement", "termination"]))
     runs = play(question, 130)
-    assert (runs.runs, runs.relies_on_ci) == (130, True)
+    assert (runs.runs, runs.played, runs.relies_on_ci) == (130, 4, True)
     assert judged == {"agreement": 4, "termination": 130}
+
+
+@pytest.mark.parametrize(("name", "labels"), [("agreement", 2), ("agreement", 1), ("unanimity", 3)])
+def test_an_answer_counts_the_runs_that_it_has_played_also_from_its_cache(name, labels, judged):
+    question = replace(LISTED, labels=labels, properties=properties_named([name]))
+    first, again = answer(question), answer(question)
+    assert first
+    assert first.random_runs == again.random_runs == judged[name]
+    assert first.relies_on_ci == (judged[name] == 0)
+
+
+def test_an_answer_says_whether_its_premises_were_left_to_the_test_suite(judged) -> None:
+    assert answer(LISTED).premises_left_to_ci
+    assert not answer(replace(LISTED, nodes=3, faults=0)).premises_left_to_ci
 
 
 @pytest.mark.parametrize(
@@ -144,10 +158,11 @@ def test_a_premise_is_tested_for_other_readings_sizes_and_rules(monkeypatch) -> 
 
 
 def test_the_scope_says_that_runs_were_left_out(judged) -> None:
-    for labels, is_left_out in (2, True), (1, False):
-        question = replace(LISTED, labels=labels)
-        table = tabulate_scope(Scope("paper", question, answer(question)))
-        assert (LEFT_TO_CI in " ".join(table.split()), not judged) == (is_left_out, is_left_out)
+    for nodes, faults, is_left_out in (4, 1, True), (2, 0, False):
+        question = replace(LISTED, nodes=nodes, faults=faults)
+        table = " ".join(tabulate_scope(Scope("paper", question, answer(question))).split())
+        assert (LEFT_TO_CI in table, not judged) == (is_left_out, is_left_out)
+        assert ("random runs found" in table) != is_left_out
 
 
 def test_the_premises_of_a_certificate_for_the_stored_models_are_listed(monkeypatch) -> None:

@@ -37,7 +37,8 @@ def test_named_samples_end_one_attack_and_not_another(tmp_path: Path, capsys) ->
     status, said = replayed(across, "--reading name_sample=yes", tmp_path, capsys)
     assert status == 1
     assert (
-        f"no longer violates agreement it diverges from the trace at step {error.value.step}" in said
+        f"no longer violates agreement it diverges from the trace at step {error.value.step}"
+        in said
     )
     status, said = replayed(within, "--reading name_sample=yes", tmp_path, capsys)
     assert status == 0

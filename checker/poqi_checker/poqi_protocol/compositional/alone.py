@@ -21,8 +21,9 @@ from poqi_checker.poqi_protocol.compositional.engine import engine_for
 from poqi_checker.poqi_protocol.compositional.node import Leave, ViewEvent
 from poqi_checker.poqi_protocol.compositional.transitions import concrete_events, ways_to_leave
 from poqi_checker.poqi_protocol.compositional.view import Group
-from poqi_checker.poqi_protocol.results.cache import cached_on_disk
+from poqi_checker.poqi_protocol.results.cache import search_cached_on_disk
 from poqi_checker.poqi_protocol.results.tested_in_ci import is_premise_tested
+from poqi_checker.poqi_protocol.results.verdicts import Visited
 from poqi_core.messages.prediction import Batch, Label, label_of
 from poqi_core.node.state import NodeState, finished, initial
 from poqi_core.node.step_outputs import Conflicted, Decided, Output, Undecided
@@ -56,9 +57,9 @@ class _BetweenViews(NamedTuple):
         return bare, state.prediction is None, conflicts, self.finished, self.is_orderly
 
 
-@cached_on_disk
-def finishes_samples_once(asked: tuple[Instance, tuple[int, ...]]) -> bool:
-    """Return whether none of some nodes can finish a sample twice; False if that is not certain.
+@search_cached_on_disk
+def finishes_samples_once(asked: tuple[Instance, tuple[int, ...]]) -> Visited | None:
+    """Show that none of some nodes can finish a sample twice; return None if that is not certain.
 
     ``asked`` is an instance and the nodes.  Of the instance, only the configuration, the bounds and
     the number of labels matter.
@@ -66,34 +67,36 @@ def finishes_samples_once(asked: tuple[Instance, tuple[int, ...]]) -> bool:
     return _always(*asked, lambda here: len(set(here.finished)) == len(here.finished))
 
 
-@cached_on_disk
-def decides_in_order(asked: tuple[Instance, tuple[int, ...]]) -> bool:
-    """Return whether nodes decide all but their conflict samples in order, each as a view ends.
+@search_cached_on_disk
+def decides_in_order(asked: tuple[Instance, tuple[int, ...]]) -> Visited | None:
+    """Show that nodes decide all but their conflict samples in order, each as a view ends.
 
-    ``asked`` is as for :func:`finishes_samples_once`, and False means that it is not certain.
+    ``asked`` is as for :func:`finishes_samples_once`, and None means that it is not certain.
     """
     return _always(*asked, lambda here: here.is_orderly)
 
 
 def _always(
     instance: Instance, nodes: Sequence[int], holds: Callable[[_BetweenViews], bool]
-) -> bool:
+) -> Visited | None:
     alone = _NodeAlone(instance)
-    reached = set[Hashable]()
+    reached, transitions = set[Hashable](), 0
     queue = [alone.start(node) for node in nodes]
     for here in queue:
         if not holds(here):
-            return False
+            return None
         if alone.goes_on(here):
             for leave in alone.ways(here, 0):
                 after = alone.after(here, 0, leave)
+                transitions += 1
                 if after.without_labels() not in reached:
                     reached.add(after.without_labels())
                     queue.append(after)
+    visited = Visited(len(queue), transitions)
     if is_premise_tested("random views", (instance, nodes)):
-        return True
+        return visited
     drawn = zip(range(_RANDOM_VIEWS), alone.random_views(nodes), strict=False)
-    return all(after.without_labels() in reached for _, after in drawn)
+    return visited if all(after.without_labels() in reached for _, after in drawn) else None
 
 
 def _is_orderly(before: NodeState, leave: Leave, facts: Sequence[Output], after: NodeState) -> bool:

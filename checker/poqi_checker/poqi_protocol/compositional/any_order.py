@@ -6,7 +6,7 @@ gives all records with these labels.  If no two of these records violate a prope
 (``docs/design/engine-composed.md``).
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Hashable, Sequence
 from dataclasses import replace
 from functools import cache, reduce
 from itertools import product
@@ -15,11 +15,13 @@ from operator import or_
 from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.compositional.engine import ComposedEngine, engine_for
+from poqi_checker.poqi_protocol.compositional.node import Leave
 from poqi_checker.poqi_protocol.compositional.nodes import explored_view
 from poqi_checker.poqi_protocol.compositional.transitions import concrete_events, ways_to_leave
 from poqi_checker.poqi_protocol.compositional.view import Group
-from poqi_checker.poqi_protocol.results.cache import cached_on_disk
+from poqi_checker.poqi_protocol.results.cache import search_cached_on_disk
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
+from poqi_checker.poqi_protocol.results.verdicts import Visited
 from poqi_core.history import Facet, Record, extend_record
 from poqi_core.messages.prediction import Label
 from poqi_core.node.state import finished, initial
@@ -29,28 +31,30 @@ from poqi_core.step import step
 
 def holding_in_any_order(
     instances: Sequence[Instance], properties: Sequence[Property]
-) -> list[Property]:
+) -> tuple[list[Property], Visited]:
     """Return the ``properties`` that hold in ``instances``, however their nodes are numbered.
 
-    The properties must be pairwise, and the rules must meet the premises of the engine.
+    The size of their common search is returned with them.  The properties must be pairwise, and the
+    rules must meet the premises of the engine.
     """
     left, records_of = list(properties), cache(_records_of)
     facets = reduce(or_, (entry.facets for entry in properties))
+    searches: dict[Hashable, Visited] = {}
     for instance in instances:
         predicted = instance.predicted_by_honest
         asked = [entry for entry in left if entry.premise(predicted)]
         if not asked:
             continue
-        ends = {None, *_decidable(instance)}
+        labels, searches[instance] = _decidable(instance)
+        ends = {None, *labels}
         bounds = replace(instance, predicted=((0,) * instance.config.nodes,))
-        reached = {
-            (decided, record)
-            for label in set(predicted[0].values())
-            for decided, record in records_of(engine_for(instance), bounds, label, facets)
-            if decided in ends
-        }
+        reached = set[tuple[Label | None, Record]]()
+        for label in set(predicted[0].values()):
+            alone = engine_for(instance), bounds, label, facets
+            found, searches[alone] = records_of(*alone)
+            reached |= {(decided, record) for decided, record in found if decided in ends}
         if ends != {decided for decided, _ in reached}:
-            return []  # One node alone cannot do what a view says that it can.
+            return [], Visited()  # One node alone cannot do what a view says that it can.
         records = {record for _, record in reached}
         nodes = instance.honest[:2]
         for entry in asked:
@@ -59,17 +63,18 @@ def holding_in_any_order(
             )
             if any(guarded(entry).violation(pair, predicted) for pair in pairs):
                 left.remove(entry)
-    return left
+    return left, Visited.total(searches.values())
 
 
-@cached_on_disk
-def decides_one_label(instance: Instance) -> bool:
-    """Return whether all views of the one sample of ``instance`` can decide at most one label."""
-    return len({*_decidable(instance)} - {None}) <= 1
+@search_cached_on_disk
+def decides_one_label(instance: Instance) -> Visited | None:
+    """Show that all views of the one sample of ``instance`` decide at most one label; else None."""
+    labels, visited = _decidable(instance)
+    return visited if len(labels) <= 1 else None
 
 
-def _decidable(instance: Instance) -> Iterator[Label | None]:
-    """Yield how nodes can leave a view, with each kind of primary.
+def _decidable(instance: Instance) -> tuple[set[Label], Visited]:
+    """Return the labels that a view can decide with any kind of primary, and the searches' size.
 
     All nodes enter it with their predictions, as fewer nodes or nodes that wait can do no more.
     """
@@ -78,26 +83,30 @@ def _decidable(instance: Instance) -> Iterator[Label | None]:
         node: Group(label, classified=True, remembers_proposal=False)
         for node, label in instance.predicted_by_honest[0].items()
     }
+    leaves, searches = set[Leave | None](), []
     for primary in map(row.index, dict.fromkeys(row)):
         view_index = (primary - instance.start_view) % len(row)
         explored, _ = explored_view(views, instance, view_index, groups)
+        searches.append(explored.visited)
         for result in explored.results:
-            for options in (node for group in result.options for node in group):
-                yield from (leave.label for leave in options if leave is not None)
+            leaves.update(*(node for group in result.options for node in group))
+    labels = {leave.label for leave in leaves if leave is not None and leave.label is not None}
+    return labels, Visited.total(searches)
 
 
 def _records_of(
     engine: ComposedEngine, bounds: Instance, label: Label, facets: Facet
-) -> set[tuple[Label | None, Record]]:
+) -> tuple[set[tuple[Label | None, Record]], Visited]:
     """Lead each node that predicts ``label`` through all views, on the protocol's code.
 
     Returns:
-        What it has recorded after each view, with the label that it has decided there, if any.
+        What it has recorded after each view, with the label that it has decided there, if any;
+        and the size of the search.
     """
     config, limits = bounds.config, bounds.run("", ())
     found: set[tuple[Label | None, Record]] = {(None, Record())}
     queue = [(initial(config, node, limits.start_view), Record()) for node in range(config.nodes)]
-    seen = set(queue)
+    seen, transitions = set(queue), 0
     for start, before in queue:
         check_budget()
         if finished(config, start) or not limits.is_within_limits(start):
@@ -112,7 +121,8 @@ def _records_of(
                 state, outputs = step(config, state, event)
                 record = extend_record(record, outputs, state, facets)
             found.add((leave.label, record))
+            transitions += 1
             if (state, record) not in seen:
                 seen.add((state, record))
                 queue.append((state, record))
-    return found
+    return found, Visited(len(queue), transitions)

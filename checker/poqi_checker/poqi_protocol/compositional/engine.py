@@ -53,6 +53,11 @@ class _Findings:
         self.could_fail: set[str] = set()
         self._runs: dict[str, Run] = {}
         self._tries = dict.fromkeys((entry.name for entry in properties), 0)
+        self.ends = 0
+        """The ends of views that the search for undecided nodes has visited."""
+
+    def count_end(self) -> None:
+        self.ends += 1
 
     def still_searched(self, properties: Sequence[Property]) -> Iterator[Property]:
         """Yield the properties for which the search still needs a violating run."""
@@ -145,7 +150,9 @@ class ComposedEngine:
                         self._check_ends(instance, entry, found)
         except ExhaustedError:
             complete = False
-        return found.result(search.states, search.transitions, complete=complete)
+        shares = {one.name: found.ends if one.when_stuck else search.states for one in properties}
+        states, transitions = search.states + found.ends, search.transitions + found.ends
+        return found.result(states, transitions, complete=complete)._replace(shares=shares)
 
     def _check_one_sample(
         self,
@@ -174,23 +181,29 @@ class ComposedEngine:
 
     def _check_ends(self, instance: Instance, entry: Property, found: _Findings) -> None:
         """Search for complete runs that violate ``entry`` by leaving a node undecided."""
-        for run in islice(self._runs_with_undecided_nodes(instance, entry), MOST_REPLAYS):
+        runs = self._runs_with_undecided_nodes(instance, entry, found.count_end)
+        for run in islice(runs, MOST_REPLAYS):
             found.note(entry, run)
             if found.all_violated([entry]):
                 return
 
-    def _runs_with_undecided_nodes(self, instance: Instance, entry: Property) -> Iterator[Run]:
+    def _runs_with_undecided_nodes(
+        self, instance: Instance, entry: Property, visit: Callable[[], None]
+    ) -> Iterator[Run]:
         """Yield candidate counterexamples to ``entry``: complete runs with an undecided node.
 
-        The run in which all faulty nodes stay silent is tried first.
+        The run in which all faulty nodes stay silent is tried first.  ``visit`` is called for each
+        state between two views.
         """
         silent = ExpandedRun(instance, ()).to_the_end()
+        visit()
         if violates(silent, entry):
             yield silent
-        for stages in self._undecided.blocked(instance):
+        for stages in self._undecided.blocked(instance, visit):
             yield ExpandedRun(instance, stages).to_the_end()
         search = OneSampleSearch(self.explored_views, instance)
         for pair in search.ending_pairs():
+            visit()
             conflict = pair.first.rejections == instance.config.conflict_after
             if conflict and pair.second is None:
                 yield ExpandedRun(instance, search.stages(pair)).to_the_end()
@@ -221,6 +234,7 @@ class ComposedEngine:
             sum(part.states for part in parts),
             sum(part.transitions for part in parts),
             min((part.covered for part in parts if part.covered is not None), default=None),
+            {one.name: sum(part.states_of(one.name) for part in parts) for one in properties},
         )
 
     def _several(

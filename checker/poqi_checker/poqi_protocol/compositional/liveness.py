@@ -5,7 +5,7 @@ therefore tries every order of steps and every set of nodes that can enter the n
 contrast, :mod:`.search` skips most of these orders and sets.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from enum import IntEnum
 from itertools import combinations, product, tee
 from typing import NamedTuple
@@ -67,14 +67,16 @@ class BlockedNodes:
             for node_state in node_states
         )
 
-    def blocked(self, instance: Instance) -> Iterator[tuple[Stage, ...]]:
+    def blocked(
+        self, instance: Instance, visit: Callable[[], None] = lambda: None
+    ) -> Iterator[tuple[Stage, ...]]:
         """Yield runs in which some node is blocked: it stays in one view forever.
 
         A run is skipped if it blocks only nodes that earlier runs have already blocked, in
         whichever view.  Nodes with the same prediction are interchangeable, so blocking one counts
         as blocking them all.
 
-        ``instance`` must have exactly one sample.
+        ``instance`` must have exactly one sample.  ``visit`` is called for each end of a view.
         """
         views, blocked = OneSampleViews(self._explored_views, instance), set[int]()
         level: dict[int, tuple[Stage, ...]] = {sum(1 << node for node in instance.honest): ()}
@@ -91,6 +93,7 @@ class BlockedNodes:
                     }
                     for rejecting, node_states in _by_who_rejects(stuck_state, members):
                         check_budget()
+                        visit()
                         stages = (
                             *before,
                             Stage(view_index, explored, members, node_states, stuck_state.moves),

@@ -17,6 +17,7 @@ from typing import NamedTuple, TypeAlias
 from poqi_checker.budget import check_budget
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.compositional.node import Leave, Role, RoleEdge, Sent, tabulate
+from poqi_checker.poqi_protocol.results.verdicts import Visited
 from poqi_common.arguments import spell_argument
 from poqi_core.config import Config
 from poqi_core.messages.prediction import Label
@@ -152,10 +153,12 @@ class _Explored(NamedTuple):
     Attributes:
         results: the possible ends of the view.
         came_from: state -> ``(predecessor, steps from the predecessor)``.
+        visited: the size of the search.
     """
 
     results: tuple[ViewResult, ...]
     came_from: Mapping[State, tuple[State, tuple[ViewMove, ...]]]
+    visited: Visited
 
 
 class ExploredView:
@@ -217,7 +220,7 @@ class ExploredView:
         first, self._first_moves = self._take_gaining_moves(self.start, ())
         if first not in self._explored:
             self._explored[first] = self._explore(first)
-        self.results, self._came_from = self._explored[first]
+        self.results, self._came_from, self.visited = self._explored[first]
 
     def leave(self, group_index: int, node_state: int) -> Leave | None:
         """Return how a node in ``node_state`` has left the view; None if it has not.
@@ -263,7 +266,7 @@ class ExploredView:
 
     def _explore(self, first: State) -> "_Explored":
         came_from: dict[State, tuple[State, tuple[ViewMove, ...]]] = {}
-        queue, seen = [first], {first}
+        queue, seen, transitions = [first], {first}, 0
         results: dict[tuple[tuple[Options, ...], ...], ViewResult] = {}
         for state in queue:
             check_budget()
@@ -275,6 +278,7 @@ class ExploredView:
             for guarded in guarded_moves:
                 if guarded.effect is _Effect.CHOOSES:
                     after = self.after(state, guarded.move)
+                    transitions += 1
                     if after in seen:
                         continue
                     seen.add(after)
@@ -282,7 +286,8 @@ class ExploredView:
                     if following != first and following not in came_from:
                         came_from[following] = state, moves
                         queue.append(following)
-        return _Explored(tuple(reversed(results.values())), came_from)
+        visited = Visited(len(queue), transitions)
+        return _Explored(tuple(reversed(results.values())), came_from, visited)
 
     def enabled(self, state: State, *, byzantine: bool = True) -> Iterator[ViewMove]:
         """Yield the steps that are enabled in ``state``.

@@ -24,7 +24,7 @@ from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rule
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
 from poqi_checker.poqi_protocol.results.vacuity import by_bounds, holds
-from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, Status
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, Status, Visited
 from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_checker.verdict import Verdict
 from poqi_core.history import FACETS_OF_VIEWS
@@ -59,8 +59,10 @@ def by_one_node(answer: PartialAnswer, question: Question) -> None:
         unanimous.labels if question.predictions else max(unanimous.labels, question.labels + 1)
     )
     with answer.working_on("testing the rules"):
-        if finishes_samples_once((replace(unanimous, adversary_labels=labels), nodes)):
-            result = PropertyResult(INTEGRITY.name, Verdict.HOLDS, method=CheckMethod.ONE_NODE)
+        visited = finishes_samples_once((replace(unanimous, adversary_labels=labels), nodes))
+        if visited is not None:
+            answer.count_argument(visited)
+            result = _holding(INTEGRITY, CheckMethod.ONE_NODE, visited)
             occurs = _liars_can_follow(question) and _occurs(question, [unanimous], INTEGRITY)
             _take(answer, result, occurs or _occurs_in_a_random_run(question, INTEGRITY))
 
@@ -92,6 +94,10 @@ def by_single_views(answer: PartialAnswer, question: Question) -> None:
             _settle_order(answer, question)
 
 
+def _holding(entry: Property, method: CheckMethod, visited: Visited) -> PropertyResult:
+    return PropertyResult(entry.name, Verdict.HOLDS, method=method, states=visited.states)
+
+
 def _take(answer: PartialAnswer, result: PropertyResult, occurs: bool) -> None:
     """Take a ``holds``; if no run is known in which it could fail, let a search try first."""
     if occurs:
@@ -107,10 +113,13 @@ def _with_liars(instance: Instance) -> Instance:
 
 def _settle_one_sample(answer: PartialAnswer, question: Question) -> None:
     instances = [question.instance((row,)) for row in question.sorted_patterns()]
-    for entry in holding_in_any_order(list(map(_with_liars, instances)), question.properties):
+    holding, visited = holding_in_any_order(list(map(_with_liars, instances)), question.properties)
+    answer.count_argument(visited)
+    for entry in holding:
         applying = [case for case in instances if entry.premise(case.predicted_by_honest)]
         findings = dict.fromkeys(instances, Status.VACUOUS) | dict.fromkeys(applying, Status.HOLDS)
         result = holds(entry, findings, CheckMethod.SINGLE_VIEWS)
+        result = replace(result, states=visited.states or None)
         _take(answer, result, result.vacuous or _occurs(question, applying, entry))
 
 
@@ -118,13 +127,18 @@ def _settle_order(answer: PartialAnswer, question: Question) -> None:
     """Settle total order, if it holds because messages name their sample."""
     rows = list(question.sorted_patterns())
     one_sample = replace(question, samples=1)
-    if not all(decides_one_label(_with_liars(one_sample.instance((row,)))) for row in rows):
-        return
+    searches = []
+    for row in rows:
+        if (of_views := decides_one_label(_with_liars(one_sample.instance((row,))))) is None:
+            return
+        searches.append(of_views)
     unanimous = question.instance((rows[0],) * question.samples)
     labels = max(unanimous.labels, question.labels + 1)
     bounds = replace(_with_liars(unanimous), adversary_labels=labels)
-    if decides_in_order((bounds, tuple(range(question.nodes)))):
-        result = PropertyResult(_TOTAL_ORDER.name, Verdict.HOLDS, method=CheckMethod.SINGLE_VIEWS)
+    if (of_nodes := decides_in_order((bounds, tuple(range(question.nodes))))) is not None:
+        visited = Visited.total([*searches, of_nodes])
+        answer.count_argument(visited)
+        result = _holding(_TOTAL_ORDER, CheckMethod.SINGLE_VIEWS, visited)
         _take(answer, result, _occurs(question, [unanimous], _TOTAL_ORDER))
 
 

@@ -12,6 +12,7 @@ from poqi_checker.poqi_protocol.planner.methods import COMPOSED
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.searches import with_true_symmetry
 from poqi_checker.poqi_protocol.planner.shortest import shorten_runs
+from poqi_checker.poqi_protocol.results.tested_in_ci import are_premises_tested
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
@@ -24,6 +25,8 @@ _WITH_PREMISES = (
 )
 """The methods whose premises are checked with fewer nodes, if a question has over ten."""
 
+_WITHOUT_TESTS = CheckMethod.ASSUMED, CheckMethod.VACUOUS
+
 
 def conclude(answer: PartialAnswer) -> QuestionResult:
     """Return the final answer, once all methods have been asked."""
@@ -34,8 +37,12 @@ def conclude(answer: PartialAnswer) -> QuestionResult:
         answer.count_cases_without_a_search(question.properties)
         _test_what_holds(answer, question)
         _doubt_large_edits(answer, question)
-        _shorten(answer, question)
-    return answer.whole()
+        with answer.up_to_a_limit():
+            _shorten(answer, question)
+    whole = answer.whole()
+    has_premises = any(result and result.method not in _WITHOUT_TESTS for result in whole.results)
+    is_left = has_premises and are_premises_tested(answer.question.config)
+    return replace(whole, premises_left_to_ci=is_left)
 
 
 def _results(answer: PartialAnswer, question: Question) -> tuple[PropertyResult, ...]:
@@ -53,18 +60,25 @@ def _test_what_holds(answer: PartialAnswer, question: Question) -> None:
     """Let random runs try each ``holds`` that has not met them, and say if nothing happens."""
     if question.unreduced:
         answer.untested.clear()
-    if answer.untested and answer.found.exhausted is not Resource.CTRL_C:
-        asked = [entry for entry in question.properties if entry.name in answer.untested]
-        runs = RandomRuns(question, asked)
-        with answer.up_to_a_limit():
-            answer.play(question, runs, runs_of_a_holds(question), is_last=True)
-            if runs.error is not None:
-                raise runs.error
-            answer.untested.clear()
+    runs = RandomRuns(question, [one for one in question.properties if one.name in answer.untested])
+    if not answer.is_interrupted:
+        _play_last_runs(answer, question, runs)
+    if answer.is_interrupted:  # Also if Ctrl-C has come during these runs.
+        _play_last_runs(answer, question, runs)
     answer.take(PropertyResult(name, Verdict.UNDETERMINED) for name in answer.untested)
     if question.config.uses_evidence:
         with answer.up_to_a_limit():
             answer.take(_vacuous_without_decisions(question, _results(answer, question)))
+
+
+def _play_last_runs(answer: PartialAnswer, question: Question, runs: RandomRuns) -> None:
+    if not answer.untested:
+        return
+    with answer.up_to_a_limit():
+        answer.play(question, runs, runs_of_a_holds(question), is_last=True)
+        if runs.error is not None:
+            raise runs.error
+        answer.untested.clear()
 
 
 def _vacuous_without_decisions(

@@ -87,9 +87,9 @@ def _played(question: Question, limits: Limits) -> QuestionResult:
             instance, run = runs.violations[name]
             results.append(violated(question, name, instance, run, method, shortest=False))
         else:
-            reason = f"no loss violates it in {counted(runs.runs, 'random run')}"
+            reason = f"no loss violates it in {counted(runs.played, 'random run')}"
             results.append(PropertyResult(name, Verdict.UNDETERMINED, method=method, reason=reason))
     stop = Resource.PROPERTIES if len(runs.violations) == len(results) else Resource.TURN
     found = unanswered(question, budget.exhausted or stop)
     seconds = time.monotonic() - started
-    return replace(found, results=tuple(results), random_runs=runs.runs, seconds=seconds)
+    return replace(found, results=tuple(results), random_runs=runs.played, seconds=seconds)

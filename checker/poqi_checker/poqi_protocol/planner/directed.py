@@ -48,7 +48,9 @@ class RandomRuns:
 
     Attributes:
         violations: the name of each violated property -> ``(instance, counterexample)``.
-        runs: the number of runs so far, with those that an earlier check or CI has played.
+        runs: the number of runs so far, with those that were skipped.
+        played: those of the runs that an answer may report: this check has played them for all
+            its properties, or an earlier one that the cache remembers.
         relies_on_ci: True if a property was not judged in some run, since CI does that.
         error: the first exception of an edited rule; its run was given up.
         aim: the step to which some of the further runs are steered; None for no steering.
@@ -57,6 +59,7 @@ class RandomRuns:
     def __init__(self, question: Question, properties: Sequence[Property]) -> None:
         self.violations: dict[str, tuple[Instance, Run]] = {}
         self.properties, self.runs = properties, 0
+        self.played = 0
         self.relies_on_ci = False
         self.error: RuleRaisesError | None = None
         self.aim: Aim | None = None
@@ -78,25 +81,28 @@ class RandomRuns:
         known = {entry.for_protocol(self._question.config) for entry in EVERY_PROPERTY}
         keys = {one: (subject, one.name, repr(self.aim)) for one in self.properties if one in known}
         before = {one: _runs_survived(keys[one]) if one in keys else 0 for one in self.properties}
+        left_to_ci = 0
         for entry in keys:
             tested = count_tested_runs(self._question, entry) if self.aim is None else 0
             before[entry] = max(before[entry], tested)
-            self.relies_on_ci |= tested > 0
+            left_to_ci = max(left_to_ci, tested)
         survived = dict(before)
         while self.runs < runs and not is_enough():
-            asked = [
-                entry
-                for entry in self.properties
-                if entry.name not in self.violations and before[entry] <= self.runs
-            ]
-            self._play_next(asked)
+            left = [entry for entry in self.properties if entry.name not in self.violations]
+            asked = [entry for entry in left if before[entry] <= self.runs]
+            predicted = self._play_next(asked).predicted_by_honest
+            if self.runs <= left_to_ci:
+                self.relies_on_ci = True
+            elif any(entry.premise(predicted) for entry in left):
+                self.played += 1
             survived |= {one: self.runs for one in asked if one.name not in self.violations}
         if self.error is None:
             _note_survival(
                 {keys[one]: survived[one] for one in keys if survived[one] > before[one]}
             )
 
-    def _play_next(self, properties: Sequence[Property]) -> None:
+    def _play_next(self, properties: Sequence[Property]) -> Instance:
+        """Draw the next instance, and play its run if one of ``properties`` applies to it."""
         check_budget()
         if self.aim is not None and self.aim.steers(self.runs, self._question.nodes):
             aim, seed = self.aim, f"steered {self.runs}"
@@ -114,6 +120,7 @@ class RandomRuns:
                 run = up_to_violation(drawn.run, entry)
                 confirm(run, entry)
                 self.violations[entry.name] = instance, run
+        return instance
 
 
 def _note_survival(survived: Mapping[Hashable, int]) -> None:

@@ -13,6 +13,7 @@ answer does not depend on the number of processes.
 import time
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import closing
+from dataclasses import replace
 from itertools import groupby
 from math import inf
 from operator import attrgetter
@@ -211,7 +212,10 @@ class InstanceSweep:
         self._bounds.setdefault(name, rank.deliveries + 1)
 
     def _conclude(self) -> QuestionResult:
-        results = tuple(self._judge(entry) for entry in self._question.properties)
+        results = tuple(
+            replace(self._judge(entry), states=self._states_of(entry) or None)
+            for entry in self._question.properties
+        )
         exhausted = self._exhausted
         if exhausted is None and len(self._results) < len(self._instances):
             exhausted = Resource.PROPERTIES
@@ -226,6 +230,9 @@ class InstanceSweep:
             seconds=time.monotonic() - self._started,
             covered=max(covered, default=0) if len(self._instances) == 1 else 0,
         )
+
+    def _states_of(self, entry: Property) -> int:
+        return sum(result.shares.get(entry.name, 0) for result in self._results.values())
 
     def _judge(self, entry: Property) -> PropertyResult:
         name = entry.name

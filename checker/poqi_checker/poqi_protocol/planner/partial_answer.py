@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
+from math import inf
 from typing import TypeAlias
 
 from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
@@ -18,6 +19,7 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     Obstacle,
     PropertyResult,
     QuestionResult,
+    Visited,
     unanswered,
     violated,
 )
@@ -31,7 +33,7 @@ Applies: TypeAlias = Callable[[Question, Property], bool]
 """Whether a method takes a property; the table passes it to whoever must know of a later method."""
 
 _GRACE = 3.0
-"""Seconds for the last random runs after the time limit.  A search that has used up its time on
+"""Seconds for the last random runs after the time limit or Ctrl-C.  A search that was stopped on
 one property would otherwise lose the ``holds`` of another."""
 
 _NO_LIMIT = None, Resource.PROPERTIES
@@ -74,6 +76,7 @@ class PartialAnswer:
         """The properties that have had enough random runs for a ``holds``."""
         self._unsearched: list[QuestionResult] = []
         """The answers for the properties that no search covers."""
+        self._of_arguments = Visited()
 
     # The verdicts
 
@@ -155,6 +158,10 @@ class PartialAnswer:
         if swept.exhausted not in _NO_LIMIT:
             self._stop(swept.exhausted)
 
+    def count_argument(self, visited: Visited) -> None:
+        """Count the search of an argument for all cases; a limit on states is about the others."""
+        self._of_arguments = Visited.total([self._of_arguments, visited])
+
     def note_cases(self, cases: int) -> None:
         """Remember how many cases an argument has covered, which can be more than were asked."""
         self._found = replace(self._found, instances=cases)
@@ -219,7 +226,7 @@ class PartialAnswer:
             )
             if self.reported_runs in (None, runs):
                 self._found = replace(
-                    self._found, random_runs=runs.runs, relies_on_ci=runs.relies_on_ci
+                    self._found, random_runs=runs.played, relies_on_ci=runs.relies_on_ci
                 )
 
     def whole(self) -> QuestionResult:
@@ -235,7 +242,14 @@ class PartialAnswer:
             replace(result, obstacles=tuple(self._obstacles.get(result.name, ())))
             for result in self._found.results
         )
-        return replace(found, results=results, seconds=self.seconds)
+        return replace(
+            found,
+            results=results,
+            states=found.states + self._of_arguments.states,
+            transitions=found.transitions + self._of_arguments.transitions,
+            states_of_arguments=self._of_arguments.states,
+            seconds=self.seconds,
+        )
 
     # The limits and the progress
 
@@ -243,6 +257,11 @@ class PartialAnswer:
     def seconds(self) -> float:
         """The time of the answer so far."""
         return time.monotonic() - self._started
+
+    @property
+    def is_interrupted(self) -> bool:
+        """True once Ctrl-C has ended the searches."""
+        return self._found.exhausted is Resource.CTRL_C
 
     def limits_left(self) -> Limits:
         """Return the limits without the time and the states that are used."""
@@ -252,13 +271,19 @@ class PartialAnswer:
         return replace(limits, states=max(0, limits.states - self._found.states))
 
     def working_on(self, activity: str, grace: float = 0.0) -> AbstractContextManager[None]:
-        """Show ``activity`` during a block, and bound that by the time limit plus ``grace``."""
+        """Show ``activity`` during a block, and bound that by the time limit plus ``grace``.
+
+        After Ctrl-C, a block has only its ``grace``.
+        """
 
         def tell(*_: int) -> None:
             self._tell(replace(self._progress, kibibytes=occupied_kibibytes(), activity=activity))
 
         seconds = None if self.limits.seconds is None else self.limits.seconds + grace
         self.budget = Budget(seconds=seconds, started=self._started, progress=tell)
+        if self.is_interrupted and grace > 0:
+            self.budget.seconds = min(self.seconds + grace, inf if seconds is None else seconds)
+            self.budget.heeds_ctrl_c = False
         return bounded_by(self.budget)
 
     @contextmanager
@@ -272,7 +297,8 @@ class PartialAnswer:
             self._stop(Resource.CTRL_C)
 
     def _stop(self, reason: Resource | None) -> None:
-        self._found = replace(self._found, exhausted=reason)
+        if not self.is_interrupted:
+            self._found = replace(self._found, exhausted=reason)
         # The methods for the other properties take no states, and mind the time by themselves.
         self.close(
             entry

@@ -157,7 +157,7 @@ def should_stop(limits: Limits, step: ForbiddenStep | None) -> bool:
 def _by_runs_alone(answer: PartialAnswer, question: Question, runs: RandomRuns, reason: str) -> str:
     """Leave all that further runs do not violate undetermined, as no search of it would end."""
     answer.play(question, runs, EXTRA_RUNS_FACTOR * runs_for(question))
-    lack = f"{reason}; no violation in {counted(runs.runs, 'random run')}"
+    lack = f"{reason}; no violation in {counted(runs.played, 'random run')}"
     method = CheckMethod.RANDOM_RUN
     answer.take(
         PropertyResult(entry.name, Verdict.UNDETERMINED, method=method, reason=lack, cited=reason)

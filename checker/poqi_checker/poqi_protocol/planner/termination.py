@@ -111,7 +111,7 @@ class _Termination:
             found,
             results=results,
             seconds=time.monotonic() - started,
-            random_runs=self._runs.runs,
+            random_runs=self._runs.played,
             relies_on_ci=self._runs.relies_on_ci,
             missed_duty=self._missed,
         )
@@ -173,7 +173,8 @@ class _Termination:
             return violated(self._question, name, instance, run, method, shortest=False)
         if entry in self._proved:
             return PropertyResult(name, Verdict.HOLDS, method=CheckMethod.DUTIES, reason=ASSUMPTION)
-        tried = f"no violation in {counted(self._runs.runs, 'random run')}"
+        played = self._runs.played
+        tried = f"no violation in {counted(played, 'random run')}" if played else None
         cited = self._obstacles.get(entry)
-        reason = "; ".join(filter(None, [cited or self._lack, tried]))
+        reason = "; ".join(filter(None, [cited or self._lack, tried])) or None
         return PropertyResult(name, Verdict.UNDETERMINED, method=method, reason=reason, cited=cited)

@@ -21,6 +21,7 @@ from types import ModuleType
 from typing import NamedTuple, Protocol, TypeVar
 
 from poqi_checker.poqi_protocol.results.tested_in_ci import is_premise_tested
+from poqi_checker.poqi_protocol.results.verdicts import Visited
 from poqi_checker.symbolic.read_sets import ReadSet
 from poqi_common.core_edits import DIGESTS_FILE, edited_rules, find_outdated_imports
 from poqi_common.fileio import cache_folder
@@ -72,6 +73,27 @@ def cached_on_disk(trial: Callable[[Subject], bool]) -> Callable[[Subject], bool
     return cached
 
 
+def search_cached_on_disk(
+    search: Callable[[Subject], Visited | None],
+) -> Callable[[Subject], Visited | None]:
+    """Like :func:`cached_on_disk`, for a search that returns its size, or None if it fails."""
+
+    @until_edited
+    @lru_cache
+    @wraps(search)
+    def cached(subject: Subject) -> Visited | None:
+        check = search.__name__, subject
+        if has_passed(check):
+            with suppress(OSError, TypeError, ValueError):  # A file that is cut short is not JSON.
+                return Visited._make(json.loads(_file_of(check).read_bytes()))
+        visited = search(subject)
+        if visited is not None:
+            note_passes(check, text=json.dumps(visited))
+        return visited
+
+    return cached
+
+
 def has_passed(check: Hashable) -> bool:
     """Return whether ``check``, which its ``repr`` identifies, has passed with the running code."""
     with suppress(OSError, RuntimeError):  # Such as a user without a home folder.
@@ -79,13 +101,13 @@ def has_passed(check: Hashable) -> bool:
     return False
 
 
-def note_passes(*checks: Hashable) -> None:
-    """Leave an empty file for each of ``checks``; without a writable cache folder, do nothing."""
+def note_passes(*checks: Hashable, text: str = "") -> None:
+    """Leave a file with ``text`` for each check; without a writable cache folder, do nothing."""
     if checks and _known_code() is not None and _known_code() == running_code():
         with suppress(OSError, RuntimeError):
             for file in map(_file_of, checks):
                 file.parent.mkdir(parents=True, exist_ok=True)
-                file.touch()
+                file.write_text(text)
 
 
 def _file_of(check: Hashable) -> Path:

@@ -2,7 +2,7 @@
 
 Both have fixed seeds, so with the shipped rules they end here as they do there.  After any edit of
 the core a check makes them all.  ``tests/checker/questions/test_tested_in_ci.py`` runs every entry
-of the two tables.  Proofs and searches are never left out.
+of the two tables.  Proofs and searches are never left out, and an answer counts no run that is.
 """
 
 from collections.abc import Hashable, Mapping, Sequence
@@ -70,6 +70,11 @@ PREMISES: Mapping[str, Sequence[Hashable]] = {
 def is_premise_tested(name: str, subject: Hashable) -> bool:
     """Return whether the test ``name`` passes in CI with ``subject`` and the running rules."""
     return subject in PREMISES.get(name, ()) and not edited_rules()
+
+
+def are_premises_tested(config: Config) -> bool:
+    """Return whether a check of ``config`` leaves tests of the rules to CI."""
+    return any(is_premise_tested(name, config) for name in PREMISES)
 
 
 def count_tested_runs(question: Question, entry: Property) -> int:

@@ -1,6 +1,6 @@
 """Combine search results into verdicts: holds, violated or undetermined."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 from typing import NamedTuple, TypeAlias
@@ -68,6 +68,32 @@ _ENGINES = {
 }
 
 
+_METHOD_NAMES = {
+    CheckMethod.ASSUMED: "assumed",
+    CheckMethod.VACUOUS: "by construction",
+    **dict.fromkeys((CheckMethod.RANDOM_RUN, CheckMethod.RUN_AFTER_SEARCH), "random run"),
+    **dict.fromkeys((CheckMethod.PROOF, CheckMethod.DUTIES), "proof (z3)"),
+    CheckMethod.BROADCAST: "proof and search",
+    CheckMethod.ONE_NODE: "exhaustive for each node",
+    CheckMethod.SINGLE_VIEWS: "exhaustive for each view",
+    **dict.fromkeys((CheckMethod.COMPOSED, CheckMethod.EVIDENCE), "compositional search"),
+    CheckMethod.REDUCED: "search with reductions",
+    **dict.fromkeys((CheckMethod.FULL, CheckMethod.FAST), "plain search"),
+}
+
+
+class Visited(NamedTuple):
+    """The numbers of states and transitions that a search has visited."""
+
+    states: int = 0
+    transitions: int = 0
+
+    @staticmethod
+    def total(parts: Iterable["Visited"]) -> "Visited":
+        """Return the sums over several searches."""
+        return Visited(*map(sum, zip(*parts, strict=True)))
+
+
 class Obstacle(NamedTuple):
     """Why a method has not settled a property; both parts are words for the user."""
 
@@ -96,6 +122,8 @@ class PropertyResult:
         obstacles: what kept each method that was asked before from settling the property.
         bounds: what decides a ``holds``, such as ``for one sample``; empty if nothing.
         cited: the obstacle that ``reason`` includes, and that therefore needs no note.
+        states: the states that ``method`` visited for this verdict; None if it visited none, as a
+            proof or a random run.  Properties that share a search each have its states.
     """
 
     name: str
@@ -114,6 +142,7 @@ class PropertyResult:
     obstacles: tuple[Obstacle, ...] = field(default=(), compare=False)
     bounds: str = field(default="", compare=False)
     cited: str | None = field(default=None, compare=False)
+    states: int | None = field(default=None, compare=False)
 
     def __setstate__(self, stored: dict[str, object]) -> None:
         vars(self).update({"stored_engine": stored.pop("engine", "")}, **stored)
@@ -127,6 +156,11 @@ class PropertyResult:
     def engine(self) -> str:
         """The released name for :attr:`method`; empty if there is none."""
         return self.stored_engine if self.method is None else _ENGINES[self.method]
+
+    @property
+    def method_name(self) -> str:
+        """A short name for :attr:`method`, such as ``random run``; empty if there is none."""
+        return "" if self.method is None else _METHOD_NAMES[self.method]
 
     @property
     def summary(self) -> str:
@@ -153,7 +187,7 @@ class QuestionResult:
 
     Attributes:
         results: the verdict on each property, in the order of the question.
-        states: the number of global states visited, over all searches.
+        states: the number of states visited, over all searches.
         transitions: the number of steps between these states.
         instances: the number of instances: choices of faulty nodes and predicted labels.
         finished: the number of instances that were explored completely.
@@ -162,9 +196,14 @@ class QuestionResult:
         covered: if the search ended early, the length below which all runs were checked; always 0
             if the question has several instances.
         forbidden_step: a step of the code that kept the proof from being used; None if none did.
-        random_runs: the number of whole random runs that looked for a violation.
+        random_runs: the number of whole random runs that looked for a violation, in this check or
+            in an earlier one that its cache remembers.
         missed_duty: a step of the code that kept the proof of termination from being used.
-        relies_on_ci: True if some of the ``random_runs`` were left to CI, which plays the same.
+        relies_on_ci: True if further random runs were left to PoQI's test suite.
+        premises_left_to_ci: True if a ``holds`` rests on tests of the shipped rules that were left
+            to PoQI's test suite.
+        states_of_arguments: those of the ``states`` that an argument for all instances at once has
+            visited.  A limit on states does not count them.
     """
 
     results: tuple[PropertyResult, ...]
@@ -179,6 +218,8 @@ class QuestionResult:
     random_runs: int = 0
     missed_duty: ForbiddenStep | None = None
     relies_on_ci: bool = False
+    premises_left_to_ci: bool = False
+    states_of_arguments: int = 0
 
     @property
     def methods(self) -> set[CheckMethod | None]:
@@ -193,7 +234,7 @@ class QuestionResult:
     @property
     def is_at_once(self) -> bool:
         """True if all properties were settled without a search of single instances."""
-        return not self.states and self.exhausted is None
+        return self.states == self.states_of_arguments and self.exhausted is None
 
     @property
     def verdict(self) -> Verdict:
@@ -229,12 +270,20 @@ class SearchResult(NamedTuple):
             are missing.
         covered: if the search ended early, the length below which all runs were checked; None if it
             finished.
+        shares: the states of each property, if it has not had all ``states``.
     """
 
     findings: Mapping[str, Finding]
     states: int = 0
     transitions: int = 0
     covered: int | None = None
+    shares: Mapping[str, int] | None = None
+
+    def states_of(self, name: str) -> int:
+        """Return the states that were visited for the property ``name``."""
+        if self.shares is not None:
+            return self.shares.get(name, 0)
+        return self.states if name in self.findings else 0
 
 
 @dataclass(frozen=True)
@@ -249,6 +298,7 @@ class InstanceResult:
         covered: if a search ended early, all runs shorter than this length were checked.  If all
             searches finished, the value is 0 and should be ignored.
         work: the counted work, without that for results that are cached between instances.
+        shares: the states that were visited for each property, by name.
     """
 
     instance: Instance
@@ -259,6 +309,7 @@ class InstanceResult:
     exhausted: Resource | None
     covered: int
     work: int
+    shares: Mapping[str, int] = field(default_factory=dict)
 
     @property
     def finished(self) -> bool:
