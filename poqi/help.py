@@ -13,6 +13,7 @@ from poqi import commands
 from poqi.commands import COMMANDS, FAMILIES, module_of
 from poqi.old_names import OLD_SPELLINGS, command_today, options_today
 from poqi_common.errors import CommandError, Exit
+from poqi_common.output import protecting
 from poqi_common.terminal import columns, wrapped
 
 _GROUPS = {
@@ -112,8 +113,19 @@ def prepare(arguments: Sequence[str]) -> Callable[[], int]:
         parsed = arguments_of(name, arguments[words:])
     except SystemExit:  # --help was printed.
         return lambda: Exit.OK
-    run: Callable[[argparse.Namespace], int] = module_of(name).run
-    return lambda: run(parsed)
+    return lambda: _run(name, parsed)
+
+
+def _run(name: str, parsed: argparse.Namespace) -> int:
+    """Run a command, and keep its outputs from replacing the other files that it was given."""
+    values = [one for value in vars(parsed).values() for one in _each(value)]
+    with protecting(one for one in values if isinstance(one, Path)):
+        status: int = module_of(name).run(parsed)
+    return status
+
+
+def _each(value: object) -> Sequence[object]:
+    return value if isinstance(value, list | tuple) else [value]
 
 
 _SYNONYMS = {

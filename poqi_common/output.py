@@ -1,12 +1,16 @@
 """Output files: check paths and write results.
 
-Writes are atomic.  An existing file is overwritten only if PoQI wrote it.
+Writes are atomic.  An existing file is overwritten only if PoQI wrote it.  A trace, or an input of
+the command, is overwritten only by a file of the same kind.
 """
 
 import os
 import re
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
+from enum import Enum
 from pathlib import Path
 from typing import TextIO
 
@@ -57,13 +61,83 @@ _NEAR = 1000
 """Number of bytes at each end of a file that are searched for ``_MARKS``."""
 
 
-def check_writable(path: Path | None) -> None:
+class FileKind(Enum):
+    """Kind of file that a command may update in place; the value matches how such a file begins."""
+
+    TRACE = rb'(\xef\xbb\xbf)?\s*\{(?s:.*)"#meta"'
+    CHECKPOINT = rb"poqi/\S+\s+\d+\s"
+    BACKUP = rb"\x1f\x8b"
+
+    @classmethod
+    def of(cls, content: bytes) -> "FileKind | None":
+        """Return the kind of a file that begins with ``content``; None for any other file."""
+        return next((kind for kind in cls if re.match(kind.value, content[:_NEAR])), None)
+
+
+_NAMED = ContextVar[tuple[Path, ...]]("named", default=())
+"""The files and folders on the command line, inputs and outputs alike."""
+
+
+@contextmanager
+def protecting(named: Iterable[Path]) -> Iterator[None]:
+    """Run a command, whose outputs must not take the place of another of the ``named`` paths."""
+    before = _NAMED.set((*named,))
+    try:
+        yield
+    finally:
+        _NAMED.reset(before)
+
+
+def is_same_file(one: Path, other: Path) -> bool:
+    """Return whether two paths lead to one file, which need not exist."""
+    try:
+        return one.samefile(other)
+    except OSError:
+        return os.path.realpath(one) == os.path.realpath(other)
+
+
+def check_nothing_is_lost(path: Path, kind: FileKind | None = None) -> None:
+    """Check that a file of this ``kind`` replaces neither a trace nor an input of another kind.
+
+    Raises:
+        CommandError: it would, or the command has another output of this name.
+    """
+    exists = path.exists()
+    if exists and not path.is_file():  # A device, such as /dev/null.
+        return
+    try:
+        with path.open("rb") as stream:
+            existing = FileKind.of(stream.read(_NEAR))
+    except OSError:
+        existing = None
+    if kind is not None and (existing is kind or not exists):
+        return
+    if existing is FileKind.TRACE:
+        raise CommandError(
+            f"{path} is a trace, which only another trace may replace; name another output file"
+        )
+    if sum(is_same_file(path, other) for other in _NAMED.get()) > 1:
+        raise CommandError(
+            f"cannot write {path}: the command also reads or writes it; name another output file"
+        )
+    if kind is None:  # A report may replace the last one in a folder of inputs.
+        return
+    if any(is_same_file(one, other) for one in path.resolve().parents for other in _NAMED.get()):
+        raise CommandError(
+            f"cannot write {path}: it is in a folder that the command reads, and is no "
+            f"{kind.name.lower()}; name another output file"
+        )
+
+
+def check_writable(path: Path | None, kind: FileKind | None = None) -> None:
     """Check that a result can be written to a file, before a long computation begins.
+
+    ``kind`` is the kind of the result; None for a report, a table or a drawing.
 
     Raises:
         CommandError: the folder is missing or read-only, or the file exists and PoQI did not write
-            it.  Files with trained networks or their outputs are refused even if PoQI wrote them,
-            as they are expensive to recompute.
+            it, or :func:`check_nothing_is_lost` fails.  Files with trained networks or their
+            outputs are refused even if PoQI wrote them, as they are expensive to recompute.
     """
     if path is None or path == STANDARD_STREAM:
         return
@@ -75,6 +149,7 @@ def check_writable(path: Path | None) -> None:
         return
     if not os.access(path.resolve().parent, os.W_OK):
         raise CommandError(f"cannot write {path}: you have no write permission for its folder")
+    check_nothing_is_lost(path, kind)
     if not path.exists():
         return
     try:
@@ -94,7 +169,9 @@ def check_writable(path: Path | None) -> None:
         )
 
 
-def check_all_writable(paths: Sequence[Path], *, prints: bool) -> None:
+def check_all_writable(
+    paths: Sequence[Path], kind: FileKind | None = None, *, prints: bool
+) -> None:
     """Check that several results can be written, each to a file of its own.
 
     ``prints`` is true if the command also prints a result to standard output.
@@ -105,7 +182,7 @@ def check_all_writable(paths: Sequence[Path], *, prints: bool) -> None:
     if len({*paths}) < len(paths) or (prints and STANDARD_STREAM in paths):
         raise CommandError("two outputs go to the same file; name another file")
     for path in paths:
-        check_writable(path)
+        check_writable(path, kind)
 
 
 def print_answer(text: str, file: Path | None) -> None:
@@ -133,7 +210,7 @@ def write_result(path: Path, content: str | bytes) -> None:
         sys.stdout.flush()
         sys.stdout.buffer.write(data)
         return
-    check_writable(path)
+    check_writable(path, FileKind.of(data))
     try:
         write_file(path, data)
     except OSError as error:

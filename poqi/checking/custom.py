@@ -28,7 +28,7 @@ from poqi_checker.poqi_protocol.analyses.membership import check_changes
 from poqi_checker.progress import Progress, SearchProgress
 from poqi_common.errors import CommandError
 from poqi_common.interrupt import ctrl_c_of_a_command
-from poqi_common.output import STANDARD_STREAM, check_writable, write_result
+from poqi_common.output import STANDARD_STREAM, FileKind, check_writable, write_result
 from poqi_common.progress import StepProgress, progress_times
 from poqi_common.resources import affordable_mebibytes, cores, occupied_kibibytes
 from poqi_common.terminal import fitted
@@ -138,7 +138,7 @@ def _search(
     Raises:
         CommandError: the protocol has a mistake, or an option does not apply to it.
     """
-    check_writable(trace_file)
+    check_writable(trace_file, FileKind.TRACE)
     began = time.monotonic()
     with ctrl_c_of_a_command(), SearchProgress() as progress:
         early = EarlyViolations(name, trace_file, progress)
@@ -175,7 +175,7 @@ def simulate_protocol(request: CustomSimulationRequest) -> CustomSimulationRepor
     """Draw random runs, for ``poqi simulate FILE.py``."""
     series = request.series.begin_series()
     protocol = load_protocol(request.file)
-    check_writable(request.trace)
+    check_writable(request.trace, FileKind.TRACE)
     handled = Counter[str]()
     notes: list[str] = []
     try:

@@ -20,7 +20,7 @@ from poqi_checker.progress import SearchProgress
 from poqi_checker.question import Question
 from poqi_common.errors import CommandError
 from poqi_common.interrupt import ctrl_c_of_a_command
-from poqi_common.output import check_writable
+from poqi_common.output import FileKind, check_writable
 
 
 def search(
@@ -64,7 +64,7 @@ def _answer_question(
     shows_runs = keeps_runs or request.trace is not None or len(question.properties) == 1
     limits = replace(request.search.build_limits(question.nodes), shows_runs=shows_runs)
     limits = replace(limits, stops_without_proof=request.stops_without_proof)
-    check_writable(request.trace)
+    check_writable(request.trace, FileKind.TRACE)
     for warning in find_warnings(question, names_properties=names_properties):
         warn(warning)
     with ExitStack() as stack:

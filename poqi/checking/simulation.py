@@ -20,7 +20,7 @@ from poqi_checker.poqi_protocol.adversary.simulation import (
 )
 from poqi_checker.random_runs import Series
 from poqi_common.errors import CommandError
-from poqi_common.output import check_writable
+from poqi_common.output import FileKind, check_writable
 from poqi_common.progress import StepProgress
 from poqi_common.terminal import fitted
 from poqi_core.runs.run import Run
@@ -165,7 +165,7 @@ def try_random_runs(request: SimulationRequest) -> SimulationReport:
         CommandError: an edited rule has a mistake, or the trace file cannot be written.
     """
     question = request.build_question()
-    check_writable(request.trace)
+    check_writable(request.trace, FileKind.TRACE)
     series = request.series.begin_series()
     with StepProgress(series.runs, "runs") as progress:
         try:

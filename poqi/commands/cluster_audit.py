@@ -29,7 +29,13 @@ from poqi_cluster.history.audit import Audit, ReplicaAudit, audit
 from poqi_cluster.history.checkpoint import SignedHead, base64
 from poqi_cluster.history.reader import HistoryReader
 from poqi_common.errors import CommandError, Exit
-from poqi_common.output import check_writable, print_answer, stream_for_answer, write_result
+from poqi_common.output import (
+    FileKind,
+    check_writable,
+    print_answer,
+    stream_for_answer,
+    write_result,
+)
 from poqi_common.progress import StepProgress
 from poqi_common.terminal import print_message, printable
 from poqi_common.words import joined
@@ -77,6 +83,7 @@ def run(arguments: argparse.Namespace) -> int:
     """Audit the history at all nodes, and print what was found at each."""
     if arguments.only_new and arguments.since is None:
         raise CommandError("--only-new needs --since, with the head that a full audit has saved")
+    check_writable(arguments.save, FileKind.CHECKPOINT)
     try:
         saved = SignedHead.of(read_note(arguments.since)) if arguments.since else None
     except ValueError:
@@ -84,7 +91,6 @@ def run(arguments: argparse.Namespace) -> int:
             f"{arguments.since} is damaged, or is not a checkpoint; --save writes one"
         ) from None
     since = saved.head if saved else None
-    check_writable(arguments.save)
     with opened_history(arguments.cluster, arguments.file) as reader:
         if saved and saved.is_damaged(reader.keys):
             raise CommandError(

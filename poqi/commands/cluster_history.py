@@ -134,6 +134,8 @@ def _check_options(arguments: argparse.Namespace, selection: Selection) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """List, export or begin the history."""
+    check_writable(arguments.out)
+    check_writable(arguments.policy)
     selection = _selection(arguments)
     _check_options(arguments, selection)
     if arguments.start:
@@ -143,7 +145,6 @@ def run(arguments: argparse.Namespace) -> int:
         limits = arguments.days or UNSET, arguments.gigabytes or UNSET
         print_message(set_limits(arguments.cluster, limits))
         return Exit.OK
-    check_writable(arguments.out)
     with opened_history(arguments.cluster, arguments.file) as reader:
         if arguments.policy:
             return _write_policy(reader.cluster, arguments.policy)

@@ -19,7 +19,7 @@ from poqi_cluster.certificate import CertificateError, certificate_of, read_cert
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.receipt import UnprovableError, receipt_for
 from poqi_common.errors import CommandError, Exit
-from poqi_common.output import check_writable, stream_for_answer, write_result
+from poqi_common.output import check_writable, is_same_file, stream_for_answer, write_result
 from poqi_common.terminal import print_message, print_warnings
 from poqi_traces.text.words import node_names
 
@@ -45,14 +45,16 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Ask the nodes for the proof, check it, and write it."""
     path: Path = arguments.certificate
+    out: Path = arguments.out or path.parent / f"{path.stem}.tlog-proof"
+    check_writable(out)
+    if is_same_file(out, path):
+        raise CommandError(f"the proof would replace {path}; name another file with --out")
     try:
         certificate = certificate_of(read_certificate(path))
     except CertificateError as error:
         raise CommandError(f"{path} cannot be used: {error}") from None
     except ClusterError as error:
         raise CommandError(str(error)) from None
-    out: Path = arguments.out or path.with_suffix(".tlog-proof")
-    check_writable(out)
     with opened_history(arguments.cluster, arguments.file) as reader:
         if certificate.epoch not in reader.clusters:
             print_warnings("cluster prove", reader.left_out())

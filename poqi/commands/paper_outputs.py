@@ -46,14 +46,14 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Compute and write the outputs, and print the accuracy of each model."""
-    with TaskProgress("loading torch"):
-        from poqi_runner.paper.inference import run_networks
-        from poqi_runner.paper.training import device_named
-
     output: Path = arguments.output
     if output.suffix != ".npz":
         raise CommandError(f"--output {output} must end in .npz")
     check_writable(output)
+    with TaskProgress("loading torch"):
+        from poqi_runner.paper.inference import run_networks
+        from poqi_runner.paper.training import device_named
+
     try:
         described = data_set(arguments.data_set)
         with TaskProgress("reading the images"):

@@ -15,7 +15,7 @@ from pathlib import Path
 from poqi.options.common import whole_number_from
 from poqi_common.errors import CommandError, Exit
 from poqi_common.fileio import cache_folder
-from poqi_common.output import STANDARD_STREAM, check_writable
+from poqi_common.output import STANDARD_STREAM, check_nothing_is_lost, check_writable
 from poqi_common.progress import StepProgress, TaskProgress
 from poqi_core.version import format_fields
 from poqi_runner.errors import DataError
@@ -84,6 +84,11 @@ def add_data_options(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Train the network, and print its accuracy."""
+    if arguments.output == STANDARD_STREAM:
+        raise CommandError("--output must be a file, so that a training can be continued")
+    check_nothing_is_lost(arguments.output)
+    if not arguments.output.exists():  # An existing file may be an unfinished training.
+        check_writable(arguments.output)
     with TaskProgress("loading torch"):
         from poqi_runner.paper.training import (
             EPOCHS,
@@ -95,10 +100,6 @@ def run(arguments: argparse.Namespace) -> int:
             train,
         )
 
-    if arguments.output == STANDARD_STREAM:
-        raise CommandError("--output must be a file, so that a training can be continued")
-    if not arguments.output.exists():  # An existing file may be an unfinished training.
-        check_writable(arguments.output)
     try:
         described = data_set(arguments.data_set)
         with TaskProgress("reading the images"):

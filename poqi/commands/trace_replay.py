@@ -1,4 +1,4 @@
-"""Repeat a recorded run (a trace file), and check that it has the same result today.
+"""Run a trace on the core again, and check that it ends the same.
 
 Examples:
   poqi check -n 4 -f 1 --predictions '?AAB' --reading check_final=no --trace out.itf.json

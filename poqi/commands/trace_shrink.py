@@ -21,7 +21,7 @@ from pathlib import Path
 from poqi.checking.recorded import read_run
 from poqi.options.recorded import add_protocol_file_option
 from poqi_common.errors import CommandError, Exit
-from poqi_common.output import STANDARD_STREAM, check_writable, print_answer, write_result
+from poqi_common.output import STANDARD_STREAM, FileKind, check_writable, print_answer, write_result
 from poqi_common.progress import TaskProgress
 from poqi_common.words import counted
 from poqi_traces import TraceError
@@ -45,7 +45,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Shorten the run, write it, and print how many steps are left."""
     output: Path = arguments.output
-    check_writable(output)
+    check_writable(output, FileKind.TRACE)
     recorded = read_run(arguments.file, arguments.protocol)
     try:
         if recorded.violated is None and recorded.reached is None:

@@ -5,7 +5,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from poqi.evaluating.source import AnswerSource
-from poqi_common.errors import CommandError
 from poqi_common.progress import TaskProgress
 from poqi_core.protocols.rules import most_faults
 from poqi_runner.agreement.export import PAGES, Results, check_save_labels, save_labels
@@ -17,15 +16,13 @@ from poqi_runner.report.page import Report
 from poqi_runner.voting.rules import Rules
 
 
-def check_html(path: Path | None, other: Path | None = None) -> None:
-    """Check before any work that the page can be written, beside the command's ``other`` file.
+def check_html(path: Path | None) -> None:
+    """Check before any work that the page can be written.
 
     Raises:
         CommandError: it cannot.
     """
     check_save_labels(path, PAGES)
-    if path is not None and other is not None and path.resolve() == other.resolve():
-        raise CommandError(f"--html and --save-labels both name {path}; name another file")
 
 
 def write_html(path: Path | None, report: Callable[[], Report], warnings: Sequence[str]) -> None:

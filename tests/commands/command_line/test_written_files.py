@@ -1,17 +1,25 @@
-"""Commands never overwrite a file that PoQI did not write, and ``-`` means a standard stream."""
+"""Commands never overwrite a user's file, an input or a trace, and ``-`` is a standard stream."""
 
+import argparse
 import os
+import shutil
 import subprocess
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+import poqi_common.output
+from poqi.commands import COMMANDS, module_of
 from poqi.main import main
+from poqi_common.errors import CommandError
+from poqi_common.output import MARK
 
 CHECK = ["check", "-n", "4", "-f", "1", "--predictions", "?AAB", "--views", "1"]
 CHECK += ["--reading", "check_final=no", "--property", "decided-validity"]
 SIMULATE = ["simulate", "-n", "4", "-f", "1", "--runs", "4", "--seed", "1"]
+STORED = Path(__file__).parents[2] / "traces/golden/forged_final.itf.json"
 Capture = pytest.CaptureFixture[str]
 
 
@@ -83,3 +91,140 @@ def test_a_trace_file_can_be_a_standard_stream() -> None:
     for reader in (["trace", "replay"], ["blame"], ["show"]):
         assert poqi(*reader, "-", given=shrunk.stdout).returncode == 0
     assert poqi("show", "--svg", "-", "-", given=checked.stdout).stdout.startswith(b"<svg")
+
+
+READ_ONLY = {"--inputs", "--outputs", "--labels", "--sample-names", "--known", "--weights"}
+READ_ONLY |= {"--since", "--file", "--input", "--member", "--proof"}
+"""The options whose files are only read.  Every other option for a file is taken to write it."""
+
+NEEDED = {
+    "certify": "-f 1",
+    "certify --trace": "-f 1 --witness 0",
+    "check": "-n 4 -f 1",
+    "cluster audit": "lab",
+    "cluster classify": "lab --text good",
+    "cluster history": "lab",
+    "cluster prove": "lab.cert --cluster lab",
+    "evaluate --trace": "--explain 0",
+    "paper outputs": "--weights a.safetensors",
+    "paper train": "--network resnet20",
+    "show": "run.itf.json",
+    "simulate": "-n 4 -f 1",
+    "trace shrink": "run.itf.json",
+}
+"""A command, or a command with an option -> the other words that it needs."""
+
+ENDINGS = (".json", ".html", ".csv", ".npz")
+"""Endings of file names, of which each option accepts one."""
+
+
+def file_options(name: str) -> list[str]:
+    """Return the options of a command that name a file, and not a folder."""
+    parser = argparse.ArgumentParser()
+    module_of(name).configure(parser)
+    return [
+        action.option_strings[-1]
+        for action in parser._actions
+        if action.option_strings
+        and action.type is Path
+        and action.metavar not in ("DIR", "FOLDER", "CLUSTER")
+    ]
+
+
+def writers() -> Iterator[tuple[str, str, list[str]]]:
+    """Yield ``(command, option, words)`` for each output; its file follows the words."""
+    for name in COMMANDS:
+        for option in sorted({*file_options(name)} - READ_ONLY):
+            needed = NEEDED.get(f"{name} {option}", NEEDED.get(name, ""))
+            yield name, option, [*name.split(), *needed.split(), option]
+    yield "cluster backup", "FILE", ["cluster", "backup", "lab"]
+
+
+def writes_a_trace(name: str, option: str) -> bool:
+    return option == "--trace" or name == "trace shrink"
+
+
+def is_refused(commands: list[list[str]], reason: str, capsys: Capture) -> bool:
+    """Return whether a command is refused for ``reason``; those before it may fail for another."""
+    for command in commands:
+        status, printed = main(command), capsys.readouterr()
+        assert (status, printed.out) == (2, ""), command
+        if reason in printed.err:
+            return True
+    return False
+
+
+@pytest.fixture
+def recorded(tmp_path: Path, monkeypatch) -> bytes:
+    """Return the content of the trace ``run.itf.json`` in the working folder."""
+    monkeypatch.chdir(tmp_path)
+    return Path(shutil.copy(STORED, "run.itf.json")).read_bytes()
+
+
+def test_no_option_replaces_a_trace_by_another_kind_of_file(recorded: bytes, capsys) -> None:
+    files = [Path(shutil.copy("run.itf.json", f"kept{ending}")) for ending in ENDINGS]
+    tried = [*writers()]
+    assert {("show", "--svg"), ("experiment", "--save")} <= {one[:2] for one in tried}
+    for name, option, words in tried:
+        if not writes_a_trace(name, option):
+            assert is_refused([[*words, str(file)] for file in files], "is a trace", capsys), words
+    assert {file.read_bytes() for file in files} == {recorded}
+
+
+def test_every_option_for_a_trace_replaces_a_trace(recorded: bytes, monkeypatch, capsys) -> None:
+    """Each command is stopped as soon as it has accepted the file."""
+    check = poqi_common.output.check_nothing_is_lost
+
+    def stop(*arguments) -> None:
+        check(*arguments)
+        raise CommandError("the file was accepted")
+
+    monkeypatch.setattr(poqi_common.output, "check_nothing_is_lost", stop)
+    for name, option, words in writers():
+        if writes_a_trace(name, option) and name != "compare":
+            assert main([*words, "run.itf.json"]) == 2
+            assert "the file was accepted" in capsys.readouterr().err, words
+
+
+def test_no_option_replaces_an_input(recorded: bytes, capsys) -> None:
+    """The inputs have PoQI's mark, as a table of agreed labels has that serves as true labels."""
+    files = [Path(f"input{ending}") for ending in ENDINGS]
+    for file in files:
+        file.write_text(MARK)
+    for name, _, words in writers():
+        for reader in sorted({*file_options(name)} & READ_ONLY):
+            commands = [[*words, str(file), reader, str(file)] for file in files]
+            assert is_refused(commands, "the command also reads", capsys), (words, reader)
+    assert {file.read_text() for file in files} == {MARK}
+
+
+def test_a_file_is_known_under_any_path(recorded: bytes, capsys: Capture) -> None:
+    (labels := Path("labels.csv")).write_text(MARK)
+    Path("inner").mkdir()
+    Path("soft.csv").symlink_to(labels)
+    Path("hard.csv").hardlink_to(labels)
+    for path in str(labels.resolve()), "inner/../labels.csv", "soft.csv", "hard.csv":
+        command = ["evaluate", f"--labels={labels}", "--save-labels", path]
+        assert is_refused([command], "the command also reads", capsys), path
+    assert labels.read_text() == MARK
+
+
+def test_a_trace_or_a_backup_replaces_no_other_file_in_a_folder_of_inputs(recorded, capsys) -> None:
+    Path("lab").mkdir()
+    (kept := Path("lab/kept.csv")).write_text(MARK)
+    for command in "certify -f 1 --witness 0 --outputs lab --trace", "cluster backup lab":
+        assert main([*command.split(), str(kept)]) == 2
+        assert "in a folder that the command reads" in capsys.readouterr().err
+    assert kept.read_text() == MARK
+
+
+def test_two_outputs_never_share_a_file(recorded: bytes, capsys) -> None:
+    Path("link.html").symlink_to("new.html")
+    command = ["show", "run.itf.json", "--svg", "link.html", "--html", "new.html"]
+    assert is_refused([command], "also reads or writes it", capsys)
+    assert not Path("new.html").exists()
+
+
+def test_a_trace_can_be_shortened_in_place(trace: str) -> None:
+    assert main(["trace", "shrink", trace, "-o", trace]) == 0
+    assert main(["trace", "replay", trace]) == 0

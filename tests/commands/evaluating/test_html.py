@@ -119,7 +119,7 @@ def test_boxes_get_their_average_precision() -> None:
         ("evaluate --outputs none --html report.pdf", "must end in .html"),
         ("robustness --outputs none --html no/report.html", "there is no folder no"),
         ("certify -f 1 --outputs none --html mine.html", "overwrites only its own"),
-        ("evaluate --html a.html --save-labels ./a.html", "both name a.html"),
+        ("evaluate --html a.html --save-labels ./a.html", "also reads or writes it"),
         ("evaluate --outputs prices.csv --kind numbers --html a.html", "numbers have no report"),
     ],
 )
