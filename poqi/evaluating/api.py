@@ -24,7 +24,7 @@ from poqi_runner.agreement.export import Results, save
 from poqi_runner.kinds.classes.numbering import GivenClasses
 from poqi_runner.load import Networks
 from poqi_runner.reading.schema import GivenSchema
-from poqi_runner.report.page import Report, ShortAnswer
+from poqi_runner.report.page import Report, ShortAnswer, section
 from poqi_runner.report.vote import vote_report
 from poqi_runner.voting.findings import VoteFindings
 
@@ -56,6 +56,8 @@ class Certification:
         undetermined: why all figures are only estimates, which happens only with edited rules;
             None if they are certified.
         rule: the name of the user's rule that decides inside the protocol; None without one.
+        code_proved: at which N and f the protocol's code is proved; None for the published
+            protocol, which is searched, and for estimates.
     """
 
     certified: NDArray[np.bool_]
@@ -73,6 +75,7 @@ class Certification:
     is_crowd: bool = False
     undetermined: str | None = None
     rule: str | None = None
+    code_proved: str | None = None
 
     def save(self, path: str | Path) -> None:
         """Write the report to an ``.html`` file.
@@ -87,7 +90,9 @@ class Certification:
         """Return the content of the report that :meth:`save` writes and a notebook shows."""
         if self.vote is None:
             raise ValueError("this result has no votes for a report; call poqi.certify again")
-        return vote_report(self.vote).with_analysis(self._answer())
+        proved = f"The code of {self.profile} is proved {self.code_proved}."
+        scope = [section("Scope", proved)] if self.code_proved else []
+        return vote_report(self.vote).with_analysis(self._answer(), *scope)
 
     def _answer(self) -> ShortAnswer:
         liars, who = self.faults, f"any {self.faults} of {self.nodes} models"
@@ -196,6 +201,7 @@ def certify(
         quorum=figures.quorum,
         samples_in_step=figures.in_step,
         undetermined=figures.undetermined,
+        code_proved=figures.code_proved,
         is_crowd=reading.is_crowd,
         rule=None if own_rule is None else own_rule.name,
     )

@@ -101,13 +101,24 @@ def _describe_network(certificates: Certificates) -> str:
     return f"{any_order}; synchronous needs rounds"
 
 
+def _describe_proofs(certificates: Certificates) -> str:
+    """Return at which sizes the code of each protocol is proved; empty if that of none is."""
+    return "; ".join(
+        f"{profile} {figures.code_proved}"
+        for profile, figures in certificates.protocols.items()
+        if not isinstance(figures, str) and figures.code_proved
+    )
+
+
 def describe_scope(certificates: Certificates) -> str:
     """Return a sentence that states which models, samples and liars the figures cover."""
     scenario = certificates.scenario
+    proofs = _describe_proofs(certificates)
     return (
         f"Scope: {scenario.outputs.samples:,} samples of {scenario.outputs.nodes} nodes with "
         f"quorums for f={scenario.faults}; {_describe_liars(scenario)}; one sample after the "
-        f"other, from every view to begin with; {_describe_network(certificates)}."
+        f"other, from every view to begin with; {_describe_network(certificates)}"
+        f"{proofs and f'; code proved: {proofs}'}."
     )
 
 
@@ -121,5 +132,6 @@ def format_scope_table(certificates: Certificates) -> str:
             ("faults", _describe_liars(scenario)),
             ("network", _describe_network(certificates)),
             ("bounds", f"{samples:,} samples, one after the other, from every start view"),
+            ("code proved", _describe_proofs(certificates)),
         ]
     )

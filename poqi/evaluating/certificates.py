@@ -14,6 +14,7 @@ from poqi.evaluating.certification import (
     certify_aggregations,
     certify_protocol,
     certify_published,
+    where_proved,
     why_estimated,
 )
 from poqi.evaluating.harm import Flags, Harm, Liars
@@ -54,6 +55,7 @@ class Certified(NamedTuple):
         run: the attack on it over all samples; None if there is none.
         undetermined: why the figures are only estimates; None if they are certified.
         counts_one_run: True if ``known_to_break`` counts no other attack than ``run``.
+        code_proved: at which sizes the protocol's code is proved; None if no proof is used.
     """
 
     harm: Harm
@@ -66,6 +68,7 @@ class Certified(NamedTuple):
     run: WholeRun | None = None
     undetermined: str | None = None
     counts_one_run: bool = False
+    code_proved: str | None = None
 
     @property
     def shares(self) -> Shares:
@@ -166,9 +169,11 @@ def certify_profile(scenario: AttackScenario, profile: str, attacks: Attacks = "
     config = Config(scenario.outputs.nodes, scenario.faults, readings)
     if config.uses_evidence:
         figures = measure_harm(scenario, certify_protocol(scenario, readings, scenario.placements))
+        reason = why_estimated(scenario, readings)
         return figures._replace(
             quorum=None if config.has_broadcast else config.quorum,
-            undetermined=why_estimated(scenario, readings),
+            undetermined=reason,
+            code_proved=None if reason else where_proved(scenario, readings),
         )
     published = certify_published(scenario, readings, scenario.placements)
     as_read = measure_harm(scenario, published.as_read)

@@ -27,6 +27,7 @@ from poqi_checker.poqi_protocol.analyses.worst_case import (
     by_frequency,
 )
 from poqi_checker.poqi_protocol.conformance.check import gap_in_certificate
+from poqi_checker.poqi_protocol.conformance.explanation import sizes_of_certificate
 from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_common.core_edits import edited_rules
 from poqi_common.parallel import in_processes
@@ -196,6 +197,11 @@ def why_estimated(scenario: AttackScenario, readings: Readings) -> str | None:
         return None
     with TaskProgress("proving the edited rules"):
         return gap_in_certificate(config, scenario.workers)
+
+
+def where_proved(scenario: AttackScenario, readings: Readings) -> str:
+    """Say at which sizes the code behind a certificate of :func:`certify_protocol` is proved."""
+    return sizes_of_certificate(Config(scenario.outputs.nodes, scenario.faults, readings))
 
 
 def as_estimate(answer: ShortAnswer, reason: str | None) -> ShortAnswer:

@@ -13,6 +13,7 @@ from poqi.evaluating.certification import (
     AttackScenario,
     certify_protocol,
     estimated,
+    where_proved,
     why_estimated,
 )
 from poqi.evaluating.harm import Placement
@@ -75,6 +76,7 @@ class Robustness:
         vote: the vote without liars, for the report; None in results of earlier releases.
         undetermined: why ``guaranteed`` is only an estimate, which happens only with edited rules;
             None if it is certified.
+        code_proved: at which N and f the protocol's code is proved; None for an estimate.
     """
 
     names: tuple[str, ...]
@@ -84,6 +86,7 @@ class Robustness:
     rows: tuple[RobustnessRow, ...]
     vote: VoteFindings | None = field(default=None, compare=False)
     undetermined: str | None = None
+    code_proved: str | None = None
 
     @property
     def _with_one_liar(self) -> float:
@@ -144,11 +147,12 @@ class Robustness:
     @property
     def scope(self) -> str:
         """Sentence that states which samples, rules and liars the figures cover."""
+        proved = f"; code proved {self.code_proved}" if self.code_proved else ""
         return (
             f"Scope: {self.samples:,} samples, {_protocol_of(self)}; random lies: one run each; "
             "guaranteed: against every lie and every order of messages; one machine: guaranteed "
             "by a majority vote on one trusted machine; ties and undecided samples count as "
-            f"wrong; pair: {_worst_pair_of(self)}."
+            f"wrong; pair: {_worst_pair_of(self)}{proved}."
         )
 
 
@@ -241,7 +245,13 @@ def robustness(outputs: LabelledScores, readings: Readings = HARDENED) -> Robust
     rows = (RobustnessRow(who, measured[who], guaranteed.get(who), voted[who]) for who in chosen)
     reason = why_estimated(scenario, readings)
     return Robustness(
-        outputs.names, outputs.samples, faults, readings, tuple(rows), undetermined=reason
+        outputs.names,
+        outputs.samples,
+        faults,
+        readings,
+        tuple(rows),
+        undetermined=reason,
+        code_proved=None if reason else where_proved(scenario, readings),
     )
 
 
@@ -266,5 +276,6 @@ def as_text(answer: Robustness) -> str:
         ("guaranteed", "against every lie and every order of messages"),
         ("one machine", "guaranteed by a majority vote on one trusted machine"),
         ("worst pair", _worst_pair_of(answer)),
+        ("code proved", answer.code_proved or ""),
     ]
     return "\n".join([fitted(answer.sentence), "", table(rows), "", scope_table(scope)])

@@ -111,4 +111,4 @@ def certify_rule(
         figures = measure_harm(scenario, compute_harm, is_right)
     except NoCertificateError as error:
         raise QuestionError(str(error)) from None
-    return figures._replace(quorum=protocol.quorum)
+    return figures._replace(quorum=protocol.quorum, code_proved=protocol.code_proved)

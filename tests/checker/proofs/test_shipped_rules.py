@@ -6,12 +6,19 @@ import pytest
 
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.analyses.worst_case import RepairedProtocol
-from poqi_checker.poqi_protocol.conformance import shipped, start
-from poqi_checker.poqi_protocol.conformance.check import forbidden_step, forbidden_step_if_edited
+from poqi_checker.poqi_protocol.conformance import refutation, shipped, start
+from poqi_checker.poqi_protocol.conformance.check import (
+    forbidden_step,
+    forbidden_step_if_edited,
+    proved_config,
+)
 from poqi_checker.poqi_protocol.conformance.concrete_checks import wrong_threshold
+from poqi_checker.poqi_protocol.conformance.explanation import sizes_of_certificate
+from poqi_checker.poqi_protocol.conformance.kinds import StepKind
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_core import Config
-from poqi_core.protocols import plurality
+from poqi_core.messages.message_types import EvidencePrepare
+from poqi_core.protocols import hardened, plurality
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 from tests.checker.helpers.edited_functions import edit
 from tests.soaking import in_soak
@@ -34,10 +41,11 @@ def test_the_thresholds_suffice_at_every_size(readings) -> None:
             assert wrong_threshold(Config(nodes, faults, readings)) is None
 
 
+@pytest.mark.slow  # Runs proofs.
 @pytest.mark.parametrize(
     "config",
     [
-        *(Config(4, 1, readings) for readings in shipped.PROVED_READINGS),
+        *shipped.PROVED_CONFIGS,
         *in_soak(Config(9, 2, HARDENED), Config(10, 3, HARDENED)),
         *in_soak(Config(7, 3, SYNCHRONOUS)),
     ],
@@ -48,7 +56,44 @@ def test_the_thresholds_suffice_at_every_size(readings) -> None:
 def test_the_rules_with_the_digest_are_proved(config: Config) -> None:
     """A run of the tests begins with an empty cache, so this proof is one of these very rules."""
     assert shipped.is_proved_as_shipped(config), OUTDATED
-    assert forbidden_step(config, with_buffer=config.readings == HARDENED) is None
+    # A certificate needs no buffer, but at these sizes other tests make the proof with one.
+    with_buffer = config.readings == HARDENED and config.nodes == 3 * config.faults + 1
+    assert forbidden_step(config, with_buffer=with_buffer) is None
+    assert proved_config(config, with_buffer=with_buffer).nodes == config.nodes
+
+
+def test_the_proved_sizes_tell_the_quorums_apart_and_have_two_faults() -> None:
+    def count_thresholds(config: Config) -> int:
+        nodes, faults = config.nodes, config.faults
+        return len({2 * faults + 1, nodes // 2 + 1, config.quorum, nodes - faults})
+
+    assert max(map(count_thresholds, shipped.list_shipped_proofs(Config(4, 1, HARDENED)))) == 4
+    with_two = {config.readings for config in shipped.PROVED_CONFIGS if config.faults == 2}
+    assert with_two == {HARDENED, SYNCHRONOUS}
+
+
+@pytest.mark.slow  # Runs a proof.
+def test_a_node_that_counts_to_2f_plus_1_is_refuted_at_a_proved_size(monkeypatch) -> None:
+    edit(monkeypatch, hardened, "_count_prepare", "node.config.quorum", "2*node.config.faults + 1")
+    config = Config(7, 1, HARDENED)
+    assert config in shipped.PROVED_CONFIGS
+    found = refutation.check(StepKind(config, True, EvidencePrepare), 10**9)
+    assert "that a quorum has prepared" in found.reason
+
+
+@pytest.mark.parametrize(
+    ("config", "sizes"),
+    [
+        (Config(7, 1, HARDENED), "at N=4 f=1, N=7 f=1 and N=7 f=2 by PoQI's test suite"),
+        (
+            Config(9, 4, SYNCHRONOUS),
+            "at N=4 f=1 and N=5 f=2 by PoQI's test suite (at N=9 f=4, only the thresholds are "
+            "checked)",
+        ),
+    ],
+)
+def test_a_certificate_names_the_sizes_of_its_proofs(config: Config, sizes: str) -> None:
+    assert sizes_of_certificate(config) == sizes
 
 
 def test_a_certificate_runs_no_proof_of_the_shipped_rules(tmp_path, monkeypatch) -> None:

@@ -51,12 +51,14 @@ def test_every_method_has_a_row_and_the_last_lines_are_the_scope_and_a_witness(
     assert rows["PoQI, paper"][3] == "100.00", "a silent primary blocks everybody"
     assert rows["PoQI, hardened"][2:4] == ["0.00", "0.00"], "agrees, and ends"
     assert rows["majority voting"][0] == "33.33", "a tie of two against two counts as lost"
-    assert shown.out.splitlines()[-9:-4] == [
+    assert shown.out.splitlines()[-10:-4] == [
         "Scope",
         "  protocol    N=4 nodes, with quorums for f=1",
         "  faults      any 1 of them faulty (4 choices)",
         "  network     messages in any order, also in lock-step rounds; synchronous needs rounds",
         "  bounds      12 samples, one after the other, from every start view",
+        "  code proved hardened at N=4 f=1, N=7 f=1 and N=7 f=2 by PoQI's test suite; synchronous "
+        "at N=4 f=1 and N=5 f=2 by PoQI's test suite",
     ]
     assert certify.__doc__.split("\n\n")[2] in shown.out, "the help has the same legend"
     assert shown.out.splitlines()[-1].startswith("  poqi certify -f 1 --outputs ")

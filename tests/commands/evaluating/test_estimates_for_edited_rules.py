@@ -86,6 +86,7 @@ def test_a_certificate_needs_a_proof_of_its_size(change, models, reason, proved,
     result = poqi.certify(*votes(models))
     assert (result.undetermined, result.certified.all()) == (reason, True)
     assert repr(result).startswith("Undetermined") == (reason is not None)
+    assert result.code_proved == (None if reason else f"at N={models} f=1")
     if reason is None:
         retried = {kind.config for kind in proved if isinstance(kind, StepKind) and kind.is_retry}
         assert {(config.nodes, config.faults) for config in retried} == {(models, 1)}

@@ -240,9 +240,9 @@ def wrong_outcome(config: Config) -> ForbiddenStep | None:
     return _of_outcome(replace(_general(config, keep_early=False), proofs=0))
 
 
-def proved_config(config: Config) -> Config:
+def proved_config(config: Config, *, with_buffer: bool = True) -> Config:
     """Return the size at which the steps are proved on behalf of ``config``, which has passed."""
-    return _of_steps(_general(config, keep_early=True), True, 1)[0]
+    return _of_steps(_general(config, keep_early=with_buffer), True, 1)[0]
 
 
 def treats_samples_alone(config: Config) -> bool:

@@ -7,6 +7,7 @@ from poqi_checker.poqi_protocol.conformance.check import (
     retry_config,
     smallest_config,
 )
+from poqi_checker.poqi_protocol.conformance.shipped import is_proved_as_shipped, list_shipped_proofs
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_common.words import joined
 from poqi_core.config import Config
@@ -55,6 +56,17 @@ def proved_of_the_code(config: Config) -> str:
     if at_small:
         proved += f"; {joined(at_small)} at N={small.nodes}"
     return proved
+
+
+def sizes_of_certificate(config: Config) -> str:
+    """Say at which N and f the code is proved on which a certificate for ``config`` rests."""
+    if is_proved_as_shipped(config):
+        proofs, by_whom = list_shipped_proofs(config), " by PoQI's test suite"
+    else:
+        proofs, by_whom = [proved_config(config, with_buffer=False)], ""
+    *sizes, asked = (f"N={one.nodes} f={one.faults}" for one in (*proofs, config))
+    other_size = "" if asked in sizes else f" (at {asked}, only the thresholds are checked)"
+    return f"at {joined(sizes)}{by_whom}{other_size}"
 
 
 def is_proved_at_its_size(config: Config) -> bool:

@@ -21,8 +21,16 @@ from poqi_core.messages.prediction import Batch
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 
-PROVED_READINGS = HARDENED, replace(HARDENED, outcome="vote"), SYNCHRONOUS
-"""The readings with which the test proves the shipped rules."""
+PROVED_CONFIGS = (
+    Config(4, 1, HARDENED),
+    # Here 2f+1, a majority, the quorum and N-f all differ.  Three of them coincide at N = 3f+1.
+    Config(7, 1, HARDENED),
+    Config(7, 2, HARDENED),
+    Config(4, 1, replace(HARDENED, outcome="vote")),
+    Config(4, 1, SYNCHRONOUS),
+    Config(5, 2, SYNCHRONOUS),
+)
+"""The sizes and readings with which the test proves the shipped rules."""
 
 _PROVED_IN_FULL = (
     "protocols/hardened.py:*",
@@ -71,7 +79,12 @@ def is_edited(config: Config) -> bool:
 
 def is_proved_as_shipped(config: Config) -> bool:
     """Return whether the test has proved the running rules with the readings of ``config``."""
-    return config.readings in PROVED_READINGS and not is_edited(config)
+    return bool(list_shipped_proofs(config)) and not is_edited(config)
+
+
+def list_shipped_proofs(config: Config) -> list[Config]:
+    """Return the sizes at which the test proves the shipped rules with these readings."""
+    return [proved for proved in PROVED_CONFIGS if proved.readings == config.readings]
 
 
 def is_outcome_edited() -> bool:
