@@ -10,9 +10,9 @@ from poqi_checker.poqi_protocol.planner import methods, searches
 from poqi_checker.poqi_protocol.planner.methods import METHODS, MethodRow, ask
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.question import TooManyInstancesError
-from poqi_core.readings import HARDENED, SYNCHRONOUS
+from poqi_core.readings import HARDENED, LITERAL, SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import SILENCE
-from tests.checker.helpers.partial_answers import asked, begun, found, holding, still_open
+from tests.checker.helpers.partial_answers import asked, begun, found, holding, still_open, verdicts
 
 BY_VIEWS = "single views, random runs, the engine composed, a search of all nodes"
 
@@ -120,3 +120,9 @@ def test_an_edit_that_rules_out_the_named_engine_is_refused(rules, passes) -> No
 def test_the_obstacles_to_a_search_of_evidence(names, options, reason) -> None:
     question = asked(names, HARDENED, **options)
     assert reason in searches.obstacle_to_evidence(question, question.properties[0])
+
+
+def test_without_searches_what_the_quick_methods_leave_is_undetermined() -> None:
+    answer = begun(asked(readings=LITERAL, case="?AAB"), searches=False)
+    methods.ask_in_order(answer)
+    assert (verdicts(answer.found), answer.found.states) == ("undetermined", 0)

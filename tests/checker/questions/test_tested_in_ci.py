@@ -158,8 +158,8 @@ def test_a_premise_is_tested_for_other_readings_sizes_and_rules(monkeypatch) -> 
 
 
 def test_the_scope_says_that_runs_were_left_out(judged) -> None:
-    for nodes, faults, is_left_out in (4, 1, True), (2, 0, False):
-        question = replace(LISTED, nodes=nodes, faults=faults)
+    for nodes, is_left_out in (4, True), (3, False):
+        question = replace(LISTED, nodes=nodes, byzantine=None if is_left_out else ())
         table = " ".join(tabulate_scope(Scope("paper", question, answer(question))).split())
         assert (LEFT_TO_CI in table, not judged) == (is_left_out, is_left_out)
         assert ("random runs found" in table) != is_left_out

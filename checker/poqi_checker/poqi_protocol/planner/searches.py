@@ -77,6 +77,10 @@ def sweep(answer: PartialAnswer, question: Question, first: CheckMethod | None) 
     Raises:
         TooManyInstancesError: there are too many cases, and no other verdict to give.
     """
+    if not answer.limits.searches:
+        if first is not CheckMethod.COMPOSED:
+            return "only the quicker methods were wanted"
+        question = replace(question, engine="composed")  # It then leaves no case to another.
     question = with_true_symmetry(question)
     if (obstacle := _too_many_cases(question)) is not None:
         searchable = list(filter(answer.question.is_searchable, answer.question.properties))
