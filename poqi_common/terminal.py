@@ -89,10 +89,10 @@ def print_message(text: str, file: TextIO | None = None) -> None:
     so that programs can search them.
     """
     file = file or sys.stdout
-    print(_wrap_text(text, _measure_width(file)), file=file, flush=True)
+    print(_wrap_text(text, measure_width(file)), file=file, flush=True)
 
 
-def _measure_width(file: TextIO) -> int:
+def measure_width(file: TextIO) -> int:
     """Return the width of the terminal that shows ``file``; without one, there is no limit."""
     with suppress(KeyError, ValueError):
         if (stated := int(os.environ["COLUMNS"])) > 0:

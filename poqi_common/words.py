@@ -1,7 +1,8 @@
 """Numbers and names as they stand in sentences and tables."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from math import ceil, floor, isnan
 
 
 def counted(number: int, noun: str) -> str:
@@ -30,16 +31,33 @@ def briefly(items: Sequence[str], most: int = 12) -> Sequence[str]:
 
 
 def percent(share: float, decimals: int = 1) -> str:
-    """Format a share without a unit.  Every share is rounded down, as a guarantee must be.
+    """Format a measured share without a unit, rounded to the nearest.
 
-    So 100.0 means all, and 0.0 means none: a share in between is at least ``<0.1``.
+    100.0 means all, and 0.0 means none: a share in between is at least ``<0.1``, at most ``>99.9``.
     """
-    if share != share:
+    return _percent(share, decimals, round)
+
+
+def percent_at_least(share: float, decimals: int = 1) -> str:
+    """Format a guarantee as :func:`percent` does, but rounded down, so that it stays true."""
+    return _percent(share, decimals, floor)
+
+
+def percent_at_most(share: float, decimals: int = 1) -> str:
+    """Format an upper bound as :func:`percent` does, but rounded up, so that it stays true."""
+    return _percent(share, decimals, ceil)
+
+
+def _percent(share: float, decimals: int, to_whole: Callable[[float], int]) -> str:
+    if isnan(share):
         return "–"
     unit = 10**decimals
-    steps = min(int(100 * unit * share + 1e-9), 100 * unit - (1 if share < 1 else 0))
-    if share > 0 and not steps:
+    # The error of a float must not decide on which side of a step the share falls.
+    steps = to_whole(round(100 * unit * float(share), 8))
+    if share > 0 and steps == 0:
         return f"<{1 / unit:.{decimals}f}"
+    if share < 1 and steps == 100 * unit:
+        return f">{100 - 1 / unit:.{decimals}f}"
     return f"{steps / unit:.{decimals}f}"
 
 

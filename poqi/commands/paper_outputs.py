@@ -14,8 +14,10 @@ from pathlib import Path
 from poqi.commands.paper_train import add_data_options
 from poqi_common.errors import CommandError, Exit
 from poqi_common.fileio import cache_folder
+from poqi_common.fitted_tables import fitted_table
 from poqi_common.output import check_writable
 from poqi_common.progress import StepProgress, TaskProgress
+from poqi_common.words import percent
 from poqi_core.version import format_fields
 from poqi_runner.errors import DataError
 from poqi_runner.paper.datasets import data_set, load_samples
@@ -64,9 +66,11 @@ def run(arguments: argparse.Namespace) -> int:
     except DataError as error:
         raise CommandError(str(error)) from None
     right = (file.vectors.argmax(axis=2) == test.labels).mean(axis=1)
-    rows = [f"{name:<24} {share:>9.2%}" for name, share in zip(file.names, right, strict=True)]
+    rows = [
+        [name, f"{percent(share, 2):>7}%"] for name, share in zip(file.names, right, strict=True)
+    ]
     title = f"{len(test.labels):,} test images of {described.title}"
-    table = "\n".join([title, f"{'node':<24} {'accuracy':>9}", *rows, str(output)])
+    table = "\n".join([title, fitted_table([["node", "accuracy"], *rows]), str(output)])
     print(
         json.dumps({**format_fields(1, "schema"), **file.note}) if arguments.json else table,
         flush=True,

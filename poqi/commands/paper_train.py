@@ -11,12 +11,15 @@ To resume an interrupted training, run the command again.  Interruptions do not 
 import argparse
 import json
 from pathlib import Path
+from typing import cast
 
 from poqi.options.common import whole_number_from
 from poqi_common.errors import CommandError, Exit
 from poqi_common.fileio import cache_folder
 from poqi_common.output import STANDARD_STREAM, check_nothing_is_lost, check_writable
 from poqi_common.progress import StepProgress, TaskProgress
+from poqi_common.terminal import print_message
+from poqi_common.words import counted, percent
 from poqi_core.version import format_fields
 from poqi_runner.errors import DataError
 from poqi_runner.paper.datasets import DATA_SETS, data_folder, data_set, load_samples
@@ -135,17 +138,13 @@ def run(arguments: argparse.Namespace) -> int:
             "interrupted; the same command resumes from the last checkpoint",
             Exit.INTERRUPTED,
         ) from None
-    accuracy = note["test_accuracy"]
+    accuracy = cast("float", note["test_accuracy"])
     if arguments.json:
         print(json.dumps({**format_fields(1, "schema"), **note}))
     else:
-        print(
-            f"{arguments.network} on {described.title}: {accuracy:.2%} of {len(test.labels):,} "
-            f"test images after {_epochs(plan.epochs)}\n{arguments.output}"
+        print_message(
+            f"{arguments.network} on {described.title}: {percent(accuracy, 2)}% of "
+            f"{len(test.labels):,} test images after {counted(plan.epochs, 'epoch')}\n"
+            f"{arguments.output}"
         )
     return Exit.OK
-
-
-def _epochs(count: int) -> str:
-    """Format a number of epochs, such as ``2 epochs``."""
-    return "1 epoch" if count == 1 else f"{count} epochs"

@@ -19,7 +19,7 @@ from poqi.evaluating.robustness import Robustness
 from poqi.evaluating.rule_certificates import load_rule
 from poqi.evaluating.source import AnswerOptions, Truth, build_source, list_names
 from poqi.evaluating.witness import SampleWitness, Witnesses
-from poqi_common.words import joined, percent
+from poqi_common.words import joined, percent_at_least
 from poqi_runner.agreement.export import Results, save
 from poqi_runner.kinds.classes.numbering import GivenClasses
 from poqi_runner.load import Networks
@@ -102,8 +102,8 @@ class Certification:
         if self.certified_if_named is not None and self.known_to_break is not None:
             share, known = float(self.certified_if_named.mean()), self.known_to_break.sum()
             remark = (
-                f" If messages named their sample, {percent(share)}% would be certified; one run "
-                f"over all samples is known to break {known:,} of these.{remark}"
+                f" If messages named their sample, {percent_at_least(share)}% would be certified; "
+                f"one run over all samples is known to break {known:,} of these.{remark}"
             )
         if self.rule is not None:
             remark = f" That is for the rule {self.rule} inside {self.profile}.{remark}"

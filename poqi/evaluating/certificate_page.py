@@ -2,6 +2,7 @@
 
 from poqi.evaluating.certificate_text import (
     ABOUT_BOUNDS,
+    FORMATS,
     IF_NAMED,
     LEGEND,
     describe_scope,
@@ -20,7 +21,6 @@ from poqi.evaluating.certification import (
 )
 from poqi.evaluating.harm import number_of
 from poqi.evaluating.remarks import remarks
-from poqi_common.words import percent
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.report.charts import figure_table
 from poqi_runner.report.markup import tag
@@ -50,7 +50,7 @@ def build_report(certificates: Certificates, reading: LoadedAnswers, vote: VoteF
         ]
         if figures.if_named is not None:
             rows.append((f"  {IF_NAMED}", figures.if_named.shares.values()))
-    table = figure_table(("% of samples", *COLUMNS), rows, percent)
+    table = figure_table(("% of samples", *COLUMNS), rows, FORMATS)
     legend = tag("div.legend", *(tag("p", note) for note in notes))
     analysis = section("What liars can do", describe_scope(certificates), table, legend)
     return vote_report(vote).with_analysis(_answer_briefly(certificates, reading), analysis)

@@ -14,7 +14,7 @@ from poqi.evaluating.certification import (
 )
 from poqi.evaluating.harm import number_of
 from poqi.evaluating.remarks import remarks
-from poqi_common.words import percent
+from poqi_common.words import percent_at_least, percent_at_most
 from poqi_runner.kinds.outputs import LoadedAnswers
 
 LEGEND = {
@@ -29,6 +29,9 @@ LEGEND = {
 
 _BOUNDS = "at least", *["at most"] * (len(COLUMNS) - 1)
 """How each column relates to the truth: what cannot be ruled out counts as damage."""
+
+FORMATS = percent_at_least, *[percent_at_most] * (len(COLUMNS) - 1)
+"""How each column is rounded, so that its bound stays true."""
 
 ABOUT_BOUNDS = (
     "Damage is an upper bound: it assumes any label after a conflict or a tie, and once nodes can "
@@ -82,7 +85,10 @@ def find_extremes(figures: Certified) -> Iterator[tuple[str, int]]:
 
 def _format_row(title: str, shares: Shares, width: int) -> str:
     """Return a row of the printed table, with shares of the samples in per cent."""
-    cells = ("-" if share is None else percent(share, 2) for share in shares.values())
+    cells = (
+        "-" if share is None else formatted(share, 2)
+        for formatted, share in zip(FORMATS, shares.values(), strict=True)
+    )
     return f"{title:<{width}}" + "".join(f"{cell:>11}" for cell in cells)
 
 

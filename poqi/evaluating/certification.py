@@ -32,7 +32,7 @@ from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_common.core_edits import edited_rules
 from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress, TaskProgress
-from poqi_common.words import percent
+from poqi_common.words import percent_at_least, percent_at_most
 from poqi_core import Config
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.protocols.rules import most_faults
@@ -151,11 +151,12 @@ def certified_answer(
     if profile_named(profile).agree_on == "label":
         promise = f"can get no label but the right one (profile {profile})"
         bound = "at most "
-    share = f"{percent(float(certified.mean()))}"
+    share = percent_at_least(float(certified.mean()))
+    damage = percent_at_most(float(breakable.mean()))
     return ShortAnswer(
         f"{share} %",
         f"If {who} {'lies' if liars == 1 else 'lie'}, {share}% of {len(certified):,} samples "
-        f"{promise}, and {bound}{percent(float(breakable.mean()))}% can get a wrong one.{remark}",
+        f"{promise}, and {bound}{damage}% can get a wrong one.{remark}",
         question="" if liars == 1 else f"What if {liars} lie?",
     )
 

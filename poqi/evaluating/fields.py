@@ -20,12 +20,13 @@ from poqi_runner.voting.known import KnownSamples
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.table import overruled_majorities
 from poqi_runner.voting.tally import matches_of
+from poqi_runner.voting.verdicts import RunVerdicts, judge_run, name_of_sample
 
 _MOST_LISTED = 100
 """Number of nodes up to which the rewards of a counted vote are repeated for each node."""
 
 
-def partly_decided(vote: VoteFindings) -> int:
+def _count_partly_decided(vote: VoteFindings) -> int:
     """Count the samples that only some honest nodes have decided."""
     if vote.run is None:
         return 0
@@ -42,7 +43,8 @@ def as_json(
 ) -> dict[str, object]:
     """Return the report as a JSON object.
 
-    If the votes were only counted, the fields say what honest nodes would have sent and earned.
+    If the votes were only counted, the fields say what honest nodes would have sent, earned and
+    decided.
     """
     assert vote.accuracy is not None
     truth = reading.truth
@@ -128,22 +130,37 @@ def _decisions(vote: VoteFindings) -> dict[str, object]:
     return {
         "histories_identical": run is None or run.has_one_history,
         "disagreements": len(vote.disagreements),
-        "partly_decided": partly_decided(vote),
+        "partly_decided": _count_partly_decided(vote),
         "decided_by": decided_by,
         "decided_by_node": _by_node(by_node, vote),
         "interventions": len(run.interventions) if run else 0,
+        "properties": _properties(vote, judge_run(run) if run else RunVerdicts()),
     }
 
 
+def _properties(vote: VoteFindings, verdicts: RunVerdicts) -> dict[str, object]:
+    """Return the verdict on each property, with the samples that violate it if it has any."""
+    fields: dict[str, object] = {}
+    for name, verdict in verdicts.by_property.items():
+        fields[name] = {"verdict": verdict}
+        if (failed := verdicts.failed_samples.get(name)) is not None:
+            first = str(name_of_sample(vote, failed[0])) if failed else None
+            fields[name] = {"verdict": verdict, "samples": len(failed), "first": first}
+    return fields
+
+
+def rewards_by_node(vote: VoteFindings) -> dict[int, tuple[float, ...]]:
+    """Return each honest node's table of rewards; for counted votes, the one that it would have."""
+    if vote.run is not None:
+        return {node.node: (*map(float, node.rewards),) for node in vote.run.honest}
+    # Only a clear majority earns a reward, and each model starts with one.
+    earning = np.where(vote.tied | vote.overruled, ABSTAINS, vote.labels)
+    earned = EARNED * (1.0 + matches_of(vote.votes, earning)[0])
+    return dict.fromkeys(range(len(vote.node_names)), (*earned.tolist(),))
+
+
 def _rewards(vote: VoteFindings) -> dict[str, object]:
-    nodes, run = len(vote.node_names), vote.run
-    if run is None:
-        # Only a clear majority earns a reward, and each model starts with one.
-        earning = np.where(vote.tied | vote.overruled, ABSTAINS, vote.labels)
-        earned = EARNED * (1.0 + matches_of(vote.votes, earning)[0])
-        rewards = dict.fromkeys(range(nodes), (*earned.tolist(),))
-    else:
-        rewards = {node.node: (*map(float, node.rewards),) for node in run.honest}
+    nodes, run, rewards = len(vote.node_names), vote.run, rewards_by_node(vote)
     return {
         "rewards": rewards[min(rewards)],
         "rewards_identical": run is None or len({*rewards.values()}) == 1,
@@ -151,13 +168,16 @@ def _rewards(vote: VoteFindings) -> dict[str, object]:
     }
 
 
+def messages_by_kind(vote: VoteFindings, config: Config) -> dict[str, int]:
+    """Count the messages that nodes have sent; for counted votes, those that they would have."""
+    if vote.run is not None:
+        return vote.run.sent_by_kind
+    each = _messages_of_sample(config)
+    return {kind: len(vote.labels) * count for kind, count in each.items() if count}
+
+
 def _messages(vote: VoteFindings, config: Config) -> dict[str, object]:
-    samples, run = len(vote.labels), vote.run
-    if run is None:
-        each = _messages_of_sample(config)
-        sent = {kind: samples * count for kind, count in each.items() if count}
-    else:
-        sent = run.sent_by_kind
+    samples, run, sent = len(vote.labels), vote.run, messages_by_kind(vote, config)
     total = sum(sent.values())
     decided = samples - count_decisions(vote.decided_by)["undecided"]
     return {

@@ -20,11 +20,12 @@ from poqi.evaluating.harm import Placement
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.analyses.worst_case import RepairedProtocol
 from poqi_common.core_edits import edited_rules
+from poqi_common.fitted_tables import fitted_table
 from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress
 from poqi_common.resources import cores
-from poqi_common.terminal import fitted, table
-from poqi_common.words import percent
+from poqi_common.terminal import fitted
+from poqi_common.words import percent, percent_at_least
 from poqi_core.readings import HARDENED, Readings
 from poqi_runner.agreement.export import Results, save
 from poqi_runner.errors import DataError
@@ -43,6 +44,7 @@ MOST_LIARS = 2
 """Maximum number of simultaneous liars that is evaluated."""
 
 _HEADER = ("right labels in %", "random lies", "guaranteed", "one machine")
+_FORMATS = percent, percent_at_least, percent_at_least
 
 
 class RobustnessRow(NamedTuple):
@@ -105,13 +107,13 @@ class Robustness:
         if not share:
             return f"{begin}no sample is guaranteed to get the right label."
         return (
-            f"{begin}the agreed label is still right for at least {percent(share)} % of the "
-            "samples, whatever the liar does; if two lie, "
+            f"{begin}the agreed label is still right for at least {percent_at_least(share)} % of "
+            "the samples, whatever the liar does; if two lie, "
             + (
-                f"for {percent(pair.guaranteed)} %."
+                f"for {percent_at_least(pair.guaranteed)} %."
                 if pair.guaranteed
                 else "nothing is guaranteed, but a majority vote on one machine that you trust is "
-                f"right for {percent(pair.majority_vote)} %."
+                f"right for {percent_at_least(pair.majority_vote)} %."
             )
         )
 
@@ -132,10 +134,10 @@ class Robustness:
         if self.vote is None:
             raise ValueError("this result has no votes for a report; call poqi.robustness again")
         share = self._with_one_liar
-        headline = f"{percent(share)} %" if share else "No guarantee"
+        headline = f"{percent_at_least(share)} %" if share else "No guarantee"
         if self.undetermined is not None:
             headline = "Undetermined"
-        figures = figure_table(_HEADER, _titled_rows(self), percent)
+        figures = figure_table(_HEADER, _titled_rows(self), _FORMATS)
         return vote_report(self.vote).with_analysis(
             ShortAnswer(headline, self.sentence, is_alarming=not share),
             section("If one or two lie", self.scope, figures),
@@ -267,7 +269,10 @@ def as_text(answer: Robustness) -> str:
     """Format the result as a summary sentence, a table, and the scope of the figures."""
     rows = [[*_HEADER]]
     for who, figures in _titled_rows(answer):
-        shares = ("-" if share is None else percent(share) for share in figures)
+        shares = (
+            "-" if share is None else formatted(share, 2)
+            for formatted, share in zip(_FORMATS, figures, strict=True)
+        )
         rows.append([who, *map(str.rjust, shares, map(len, _HEADER[1:]))])
     scope = [
         ("protocol", _protocol_of(answer)),
@@ -278,4 +283,4 @@ def as_text(answer: Robustness) -> str:
         ("worst pair", _worst_pair_of(answer)),
         ("code proved", answer.code_proved or ""),
     ]
-    return "\n".join([fitted(answer.sentence), "", table(rows), "", scope_table(scope)])
+    return "\n".join([fitted(answer.sentence), "", fitted_table(rows), "", scope_table(scope)])

@@ -1,17 +1,19 @@
 """The report of ``poqi evaluate`` in the terminal, made from the result of the vote."""
 
-from collections.abc import Iterator, Mapping, Sequence
+import shlex
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from math import isnan, nan
 from pathlib import Path
 from statistics import fmean
 from typing import cast
 
-from poqi.evaluating.fields import partly_decided
+from poqi.evaluating.details import list_details
 from poqi.evaluating.inputs import describe_reading
 from poqi.evaluating.requests import EvaluateRequest
 from poqi_common.core_edits import describe_edits
-from poqi_common.terminal import fitted, printable, table
-from poqi_common.words import counted, first_of, percent
+from poqi_common.fitted_tables import fitted_table
+from poqi_common.terminal import columns, fitted, printable, table
+from poqi_common.words import counted, first_of, joined, percent, without_passwords
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.kinds.comparison import TruthComparison
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -19,9 +21,7 @@ from poqi_runner.models.result import AskedModels
 from poqi_runner.reading.names import ColumnRole
 from poqi_runner.report.suspicion import outsider_of
 from poqi_runner.report.vote import vote_report
-from poqi_runner.simulation.run import SimulatedRun
 from poqi_runner.voting.accuracy import Accuracy
-from poqi_runner.voting.baselines import WEIGHTS
 from poqi_runner.voting.decisions import count_decisions
 from poqi_runner.voting.findings import VoteFindings, voter_records
 from poqi_runner.voting.rules import Rules
@@ -31,20 +31,17 @@ from poqi_runner.voting.table import (
     about_overruled_majorities,
     summary_of,
     suspects_of,
-    table_of_differences,
 )
 from poqi_runner.voting.tally import votes_of_models
+from poqi_runner.voting.verdicts import RunVerdicts, judge_run, name_of_sample, verdict_rows
 
 _SHOWN = 5
 """Maximum number of column names in each list of the report, such as the unused columns."""
 
 _ON_ANSWERED = "Each model is measured on the samples that it answers."
 
-_AUDIT = "notes on the baselines, each model's mistakes, rewards, messages and times"
-"""What ``--verbose`` adds to the first screen."""
-
 _BASELINES = ("weighted average", "majority", "median", "trimmed mean", "geometric median")
-_COLUMNS = ("weighted", "majority", "  median", " trimmed", "geometric")
+_COLUMNS = ("weighted", "majority", "median", "trimmed", "geometric")
 
 _OWN_PROFILE = "This is the paper's protocol"
 _PROFILE_OF_TABLES = "For the paper's figure, add --profile experiments"
@@ -58,44 +55,73 @@ def format_report(
     seconds: float,
     *,
     is_verbose: bool,
+    command: Sequence[str],
 ) -> str:
-    """Return the whole report on any kind of answers."""
+    """Return the whole report on any kind of answers.
+
+    ``command`` has the words that repeat this evaluation, to which the report adds ``--explain``.
+    """
     source = request.source
     if not reading.has_classes:
-        summary, *tables = comparison.paragraphs
-        if comparison.rows:
-            tables.append(table(comparison.rows))
-        # Only the sentences are wrapped: a wrapped row would stand under the wrong names.
-        return "\n\n".join([fitted(summary), *tables]) + describe_reading(source, reading)
+        parts = [*_about_other_kinds(comparison, rules)]
+        parts += [f"time: {seconds:.1f} s"] if is_verbose else []
+        return "\n\n".join(parts) + describe_reading(source, reading)
     vote = cast("Agreement", comparison.result)
+    details = list_details(vote, rules, seconds)
     if isinstance(source.answers, AskedModels) and vote.run is None:
-        return fitted(vote_report(vote).text())
-    text = as_text(vote, rules, reading, seconds, is_verbose=is_verbose)
-    if request.profile is None and rules.profile == "paper":
-        about = _PROFILE_OF_TABLES if source.is_bundled else _OWN_PROFILE
-        text += f"\n\n{about}; with --profile hardened, most votes win."
-    return text + describe_reading(source, reading)
-
-
-def as_text(
-    vote: VoteFindings, rules: Rules, reading: LoadedAnswers, seconds: float, *, is_verbose: bool
-) -> str:
-    """Format the report: what was run, the accuracies, how it ended, and who is suspicious."""
-    assert vote.accuracy is not None
-    protocol = f"PoQI, {rules.profile}"
-    if vote.run is None:
-        accuracies = _accuracy_of_vote(vote, vote.accuracy, protocol)
-        end = [" ".join(summary_of(vote))]
+        parts = [fitted(vote_report(vote).text())]
+        parts += [fitted(f"Renumbered: {vote.renumbering}.")] if vote.renumbering else []
+        if vote.truth is not None:
+            details = {"the baselines": lambda: _format_accuracy(vote, rules), **details}
     else:
-        accuracies = _accuracy_by_node(vote, vote.accuracy, protocol)
-        end = [*_what_happened(vote, vote.run)]
-    begin = map(printable, [*_what_was_run(vote, rules, reading), *_what_was_read(reading)])
-    parts = [map(fitted, begin), accuracies, map(fitted, end), _suspicions(vote)]
+        parts = [*_about_classes(vote, rules, reading, command)]
     if is_verbose:
-        parts += [map(fitted, _audit(vote, reading, seconds)), [table_of_differences(vote)]]
+        parts += [format_detail() for format_detail in details.values()]
     else:
-        parts.append([fitted(f"--verbose adds {_AUDIT}.")])
-    return "\n\n".join(filter(None, map("\n".join, parts)))
+        parts.append(fitted(f"--verbose adds {joined([*details])}."))
+    # Readings are changes to the paper's protocol, which the other profiles may not take.
+    if request.profile is None and rules.profile == "paper" and not request.readings:
+        about = _PROFILE_OF_TABLES if source.is_bundled else _OWN_PROFILE
+        parts.append(fitted(f"{about}; with --profile hardened, most votes win."))
+    return "\n\n".join(filter(None, parts)) + describe_reading(source, reading)
+
+
+def _about_other_kinds(comparison: TruthComparison[object], rules: Rules) -> Iterator[str]:
+    """Yield the paragraphs on tags, numbers, masks or boxes."""
+    summary, *tables = comparison.paragraphs
+    # Only the sentences are wrapped: a wrapped row would stand under the wrong names.
+    yield fitted(f"{summary}\nThis is the profile {rules.protocol}.")
+    yield from tables
+    if comparison.rows:
+        yield fitted_table(comparison.rows)
+
+
+def _about_classes(
+    vote: VoteFindings, rules: Rules, reading: LoadedAnswers, command: Sequence[str]
+) -> Iterator[str]:
+    """Yield paragraphs on what was run, the accuracies, how it ended, and who is suspicious."""
+    yield _paragraph([*_what_was_run(vote, rules, reading), *_what_was_read(reading)])
+    yield _format_accuracy(vote, rules)
+    if vote.run is None:
+        yield _paragraph([" ".join(summary_of(vote))])
+    else:
+        verdicts = judge_run(vote.run)
+        title = f"In this run, at the {counted(len(vote.run.honest), 'honest node')}:"
+        yield _paragraph(_count_outcomes(vote, verdicts))
+        yield fitted(f"{title}\n{fitted_table([*verdict_rows(vote, verdicts)])}")
+        if not vote.is_crowd:
+            yield _paragraph(_suggest_explanations(vote, verdicts, command))
+    yield _paragraph(_suspicions(vote))
+
+
+def _paragraph(lines: Iterable[str]) -> str:
+    return fitted("\n".join(map(printable, lines)))
+
+
+def _format_accuracy(vote: VoteFindings, rules: Rules) -> str:
+    assert vote.accuracy is not None
+    format_lines = _accuracy_of_vote if vote.run is None else _accuracy_by_node
+    return "\n".join(format_lines(vote, vote.accuracy, f"PoQI, {rules.profile}"))
 
 
 def _what_was_run(vote: VoteFindings, rules: Rules, reading: LoadedAnswers) -> Iterator[str]:
@@ -107,13 +133,13 @@ def _what_was_run(vote: VoteFindings, rules: Rules, reading: LoadedAnswers) -> I
         is_weighted = vote.evidence and vote.evidence.is_weighted
         rule = "the weights choose" if is_weighted else "most votes win"
         yield f"{size}, {votes_of_models(vote.votes).sum():,} votes"
-        yield f"{rule}; profile {rules.profile}"
+        yield f"{rule}; profile {rules.profile}; votes counted, no messages simulated"
         return
-    config, changes = rules.config(nodes), ", ".join(rules.changes)
+    config = rules.config(nodes)
     yield f"{size}, network {rules.network}, seed {rules.seed}"
     yield (
         f"quorum {config.quorum} of {nodes} nodes ({config.readings.quorum}), for f = "
-        f"{config.faults} faults; profile {rules.profile}{changes and f' with {changes}'}"
+        f"{config.faults} faults; profile {rules.protocol}"
     )
     if rules.faulty:
         who = ", ".join(f"{node} {reading.names[node]}" for node in rules.faulty)
@@ -122,10 +148,12 @@ def _what_was_run(vote: VoteFindings, rules: Rules, reading: LoadedAnswers) -> I
 
 def _what_was_read(reading: LoadedAnswers) -> Iterator[str]:
     kinds, truth = " and ".join(sorted({source.kind for source in reading.sources})), reading.truth
-    columns = columns_in_words(reading.columns)
+    used = columns_in_words(reading.columns)
     if ColumnRole.TRUTH not in reading.columns.values():
-        columns += f"; true labels: {truth.path.name if truth else 'none'}"
-    yield f"outputs: {kinds}{columns}"
+        used += f"; true labels: {truth.path.name if truth else 'none'}"
+    yield f"outputs: {kinds}{used}"
+    if reading.renumbering:
+        yield reading.renumbering
     if truth and 0 < (labelled := (truth.values >= 0).sum()) < reading.samples:
         yield f"accuracy is measured on the {labelled:,} samples with a true label"
     files = [source.path.name for source in reading.sources]
@@ -161,13 +189,14 @@ def _figure(share: float) -> str:
 
 def _accuracy_by_node(vote: VoteFindings, accuracy: Accuracy, protocol: str) -> Iterator[str]:
     """Yield the lines of the accuracy tables of a simulation, in which nodes can differ."""
-    names = [f"{node:>2}  {printable(name)}" for node, name in enumerate(vote.node_names)]
-    width = max(map(len, names))
-    yield _header_without_truth(vote) if vote.truth is None else "accuracy in % of each model"
-    own_shares, coverage = _own_accuracies(vote)
-    for node, (name, own) in enumerate(zip(names, own_shares, strict=True)):
-        faulty = "  faulty" if node in vote.faulty else ""
-        yield f"{name:<{width}}  {_figure(own):>6}{_answers(coverage, node)}{faulty}"
+    yield _header_of_models(vote, "accuracy in % of each model")
+    shares, coverage = _own_accuracies(vote)
+    yield fitted_table(
+        [
+            _row(f"{node:>2}  {name}", shares[node], _answers(coverage, node), node in vote.faulty)
+            for node, name in enumerate(vote.node_names)
+        ]
+    )
     if coverage:
         yield _ON_ANSWERED
     if vote.truth is not None:
@@ -182,15 +211,16 @@ def _accuracy_of_methods(accuracy: Accuracy, protocol: str) -> Iterator[str]:
         nodes_with.setdefault(tuple(map(_figure, shares.values())), []).append(node)
     of_all = tuple(map(_figure, accuracy.of_all.values()))
     are_alike = [*nodes_with] == [of_all]
-    head: tuple[str, ...] = (*_COLUMNS, protocol)
-    rows = [("accuracy in %", head)]
-    if not are_alike:
-        rows += [(_in_ranges(nodes), figures) for figures, nodes in nodes_with.items()]
+    rows = [] if are_alike else [(_in_ranges(nodes), own) for own, nodes in nodes_with.items()]
     rows.append(("every honest node", of_all))
-    width = max(len(name) for name, _ in rows)
-    for name, figures in rows:
-        cells = (figure.rjust(len(column)) for figure, column in zip(figures, head, strict=True))
-        yield "  ".join([name.ljust(width), *cells])
+    # The head of the report names the profile too, so a narrow table can do without.
+    for title in protocol, "  PoQI":
+        head = (*_COLUMNS, title)
+        cells = [[name, *map(str.rjust, figures, map(len, head))] for name, figures in rows]
+        cells.insert(0, ["accuracy in %", *head])
+        if len(table(cells).partition("\n")[0]) <= columns():
+            break
+    yield fitted_table(cells)
     last = "  The last row counts the samples for which every honest node has the true label."
     yield fitted("Undecided samples count as wrong." + ("" if are_alike else last))
 
@@ -209,10 +239,10 @@ def _in_ranges(nodes: Sequence[int]) -> str:
 
 def _accuracy_of_vote(vote: VoteFindings, accuracy: Accuracy, protocol: str) -> Iterator[str]:
     """Yield the lines of the accuracy table of a counted vote, in which all nodes decide alike."""
-    yield _header_without_truth(vote) if vote.truth is None else "accuracy in %"
+    yield _header_of_models(vote, "accuracy in %")
     shares, coverage = _own_accuracies(vote)
     rows = [
-        (f"{node:>2}  {printable(name)}", shares[node], _answers(coverage, node))
+        (f"{node:>2}  {name}", shares[node], _answers(coverage, node))
         for node, name in enumerate(vote.node_names[:MODELS_SHOWN])
     ]
     if others := shares[MODELS_SHOWN:]:
@@ -224,17 +254,22 @@ def _accuracy_of_vote(vote: VoteFindings, accuracy: Accuracy, protocol: str) -> 
         methods = zip((*_BASELINES, protocol), accuracy.of_all.values(), strict=True)
         rows += [(name, share, "") for name, share in methods]
         notes.append("Undecided samples count as wrong.")
-    width = max(len(name) for name, *_ in rows)
-    for name, share, answers in rows:
-        yield f"{name:<{width}}  {_figure(share):>6}{answers}"
+    yield fitted_table([_row(*row) for row in rows])
     if notes:
         yield fitted("  ".join(notes))
 
 
-def _header_without_truth(vote: VoteFindings) -> str:
+def _row(name: str, share: float, answers: str, is_faulty: bool = False) -> list[str]:
+    remarks = "  ".join(filter(None, [answers, "faulty" if is_faulty else ""]))
+    return [name, f"{_figure(share):>6}", remarks]
+
+
+def _header_of_models(vote: VoteFindings, with_truth: str) -> str:
+    if vote.truth is not None:
+        return with_truth
     decided = counted(len(vote.labels) - len(vote.undecided), "decided sample")
     scope = f", on the {decided}" if len(vote.undecided) else ""
-    return f"agreement with the vote in %{scope}; there are no true labels"
+    return fitted(f"agreement with the vote in %{scope}; there are no true labels")
 
 
 def _own_accuracies(vote: VoteFindings) -> tuple[list[float], list[float]]:
@@ -244,55 +279,45 @@ def _own_accuracies(vote: VoteFindings) -> tuple[list[float], list[float]]:
 
 
 def _answers(coverage: list[float], node: int) -> str:
-    return f"  answers {_figure(coverage[node]):>6} %" if coverage else ""
+    return f"answers {_figure(coverage[node]):>6} %" if coverage else ""
 
 
-def _what_happened(vote: VoteFindings, run: SimulatedRun) -> Iterator[str]:
-    """Yield lines that say how the simulated nodes have decided."""
-    if run.has_one_history:
-        yield f"histories: identical at every honest node ({len(run.honest)})"
-    else:
-        yield (
-            f"histories: not identical at the honest nodes ({len(run.honest)}); samples with "
-            f"different labels: {len(vote.disagreements):,}, undecided at some of the nodes: "
-            f"{partly_decided(vote):,}"
-        )
+def _count_outcomes(vote: VoteFindings, verdicts: RunVerdicts) -> Iterator[str]:
+    """Yield lines that count the samples by the way in which they have ended."""
     counts = count_decisions(vote.decided_by)
     otherwise = f"experts {counts['experts']:,}, most honest {counts['most_honest']:,}"
     if vote.evidence is not None:
         otherwise = f"tie-break {counts['tie_break']:,}"
-    yield (
-        f"decided by every honest node: consensus {counts['consensus']:,}, {otherwise}, "
-        f"undecided {counts['undecided']:,}"
-    )
-    yield from about_overruled_majorities(vote)
-    yield f"interventions: {len(run.interventions):,} samples given up"
-
-
-def _audit(vote: VoteFindings, reading: LoadedAnswers, seconds: float) -> Iterator[str]:
-    """Yield the lines that say how the baselines were computed, and what the vote has cost."""
-    assert vote.accuracy is not None
-    spent = vote.accuracy.vote_seconds
-    time = f"time: {seconds:.1f} s, of which the"
-    if vote.truth is not None:
-        yield f"Weights of the weighted average: {WEIGHTS}."
-    if (run := vote.run) is None:
-        yield f"{time} vote {spent:.1f} s"
-        return
-    if vote.truth is not None:
+    yield f"decided by every honest node: consensus {counts['consensus']:,}, {otherwise}"
+    if len(vote.undecided):
+        differing = len({*vote.undecided.tolist()} & {*verdicts.disagreements})
         yield (
-            "Median and trimmed mean are taken class by class; geometric: the geometric median.  "
-            "Each node uses what it has received."
+            f"without a common label: undecided {len(vote.undecided) - differing:,}, "
+            f"disagreement {differing:,}"
         )
-    rewards, *others = dict.fromkeys((*map(float, node.rewards),) for node in run.honest)
-    remark = " (other nodes have recorded other rewards)" if others else ""
-    yield f"rewards: {', '.join(f'{reward:.6g}' for reward in rewards)}{remark}"
-    sent = sum(run.sent_by_kind.values())
-    decided = len(vote.labels) - count_decisions(vote.decided_by)["undecided"]
-    faulty = f", {run.sent_by_faulty:,} by faulty nodes" if run.sent_by_faulty else ""
-    each = f"; {sent / decided:.1f} for each decided sample" if sent and decided else ""
-    yield f"messages: {sent:,}{faulty}{each}"
-    yield f"{time} protocol {spent:.1f} s: {reading.samples / spent:,.0f} samples a second"
+    yield from about_overruled_majorities(vote)
+
+
+def _suggest_explanations(
+    vote: VoteFindings, verdicts: RunVerdicts, command: Sequence[str]
+) -> Iterator[str]:
+    """Yield the command for the first sample on which each property fails, the earliest first."""
+    failing: dict[int, list[str]] = {}
+    for name, samples in verdicts.failed_samples.items():
+        if samples:
+            failing.setdefault(samples[0], []).append(name)
+    for sample, names in sorted(failing.items()):
+        name = _spell_sample(vote, sample)
+        option = [f"--explain={name}"] if name.startswith("-") else ["--explain", name]
+        yield f"To see how {joined(names)} {'fail' if names[1:] else 'fails'}:"
+        yield f"  {without_passwords(shlex.join([*command, *option]))}"
+
+
+def _spell_sample(vote: VoteFindings, sample: int) -> str:
+    """Return the name by which ``--explain`` finds a sample; its number if the name will not do."""
+    name = str(name_of_sample(vote, sample))
+    is_repeated = [*map(str, vote.samples)].count(name) > 1
+    return str(sample) if is_repeated or printable(name) != name else name
 
 
 def _suspicions(agreement: VoteFindings) -> list[str]:
@@ -301,4 +326,4 @@ def _suspicions(agreement: VoteFindings) -> list[str]:
     if outsider := outsider_of(agreement):
         model, clause = outsider
         sentences.append(f"{agreement.node_names[model]}{clause}.")
-    return [fitted(printable(sentence)) for sentence in sentences]
+    return sentences

@@ -25,7 +25,7 @@ def test_a_picture_shows_who_agrees_with_whom(tmp_path: Path) -> None:
     drawn = ElementTree.parse(tmp_path / "who.svg").getroot()
     texts = [text.text for text in drawn.iter("{http://www.w3.org/2000/svg}text")]
     assert texts.count("<b>ob") == 2
-    assert texts.count("66 %") == 4, "bob answers three samples, two of them as ann and joe do"
+    assert texts.count("67 %") == 4, "bob answers three samples, two of them as ann and joe do"
     assert Image.open(tmp_path / "who.png").width > 300
     with pytest.raises(ValueError, match=r"must end in \.csv, .* or \.html$"):
         result.save(tmp_path / "who.pdf")

@@ -54,11 +54,13 @@ def test_the_page_answers_three_questions_and_is_what_a_notebook_shows(tmp_path:
     page = (tmp_path / "report.html").read_text(encoding="utf-8")
     assert result._repr_html_() in page
     text = words(page)
-    assert "Do they agree? 50.0 % All models that answer say the same on 2 of 4 samples." in text
+    assert (
+        "Are they unanimous? 50.0 % All models that answer say the same on 2 of 4 samples." in text
+    )
     assert "Who is suspicious? Nobody" in text
     assert f"stays the same on {result.holds_if_one_lies.sum()} of 4 samples" in text
-    assert re.search(r"ann 100.0 % answers \d+ % bob .* eve 66.6 % answers 100 %", text)
-    assert "A ann 66 50 75 B bob 66 33 66" in text
+    assert re.search(r"ann 100.00 % answers \d+ % bob .* eve 66.67 % answers 100 %", text)
+    assert "A ann 67 50 75 B bob 67 33 67" in text
     assert cards(page) == [
         "sample 3 undecided a 1 ann b 1 bob c 1 eve d 1 joe",
         "sample 1 dog agreed 3 ann, bob, joe cat 1 eve",
@@ -69,7 +71,9 @@ def test_accuracy_counts_only_samples_with_a_true_label() -> None:
     result = poqi.agree(VOTES)
     cat, fox = map(result.classes.index, ["cat", "fox"])
     page = replace(result, truth=np.array([cat, cat, -1, fox]))._repr_html_()
-    assert "3 samples with a true label. agreed answer 33.3 % eve 66.6 % ann 33.3 %" in words(page)
+    assert "3 samples with a true label. agreed answer 33.33 % eve 66.67 % ann 33.33 %" in words(
+        page
+    )
     assert cards(page)[0].endswith("fox truth 0 no model")
     assert cards(page)[1].endswith("cat truth 1 eve")
 
@@ -78,7 +82,7 @@ def test_the_published_protocol_gets_no_guarantee_and_two_models_no_suspect() ->
     published = poqi.agree([["cat", "dog"]] * 4, profile="paper")
     assert "What if one lies? No guarantee" in words(published._repr_html_())
     assert "Who is suspicious? Unknown" in words(poqi.agree([["a"], ["b"]])._repr_html_())
-    assert "Do they agree? Unknown" in words(poqi.agree([["a"]])._repr_html_())
+    assert "Are they unanimous? Unknown" in words(poqi.agree([["a"]])._repr_html_())
 
 
 class Inputs(Mapping[str, str]):
@@ -193,7 +197,7 @@ def test_the_page_stays_small_with_many_models_and_classes(is_sparse: bool) -> N
         result = poqi.agree(votes)
     page = replace(result, truth=true)._repr_html_()
     assert len(page) < 120_000
-    assert re.search(r"18\d more, median [67]\d\.\d % .* node 150 0\.\d %", words(page))
+    assert re.search(r"18\d more, median [67]\d\.\d\d % .* node 150 0\.\d\d %", words(page))
     assert "Where node 150 differs" in words(page)
     assert "other answers" in cards(page)[-1]
     assert "(no answer)" not in page
@@ -250,10 +254,12 @@ def test_numbers_say_that_they_have_no_page(tmp_path: Path) -> None:
 def test_one_share_is_shown_as_one_number() -> None:
     same = ["cat", "dog"] * 30
     result = poqi.agree({"a": same, "b": same, "c": same, "d": ["fox"] * 11 + same[11:]})
-    assert {*re.findall(r"\b8[12](?:\.\d)?(?= %)", result._repr_html_() + result.svg())} == {
+    assert {*re.findall(r"\b8[12](?:\.\d+)?(?= %)", result._repr_html_() + result.svg())} == {
+        "81.67",
+        "81.7",
+        "82",
         "81.6",
-        "81",
-    }
+    }, "49 of 60, rounded to the nearest; only the guarantee against a liar is rounded down"
 
 
 def test_undecided_samples_are_counted_even_if_no_models_differ() -> None:

@@ -74,8 +74,8 @@ def test_the_report_of_a_vote(trials) -> None:
         assert holding == figure("# answers? holds? if any one node lies", repr(result))
         shown = figure(r"What if one lies\? # %", page)
         assert 0 <= 100 * holding / len(rows) - shown + 1e-9 < 0.1
-        if holding * sum(row.total() > 1 for row in rows) == united * len(rows):
-            assert figure(r"Do they agree\? # %", page) == shown
+        unanimous = 100 * united / sum(row.total() > 1 for row in rows)
+        assert abs(figure(r"Are they unanimous\? # %", page) - unanimous) < 0.05 + 1e-9
         lied = with_lies(random, votes, [*result.answers], some_of(random, votes, 1))
         stays = (poqi.agree(lied).answers == result.answers) & (result.labels >= 0)
         assert stays.sum() >= holding
@@ -96,7 +96,7 @@ def test_what_certify_says(nodes: int, trials) -> None:
             right = figure(r"#% of \d+ samples get the right label", text)
             assert 0 <= 100 * result.certified.mean() - right + 1e-9 < 0.1
             wrong = figure("#% can get a wrong one", text)
-            assert 0 <= 100 * result.breakable.mean() - wrong + 1e-9 < 0.1
+            assert 0 <= wrong - 100 * result.breakable.mean() + 1e-9 < 0.1
 
 
 @pytest.mark.parametrize("nodes", [4, 5, 7, 10])

@@ -3,6 +3,7 @@
 import json
 import re
 from collections.abc import Iterator
+from fractions import Fraction
 from html import unescape
 from pathlib import Path
 
@@ -36,8 +37,8 @@ def random_votes(seed: int) -> pd.DataFrame:
     )
 
 
-def floored(part: int, whole: int, decimals: int) -> str:
-    return f"{part * 100 * 10**decimals // whole / 10**decimals:.{decimals}f}"
+def rounded(part: int, whole: int, decimals: int) -> str:
+    return f"{float(round(Fraction(100 * int(part), int(whole)), decimals)):.{decimals}f}"
 
 
 def with_majority_of_others(votes: pd.DataFrame) -> pd.DataFrame:
@@ -54,7 +55,7 @@ def wrong_in_differences(text: str, votes: pd.DataFrame) -> Iterator[str]:
     for worker, share, given, instead, times, of in rows:
         own = votes[(votes.worker == worker) & votes.agreed.notna()]
         mistakes, asked = own[own.label != own.agreed], own[own.agreed == instead]
-        counted = floored(len(mistakes), len(own), 1), (asked.label == given).sum(), len(asked)
+        counted = rounded(len(mistakes), len(own), 1), (asked.label == given).sum(), len(asked)
         commonest = mistakes.value_counts(["label", "agreed"]).max()
         if (share, int(times), int(of)) != counted or int(times) != commonest:
             yield worker
@@ -83,7 +84,7 @@ def wrong_in_pairs(page: str, votes: pd.DataFrame) -> Iterator[str]:
     wide = votes.pivot(index="task", columns="worker", values="label")
     for first, second, share in cells:
         both = wide[[names[first], names[second]]].dropna().to_numpy()
-        if share != floored((both[:, 0] == both[:, 1]).sum(), len(both), 1):
+        if share != rounded((both[:, 0] == both[:, 1]).sum(), len(both), 1):
             yield f"{first} and {second}"
 
 
@@ -131,9 +132,9 @@ def test_terminal_json_and_page_count_only_what_a_voter_answered(
         name, own = output["name"], counted[counted.worker == output["name"]]
         right, answered = own.right.sum(), len(own)
         (row,) = re.findall(rf"^ ?{node}  {name} +([\d.]+).* answers +([\d.]+) %", text, re.M)
-        assert row == (floored(right, answered, 2), floored(answered, samples, 2))
+        assert row == (rounded(right, answered, 2), rounded(answered, samples, 2))
         (bar,) = re.findall(rf"{name}</bdi></th><td><svg.*?>([\d.]+) %<.*?>answers (\d+) %", page)
-        assert bar == (floored(right, answered, 1), floored(answered, samples, 0))
+        assert bar == (rounded(right, answered, 2), rounded(answered, samples, 0))
         if has_truth:
             assert fields["accuracy"]["nodes_on_answered"][node] == right / answered
             assert fields["accuracy"]["coverage"][node] == answered / samples

@@ -177,6 +177,7 @@ def _agreement(
         key_columns=answers.key_columns,
         caveats=(describe_edited_vote(edits),) if edits else (),
         edited_rules=edits,
+        protocol=rules.protocol,
     )
 
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from tabulate import tabulate
 
 from poqi_common.output import MARK
-from poqi_common.words import listed, percent
+from poqi_common.words import listed, percent, percent_at_least
 from poqi_runner.experiments.latex import escape_latex
 from poqi_runner.experiments.rows import ExperimentRow, choices_of_liars
 
@@ -74,10 +74,10 @@ def _table(rows: Sequence[ExperimentRow], form: str, escaped: Callable[[str], st
             row.attack,
             choices[row.faulty_nodes],
             row.method,
-            f"{100 * row.accuracy:.2f}",
+            percent(row.accuracy, 2),
             f"{100 * row.low:.2f}–{100 * row.high:.2f}",
-            f"{100 * row.differ:.2f}",
-            "" if row.certified is None else percent(row.certified, 2),
+            percent(row.differ, 2),
+            "" if row.certified is None else percent_at_least(row.certified, 2),
             _p_value(row.p_value),
             *[row.varies] * has_seeds,
         ]

@@ -1,10 +1,12 @@
 """Show what was understood of the user's data: the schema, three samples, and what is left out."""
 
 from collections.abc import Hashable, Iterator, Sequence
+from itertools import islice
 
 import numpy as np
 
-from poqi_common.terminal import printable, table
+from poqi_common.terminal import columns as terminal_columns
+from poqi_common.terminal import printable, table, wrapped
 from poqi_runner.formats.coded import text_of
 from poqi_runner.kinds.numbers.kind import LoadedNumbers
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -27,13 +29,22 @@ def understood(reading: LoadedAnswers) -> str:
     title = "The data was read by this schema:"
     if reading.is_guess:
         title = f"This schema is a guess; to correct it, {how_to_give()}:"
-    lines = [*(written(reading.schemas) if reading.schemas else ()), "", *first_samples(reading)]
+    width = terminal_columns()
+    schema = written(reading.schemas) if reading.schemas else ()
+    lines = [*schema, "", *_fit_samples(reading, width - 2)]
+    notes = [reading.renumbering] if reading.renumbering else []
     for what, names in (
         ("fields not used", reading.unused),
         ("files not used", (*reading.left_out, *reading.other_files)),
     ):
-        lines += [f"{what}: {', '.join(names)}"] if names else []
-    return "\n".join([title, *(printable(f"  {line}".rstrip()) for line in lines)])
+        notes += [f"{what}: {', '.join(names)}"] if names else []
+    return "\n".join(
+        [
+            *wrapped(title, width),
+            *(printable(f"  {line}".rstrip()) for line in lines),
+            *(line for note in notes for line in wrapped(printable(f"  {note}"), width)),
+        ]
+    )
 
 
 def as_json(reading: LoadedAnswers) -> dict[str, object]:
@@ -44,14 +55,28 @@ def as_json(reading: LoadedAnswers) -> dict[str, object]:
         "first_samples": first_samples(reading),
         "fields_not_used": reading.unused,
         "files_not_used": [*reading.left_out, *reading.other_files],
+        **({"renumbering": reading.renumbering} if reading.renumbering else {}),
     }
 
 
 def first_samples(reading: LoadedAnswers) -> list[str]:
     """Return the lines of a table with the answers to the first samples."""
+    return _format_samples(reading, _MODELS)
+
+
+def _fit_samples(reading: LoadedAnswers, width: int) -> list[str]:
+    """Return :func:`first_samples` with as many models as fit ``width``."""
+    for models in range(_MODELS, 0, -1):
+        lines = _format_samples(reading, models)
+        if max(map(len, lines)) <= width:
+            break
+    return lines
+
+
+def _format_samples(reading: LoadedAnswers, models: int) -> list[str]:
     answers, truth = reading.answers, reading.truth
     count = min(_SAMPLES, reading.samples)
-    cells = dict(_first_answers(reading, count))
+    cells = dict(islice(_first_answers(reading, count), models))
     names = answers.samples[:count] if answers.samples else range(count)
     columns = [["sample", *map(text_of, names)]]
     columns += (

@@ -98,11 +98,14 @@ def warnings_about_accuracy(
     true: NDArray[np.int64],
     classes: int,
     class_names: Sequence[object] = (),
+    *,
+    label_names: Sequence[object] = (),
 ) -> tuple[str, ...]:
     """Return warnings for networks that are no better than chance, or seem to swap classes.
 
     ``answers`` contains the predicted classes; shape (networks, samples).  Samples whose ``true``
-    label is -1 do not count.
+    label is -1 do not count.  ``label_names`` has the user's label for each class, if that is not
+    the name of the class.
     """
     if (true < 0).any():
         answers, true = answers[:, true >= 0], true[true >= 0]
@@ -114,8 +117,9 @@ def warnings_about_accuracy(
         exchanged, gain = _exchanged(given, true, classes)
         if gain >= max(_GAIN * len(true), 1):
             called = class_names if len(class_names) >= classes else range(classes)
+            labels = label_names or called
             pairs = [
-                f"class {called[one]} is label {called[other]}" for one, other in exchanged[:5]
+                f"class {called[one]} is label {labels[other]}" for one, other in exchanged[:5]
             ]
             fault = f"its classes look permuted: in its outputs {', '.join(pairs)}"
         elif np.count_nonzero(given == true) < limit:

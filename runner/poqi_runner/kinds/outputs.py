@@ -159,6 +159,11 @@ class LoadedAnswers:
         return self.kind in ("classes", "texts")
 
     @property
+    def renumbering(self) -> str:
+        """How the true labels were converted to classes, if they are numbered otherwise; or ""."""
+        return self.truth.describe_renumbering(self.classes) if self.truth else ""
+
+    @property
     def unused(self) -> list[str]:
         """The paths of the fields that no schema uses."""
         return [path_of(name) for name, key in self.used.items() if not key]

@@ -55,12 +55,27 @@ class TrueLabels(NamedTuple):
         column: the name of the column with the labels.
         never_predicted: true labels that no model ever gives.  They are numbered after the models'
             classes: with 3 classes, the first gets the number 3.
+        meaning: how the labels were converted to ``values``; empty if they name or number the
+            classes as the models do.
     """
 
     path: Path
     values: LabelNumbers
     column: str = ""
     never_predicted: tuple[str, ...] = ()
+    meaning: str = ""
+
+    @property
+    def is_counted_from_1(self) -> bool:
+        """True if each of ``values`` is its label minus 1."""
+        return self.meaning == _FROM_1
+
+    def describe_renumbering(self, classes: int) -> str:
+        """Say how the labels were converted to so many ``classes``; "" if they were not."""
+        if self.is_counted_from_1:
+            return f"the true labels 1 to {classes} are taken as the classes 0 to {classes - 1}"
+        by_alphabet = f"the true labels, in alphabetical order, are the classes 0 to {classes - 1}"
+        return by_alphabet if self.meaning == _BY_ALPHABET else ""
 
     def first(self, samples: int) -> "TrueLabels":
         """Return the labels of the first ``samples`` samples."""
@@ -90,6 +105,9 @@ _BY_ALPHABET = ", classes in the order of the alphabet"
 
 A guess is accepted only if it makes the models better than chance.  Errors show the phrase.
 """
+
+_FROM_1 = ", counted from 1"
+"""Phrase for labels from 1 to the number of classes, which are lowered by 1."""
 
 _BY_ROW = " in the order of the rows"
 """Phrase that marks an interpretation as a guess: row i has the true label of sample i.
@@ -269,7 +287,8 @@ def labels_in_column(
         if is_doubtful and not {*coded.values} & {*known.classes}:
             return None
         raise _unknown_label_error(source, cells, known)
-    labels = TrueLabels(source, meanings[0][1], name, _labels_never_predicted(cells, known))
+    meaning, values = meanings[0]
+    labels = TrueLabels(source, values, name, _labels_never_predicted(cells, known), meaning)
     if (
         is_doubtful
         and np.median(known.accuracy(labels.values)) > SAME_LABELS
@@ -313,7 +332,7 @@ def labels_in(table: Table, search: TruthSearch, known: Known, column: str | Non
             "name the samples in all files, or leave these samples out"
         )
     never_predicted = _labels_never_predicted(candidates[best.column], known)
-    return TrueLabels(table.path, found[best], best.column, never_predicted)
+    return TrueLabels(table.path, found[best], best.column, never_predicted, best.meaning)
 
 
 def _ways_to_match_rows(
@@ -677,7 +696,7 @@ def _meaning_of_numbers(
     if values.min() >= 0 and (values.max() < known.size or is_open):
         return "", values
     if values.min() == 1 and values.max() == known.size:
-        return ", counted from 1", values - 1
+        return _FROM_1, values - 1
     return None
 
 

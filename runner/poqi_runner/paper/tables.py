@@ -5,7 +5,7 @@ from itertools import product
 from statistics import mean, stdev
 from typing import NamedTuple
 
-from poqi_common.words import counted, joined
+from poqi_common.words import counted, joined, percent
 from poqi_runner.experiments.design import Design
 from poqi_runner.experiments.measurement import Measurement
 from poqi_runner.experiments.methods import ProtocolMethod
@@ -204,7 +204,7 @@ def _accuracy(runs: Sequence[Measurement]) -> str:
 def _percent(shares: Sequence[float]) -> str:
     """Format the mean of ``shares`` in per cent, ± the standard deviation if there are several."""
     spread = f" ± {100 * stdev(shares):.2f}" if len(shares) > 1 else ""
-    return f"{100 * mean(shares):.2f}".replace("100.00", "100.0") + spread  # As wide as others.
+    return percent(mean(shares), 2).replace("100.00", "100.0") + spread  # As wide as others.
 
 
 def _table(title: str, head: Sequence[str], rows: Sequence[Sequence[str]]) -> str:

@@ -86,17 +86,18 @@ def matrix_chart(shares: NDArray[np.float64], names: Sequence[str], roles: Seque
 def figure_table(
     header: Sequence[str],
     rows: Iterable[tuple[str, Iterable[float | None]]],
-    formatted: Callable[[float], str],
+    formats: Sequence[Callable[[float, int], str]],
 ) -> Markup:
-    """Return a table of shares from 0 to 1, each ``formatted`` and with a bar; None is a dash.
+    """Return a table of shares from 0 to 1, each with a bar; None is a dash.
 
-    A row whose name begins with two blanks is a detail of the row above it.
+    ``formats`` has a function such as :func:`.percent` for each column of shares.  A row whose name
+    begins with two blanks is a detail of the row above it.
     """
 
-    def cell(share: float | None) -> Markup:
+    def cell(share: float | None, formatted: Callable[[float, int], str]) -> Markup:
         if share is None:
             return tag("td", "–")
-        return tag("td", formatted(share), _bar(share))
+        return tag("td", formatted(share, 2), _bar(share))
 
     return tag(
         "table.figures",
@@ -105,7 +106,7 @@ def figure_table(
             tag(
                 "tr.detail" if name.startswith("  ") else "tr",
                 tag("th", shortened(name, 120), scope="row"),
-                *map(cell, shares),
+                *map(cell, shares, formats),
             )
             for name, shares in rows
         ),

@@ -12,6 +12,7 @@ from poqi_runner.report.cards import CardRow, card
 from poqi_runner.report.markup import LONGEST_NAME, Markup, titled
 from poqi_runner.voting.decisions import UNDECIDED
 from poqi_runner.voting.findings import VoteFindings
+from poqi_runner.voting.table import why_without_label
 from poqi_runner.voting.tally import Integers, labels_of, part_of, tallies
 
 DISPUTED = 50
@@ -105,7 +106,7 @@ def sample_cards(
             rows.append(CardRow("(no answer)", _voters(findings, suspects, silent)))
         state = "tie" if tied[place] else ""
         if findings.labels.flat[place] == UNDECIDED:
-            state = "undecided"
+            state = why_without_label(findings, place)
         sample = place // (len(findings.labels_of_sets) or 1)
         name, preview = identity(findings, findings.samples, sample, unit)
         yield card(name, preview, rows, state, remark)

@@ -5,14 +5,14 @@ from shlex import join
 from typing import NamedTuple
 
 from poqi_common.errors import COMMAND
+from poqi_common.fitted_tables import fitted_table
 from poqi_common.output import MARK
-from poqi_common.terminal import table
 from poqi_common.words import without_passwords
 from poqi_core.version import __version__
 from poqi_runner.report.charts import Bar
 from poqi_runner.report.markup import Markup, plain, shortened, tag
 
-_QUESTIONS = ("Do they agree?", "Who is suspicious?", "What if one lies?")
+_QUESTIONS = ("Are they unanimous?", "Who is suspicious?", "What if one lies?")
 
 _NOTES, _LONGEST_NOTE = 12, 500
 """Maximum number of notes, and of characters in each."""
@@ -60,7 +60,7 @@ class Report(NamedTuple):
 
     Attributes:
         facts: a few words each on the data and the rules, shown below the title.
-        agreement: whether the models agree.
+        agreement: how often the models are unanimous.
         suspicion: who is suspicious.
         lies: what happens if one lies.
         notes: warnings, and whatever limits the findings.
@@ -103,8 +103,13 @@ class Report(NamedTuple):
         lines += [" ".join(self.doubts)] if self.doubts else []
         if self.accuracies is not None:
             title, caption, bars, verdict = self.accuracies
-            rows = [[f"  {bar.name}", f"{bar.figure:>7}", _remarks(bar)] for bar in bars]
-            lines += ["", f"{title}. {caption}", table(rows), *([verdict] if verdict else [])]
+            rows = [[f"  {bar.name}", f"{bar.figure:>8}", _remarks(bar)] for bar in bars]
+            lines += [
+                "",
+                f"{title}. {caption}",
+                fitted_table(rows),
+                *([verdict] if verdict else []),
+            ]
         return "\n".join(lines)
 
     def fragment(self) -> str:

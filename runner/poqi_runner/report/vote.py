@@ -6,7 +6,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_common.words import counted, percent
+from poqi_common.words import counted, percent, percent_at_least
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.report.cards import card_grid
 from poqi_runner.report.charts import Bar, bar_chart, matrix_chart
@@ -31,6 +31,7 @@ from poqi_runner.voting.significance import SIGNIFICANCE, p_as_text, paired_test
 from poqi_runner.voting.strays import without_strays
 from poqi_runner.voting.table import about_unread, doubts_of, is_mask, rule_of
 from poqi_runner.voting.tally import is_mostly_empty, labels_of
+from poqi_runner.voting.verdicts import judge_run, verdict_rows
 
 _MODELS = 14
 """Maximum number of models in a chart."""
@@ -98,6 +99,7 @@ def vote_report(
     accuracies = _accuracies(findings, view.suspects, place, view.is_sparse)
     disputed = [*_most_disputed(view, pictures)]
     sections = (
+        *(_verdicts(findings) if place == "sample" else ()),
         _accuracy_section(accuracies),
         _pairs(findings, view.suspects),
         *_about_suspects(view, marked, with_examples=pictures is None),
@@ -135,6 +137,18 @@ def _about_bloc(findings: VoteFindings) -> tuple[str, ...]:
         advice(),
         tag("span.faint", "Members: ", *listed, f" and {more:,} more." if more else "."),
     )
+
+
+def _verdicts(findings: VoteFindings) -> Iterator[Markup]:
+    """Yield the section on the properties of a simulated run, if there was one."""
+    if findings.run is None:
+        return
+    rows = (
+        tag("tr", tag("th", name, scope="row"), tag("td", f"{verdict} {shortened(details, 200)}"))
+        for name, verdict, details in verdict_rows(findings, judge_run(findings.run))
+    )
+    caption = f"At the {counted(len(findings.run.honest), 'honest node')}; other runs can differ."
+    yield section("The properties in this run", caption, tag("table.versions", *rows))
 
 
 def _accuracy_section(accuracies: Accuracies) -> Markup:
@@ -195,6 +209,8 @@ def _facts(findings: VoteFindings, dissent: Dissent) -> Iterator[str]:
     yield counted(int(dissent.cast.sum()), "vote")
     if findings.unreadable:
         yield f"{counted(findings.unreadable, 'text')} without a clear answer"
+    if findings.protocol:
+        yield f"profile {findings.protocol}"
     if findings.evidence is None:
         yield "decided by the published protocol"
     else:
@@ -203,6 +219,8 @@ def _facts(findings: VoteFindings, dissent: Dissent) -> Iterator[str]:
 
 
 def _notes(findings: VoteFindings, names: Sequence[Hashable]) -> Iterator[str]:
+    if findings.renumbering:
+        yield f"Renumbered: {findings.renumbering}."
     first = [*map(str, names[:_TRIED] or range(_TRIED))]
     if findings.previews is not None and not any(map(findings.previews.get, first)):
         yield (
@@ -239,7 +257,7 @@ def _lies(findings: VoteFindings, place: str) -> ShortAnswer:
     holds = findings.holds_if_one_lies
     total, holding = holds.size, int(holds.sum())
     return ShortAnswer(
-        f"{percent(holding / max(total, 1))} %",
+        f"{percent_at_least(holding / max(total, 1))} %",
         f"The agreed answer stays the same on {holding:,} of {counted(total, place)}, whatever "
         "any one model answers.",
     )
@@ -273,7 +291,7 @@ def _accuracies(
 
 
 def _bar(name: str, share: float, role: str, coverage: str = "") -> Bar:
-    return Bar(name, share, "–" if np.isnan(share) else f"{percent(share)} %", role, coverage)
+    return Bar(name, share, "–" if np.isnan(share) else f"{percent(share, 2)} %", role, coverage)
 
 
 def _bars_of_models(

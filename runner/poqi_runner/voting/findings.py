@@ -66,6 +66,8 @@ class VoteFindings:
             these names, but ``answers`` and tables have the numbers that the models give.
         answer_type: the dtype in which most of the asked estimators predict; empty without any.
         edited_rules: the places at which ``poqi_core`` was edited; empty for the shipped rules.
+        protocol: the profile, and the readings that differ from it; empty if that is unknown.
+        renumbering: how PoQI has turned the true labels into classes, if it had to; or "".
     """
 
     labels: NDArray[np.int64]
@@ -93,6 +95,8 @@ class VoteFindings:
     keeps_numbers: bool = False
     answer_type: str = ""
     edited_rules: tuple[str, ...] = ()
+    protocol: str = ""
+    renumbering: str = ""
 
     def __setstate__(self, state: dict[str, object]) -> None:
         # Earlier releases stored the votes as predictions.

@@ -69,6 +69,12 @@ class Rules(NamedTuple):
         return [f"{name}={value}" for name, value in readings if value != profile.value(name)]
 
     @property
+    def protocol(self) -> str:
+        """The profile with its :attr:`changes`, such as ``paper with quorum=majority``."""
+        changes = ", ".join(self.changes)
+        return f"{self.profile} with {changes}" if changes else self.profile
+
+    @property
     def exchanges_messages(self) -> bool:
         """True if messages must be simulated: for an attack, and for the published protocol."""
         return self.attack is not None or self.readings.agree_on == "label"

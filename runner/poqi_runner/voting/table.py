@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.arguments import spell_either
+from poqi_common.fitted_tables import fitted_table, table_of_first_models
 from poqi_common.output import AGREED_SETS
-from poqi_common.terminal import table
 from poqi_common.words import counted, percent
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.errors import setting
@@ -49,7 +50,9 @@ def list_paragraphs(agreement: VoteFindings) -> list[str]:
     agreement, strays = without_strays(agreement)
     counts = " ".join([*summary_of(agreement), *strays])
     summary = "\n".join([counts, *about_bloc(agreement), *suspects_of(agreement)])
-    parts = [summary] if is_mask(agreement) else [summary, table([*rows_of(agreement)])]
+    parts = [summary]
+    if not is_mask(agreement):
+        parts.append(table_of_first_models([*rows_of(agreement)], 3, len(agreement.node_names)))
     return list(filter(None, [*parts, table_of_differences(agreement), agreement.guess]))
 
 
@@ -90,7 +93,7 @@ def table_of_differences(agreement: VoteFindings) -> str:
         rows.append([names[model], share, often])
     if len(names) > MODELS_SHOWN:
         rows.append([f"and {len(names) - MODELS_SHOWN:,} more", "", ""])
-    return table([["model", "differs from agreed label", "most often"], *rows])
+    return fitted_table([["model", "differs from agreed label", "most often"], *rows])
 
 
 def _commonest_confusions(vote_table: VoteTable, agreed: Integers) -> list[tuple[int, int, int]]:
@@ -124,12 +127,13 @@ def summary_of(agreement: VoteFindings) -> Iterator[str]:
     """Yield sentences that count the agreed, tied and undecided samples."""
     nodes, total = len(agreement.node_names), agreement.labels.size
     decided = agreement.labels != UNDECIDED
+    agree_on = "agrees on" if nodes == 1 else "agree on"
     holding = agreement.holds_if_one_lies.sum()
     holds = (
         f"; {holding:,} {'answer holds' if holding == 1 else 'answers hold'} if any one node lies"
     )
     yield (
-        f"{nodes} {'node agrees' if nodes == 1 else 'nodes agree'} on "
+        f"{counted(nodes, 'node')} {spell_either(command='decided', call=agree_on)} "
         f"{decided.sum() - agreement.rests_on_one.sum():,} of {total:,} "
         f"{'samples' if agreement.labels.ndim == 1 else 'places'}"
         f"{holds if agreement.known is None else ''}."
@@ -168,7 +172,9 @@ def rule_of(evidence: Evidence) -> str:
 
 def doubts_of(agreement: VoteFindings) -> Iterator[str]:
     """Yield sentences that count the answers without a clear majority, and say why."""
-    decided, is_empty = agreement.labels != UNDECIDED, agreement.cast == 0
+    is_undecided, is_empty = agreement.labels == UNDECIDED, agreement.cast == 0
+    is_undecided.flat[agreement.disagreements.astype(np.int64)] = False
+    differing = "different labels at honest nodes"
     alone = agreement.rests_on_one
     evidence, without_f = agreement.evidence, setting("faults", 0)
     why = "" if evidence is None else ", as no answer has enough votes"
@@ -185,9 +191,10 @@ def doubts_of(agreement: VoteFindings) -> Iterator[str]:
         (alone.sum(), "has the answer of only one node", "have the answer of only one node"),
         (agreement.overruled.sum(), overruled, overruled),
         (0 if evidence is None else evidence.gated, gated, gated),
-        ((~decided & ~is_empty).sum(), f"is undecided{why}", f"are undecided{why}"),
+        (len(agreement.disagreements), f"has {differing}", f"have {differing}"),
+        ((is_undecided & ~is_empty).sum(), f"is undecided{why}", f"are undecided{why}"),
         (
-            (~decided & is_empty).sum(),
+            (is_undecided & is_empty).sum(),
             "is undecided, as it has no votes",
             "are undecided, without votes",
         ),
@@ -238,14 +245,14 @@ def rows_of(agreement: VoteFindings) -> Iterator[list[str]]:
         for node in shown.tolist()
     ]
     yield ["sample", "agreed", "votes", *nodes]
-    for index, labels in zip(first, labels_of(given, shown).T, strict=True):
+    for place, (index, labels) in enumerate(zip(first, labels_of(given, shown).T, strict=True)):
         agreed, *predictions = _named(agreement.classes, np.append(agreement.labels[index], labels))
         sample = agreement.samples[index[0]] if agreement.samples else index[0]
         inside = [agreement.labels_of_sets[index[1]]] if agreement.labels_of_sets else index[1:]
         votes = f"{agreement.support[index]} of {agreement.cast[index]}"
         yield [
             ", ".join(map(str, (sample, *inside))),
-            "undecided" if agreed is None else str(agreed),
+            why_without_label(agreement, place) if agreed is None else str(agreed),
             ""
             if agreed is None
             else "known"
@@ -255,6 +262,11 @@ def rows_of(agreement: VoteFindings) -> Iterator[list[str]]:
             else votes,
             *("" if answer is None else str(answer) for answer in predictions),
         ]
+
+
+def why_without_label(agreement: VoteFindings, place: int) -> str:
+    """Return the word for a sample that has no agreed label."""
+    return "disagreement" if place in agreement.disagreements else "undecided"
 
 
 def columns_of_table(

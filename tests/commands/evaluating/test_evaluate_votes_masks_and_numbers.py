@@ -187,7 +187,7 @@ def test_masks_can_be_pictures_in_a_folder_for_each_model(
     assert main([*command, "masks", "--save-labels", "agreed.npy"]) == 0
     assert np.load("agreed.npy").tolist() == masks.tolist()
     shown = capsys.readouterr().out
-    assert "4 nodes agree on 480 of 480 places" in shown
+    assert "4 nodes decided 480 of 480 places" in shown
     assert "agreed  100.00" in shown
     assert main(["evaluate", "--outputs", "masks"]) == 2
     assert "if these are masks, use --kind masks" in capsys.readouterr().err
@@ -199,11 +199,11 @@ def test_masks_can_be_pictures_in_a_folder_for_each_model(
     assert main([*command, "masks", "--exclude", "bad"]) == 0
     said = capsys.readouterr()
     assert "unet abstains in 1 of 2 images: masks/unet/1.png is a colour image" in said.err
-    assert "3 nodes agree on 480 of 480 places" in said.out
+    assert "3 nodes decided 480 of 480 places" in said.out
     assert main([*command, "masks", "--nodes", "unet,vit"]) == 2
     assert "1.png is a colour image" in capsys.readouterr().err
     assert main([*command, "masks", "--nodes", "unet,vit", "--samples", "1"]) == 0
-    assert "2 nodes agree on 240 of 240 places" in capsys.readouterr().out
+    assert "2 nodes decided 240 of 240 places" in capsys.readouterr().out
     Image.new("L", (2000, 1000)).save("masks/unet/1.png")
     assert main([*command, "masks"]) == 0
     assert "1.png has 2,000,000 pixels, and others have 240" in capsys.readouterr().err
@@ -310,6 +310,8 @@ def test_a_table_of_numbers_has_one_line_for_each_sample(
     schema = "--schema", "sample=day", "number={model}"
     assert main(["evaluate", "--outputs", str(tmp_path / "a.tsv"), *schema]) == 0
     header, *lines = capsys.readouterr().out.split("\n\n")[1].splitlines()
-    assert [line.startswith(day) for line in lines] == [True] * 3
-    assert len(header) <= 96 or len(day) > 96
+    firsts = [line for line in lines if line.endswith("...")]
+    assert [line.startswith(day[:20]) for line in firsts] == [True] * 3
+    assert len(lines) == 3 or len(day) > 96, "only a name that is too long goes on in another line"
+    assert max(map(len, [header, *lines])) <= 96
     assert header.endswith("more")

@@ -61,7 +61,7 @@ def test_the_results_of_the_functions_have_pages_too() -> None:
     votes = {"ann": [*"aab"], "bob": [*"aab"], "eve": [*"aac"], "joe": [*"abd"]}
     pickle.loads(pickle.dumps(poqi.certify(votes, [*"aab"]))).save("report.html")
     assert "33.3 % If any 1 of 4 models lies, 33.3% of 3 samples" in words()
-    assert "joe 33.3 %" in words()
+    assert "joe 33.33 %" in words()
     robustness = poqi.robustness(votes, [*"aab"])
     robustness.save("report.html")
     assert robustness.sentence in words()
@@ -94,7 +94,8 @@ def test_masks_are_compared_with_the_truth_where_it_is_known() -> None:
         Image.fromarray(np.array(pixels, np.uint8).reshape(2, 2)).save(f"masks/{name}/a.png")
     assert main(["evaluate", "--outputs", "masks", "--kind", "masks", *PAGE]) == 0
     assert (
-        "3 pixels with a true label. agreed answer 66.6 % ann 66.6 % bob 66.6 % eve 33.3" in words()
+        "3 pixels with a true label. agreed answer 66.67 % ann 66.67 % bob 66.67 % eve 33.33"
+        in words()
     )
 
 

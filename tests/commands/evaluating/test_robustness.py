@@ -75,7 +75,7 @@ def test_a_warning_where_more_lie_than_the_quorum_assumes(
     assert "at least 100.0 % of the samples" in shown.out
     assert "if two lie, nothing is guaranteed, but a majority vote on one machine" in shown.out
     (pair,) = [line for line in shown.out.splitlines() if line.startswith("pair: a and b")]
-    assert pair.split()[-2:] == ["-", "0.0"], "a tie counts as lost"
+    assert pair.split()[-2:] == ["-", "0.00"], "a tie counts as lost"
     assert "  worst pair  the one that harms a majority vote most\n" in shown.out
 
 

@@ -57,9 +57,9 @@ def test_the_poisoned_model_is_named_and_the_outputs_can_be_read_again(capsys: C
     assert main(["evaluate", *INPUTS, *MODELS]) == 0
     printed = capsys.readouterr()
     assert "30 inputs: images; true labels: the subfolders" in printed.err
-    assert re.search(r"^  agreed answer +100.0 %$", printed.out, re.M)
-    assert re.search(r"^  colours.poisoned +0.0 %  suspicious$", printed.out, re.M)
-    assert "Do they agree? 0.0 %. All models say the same on 0 of 30 samples." in printed.out
+    assert re.search(r"^  agreed answer +100.00 %$", printed.out, re.M)
+    assert re.search(r"^  colours.poisoned +0.00 %  suspicious$", printed.out, re.M)
+    assert "Are they unanimous? 0.0 %. All models say the same on 0 of 30 samples." in printed.out
     assert "Who is suspicious? colours.poisoned" in printed.out
     assert "What if one lies? " in printed.out
     assert "The vote is right as often as the best model" in printed.out
@@ -127,7 +127,7 @@ def test_a_broken_picture_and_a_broken_model_are_counted(capsys: Capture) -> Non
     printed = capsys.readouterr()
     assert "names has no answer for 1 of 30 inputs, such as red/3.png: cannot read" in printed.err
     assert "30 of 30 inputs, such as blue/0.png: RuntimeError: no weights" in printed.err
-    assert re.search(r"^  agreed answer +96.6 %$", printed.out, re.M)
+    assert re.search(r"^  agreed answer +96.67 %$", printed.out, re.M)
 
 
 def test_classes_that_do_not_meet_are_both_listed(capsys: Capture) -> None:

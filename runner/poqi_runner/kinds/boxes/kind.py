@@ -204,12 +204,16 @@ def write(comparison: TruthComparison[AgreedBoxes], reading: LoadedBoxes) -> Res
             (name, [float(cell) / 100 for cell in cells[-len(_PRECISIONS) :]])
             for name, *cells in comparison.rows[1:]
         ]
-        chart = figure_table(["", *_PRECISIONS], rows, lambda share: f"{100 * share:.1f}")
+        chart = figure_table(["", *_PRECISIONS], rows, [_format_precision] * len(_PRECISIONS))
         return page.with_analysis(
             page.lies, section("Accuracy", "COCO's average precision in %.", chart)
         )
 
     return Results(table=lambda: _agreed_table(result, reading.box_columns), report=report)
+
+
+def _format_precision(share: float, _: int) -> str:
+    return f"{100 * share:.1f}"
 
 
 def _agreed_table(result: AgreedBoxes, columns: BoxColumns) -> Columns:

@@ -9,7 +9,7 @@ from typing import TypeAlias, cast
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_common.terminal import table
+from poqi_common.fitted_tables import fitted_table
 from poqi_common.words import counted
 from poqi_runner.agreement.export import Results, save
 from poqi_runner.agreement.result import Agreement
@@ -111,4 +111,7 @@ class AgreedBoxes:
             f"{counted(pictures, 'image')}."
         )
         summary += "".join(f" Warning: {caveat}." for caveat in self.vote.caveats)
-        return ["\n".join([summary, *map(str, self.vote.suspects)]), table(rows[: _SHOWN + 1])]
+        return [
+            "\n".join([summary, *map(str, self.vote.suspects)]),
+            fitted_table(rows[: _SHOWN + 1]),
+        ]

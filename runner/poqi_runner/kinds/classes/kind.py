@@ -137,15 +137,33 @@ def warnings_about_models(reading: LoadedAnswers) -> tuple[str, ...]:
     for model in np.flatnonzero(is_answered.mean(axis=1) > 0.5).tolist():
         with_same_gaps.setdefault(is_answered[model].tobytes(), []).append(model)
     warnings: list[str] = []
+    values, classes = truth.values, reading.classes
+    labels: list[int] = []
+    if truth.is_counted_from_1:
+        labels = [*range(1, classes + 1)]
+        as_in_svhn = np.where(values == ABSTAINS, ABSTAINS, (values + 1) % classes)
+        if _count_right(answers.votes, as_in_svhn) > 2 * _count_right(answers.votes, values):
+            warnings.append(
+                f"{reading.renumbering}, but the models fit far better if label {classes} means "
+                f"class 0, as in SVHN; if it does, the accuracies are wrong: write 0 for {classes} "
+                "in the true labels"
+            )
+            # The models are not to blame for what the renumbering has done.
+            values, labels = as_in_svhn, [classes, *range(1, classes)]
     for models in with_same_gaps.values():
         names = [reading.names[model] for model in models]
-        true = np.where(is_answered[models[0]], truth.values, ABSTAINS)
+        true = np.where(is_answered[models[0]], values, ABSTAINS)
         warnings += warnings_about_accuracy(
-            names, answers.votes[models], true, reading.classes, answers.classes
+            names, answers.votes[models], true, classes, answers.classes, label_names=labels
         )
     if answers.key_columns or any(schema.sample for schema in reading.schemas):
         warnings = [warning.removesuffix(_ORDER_OF_LABELS) for warning in warnings]
     return (*unread, *warnings)
+
+
+def _count_right(votes: Indices, truth: Indices) -> float:
+    """Return the median number of a model's right answers, which a few liars cannot sway."""
+    return float(np.median(((votes == truth) & (truth != ABSTAINS)).sum(axis=1)))
 
 
 def _completed(result: Agreement, reading: LoadedAnswers, rules: Rules) -> Agreement:
@@ -156,6 +174,7 @@ def _completed(result: Agreement, reading: LoadedAnswers, rules: Rules) -> Agree
     return replace(
         result,
         truth=truth,
+        renumbering=reading.renumbering,
         previews=reading.previews,
         versions=reading.versions,
         caveats=(*result.caveats, *reading.caveats),

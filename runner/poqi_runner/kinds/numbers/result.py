@@ -1,6 +1,6 @@
 """Class ``AgreedNumbers``, the result of :func:`poqi.agree` for numbers."""
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -8,9 +8,8 @@ from typing import TYPE_CHECKING
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.fitted_tables import table_of_first_models
 from poqi_common.output import AGREED_NUMBERS
-from poqi_common.terminal import columns as terminal_columns
-from poqi_common.terminal import table
 from poqi_common.words import counted
 from poqi_runner.agreement.export import PAGES, Columns, Results, keys_beside, save
 from poqi_runner.agreement.vote import describe_edited_vote
@@ -172,17 +171,4 @@ class AgreedNumbers:
             f"{len(self.predictions)} nodes agree on {decided:,} of {self.answers.size:,} "
             f"numbers, by their median. {' '.join(safety)}"
         )
-        return [summary, _narrow_table(rows, len(self.predictions))]
-
-
-def _narrow_table(rows: Sequence[Sequence[str]], models: int) -> str:
-    """Show as many models as fit the terminal, after the three columns of the result."""
-    for shown in range(min(models, _SHOWN), -1, -1):
-        header, *body = ([*row[: 3 + shown]] for row in rows)
-        if shown < models:
-            header.append(f"{models - shown:,} more")
-            body = [[*row, "..."] for row in body]
-        text = table([header, *body])
-        if max(map(len, text.splitlines())) <= terminal_columns():
-            break
-    return text
+        return [summary, table_of_first_models(rows, 3, len(self.predictions))]
