@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from types import FrameType
 
 from poqi.command_line.errors import INTERRUPTED, failure
+from poqi.command_line.rule_prints import send_prints_of_rules_to_stderr
 from poqi_common.errors import COMMAND, IN_COMMAND, Exit
 
 
@@ -70,6 +71,7 @@ def entry() -> None:
 
         complete()
     open_standard_streams()
+    send_prints_of_rules_to_stderr()
     status = main(sys.argv[1:])
     # If the user presses Ctrl-C now, remaining processes end at once with the same exit status.
     signal.signal(signal.SIGINT, lambda *_: os._exit(status))

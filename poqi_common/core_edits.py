@@ -81,6 +81,23 @@ def describe_edits(edits: Sequence[str]) -> str:
     return f"the rules in poqi_core are edited ({first_of(edits, 3)})"
 
 
+def have_same_rules(core: Path, other: Path) -> bool:
+    """Return whether the modules in two folders differ in nothing that counts as an edit."""
+
+    def read_rules(folder: Path) -> dict[Path, dict[str, str]]:
+        # An editor's copies, such as "hardened (old).py", are not modules.
+        modules = (file for file in folder.rglob("*.py") if file.stem.isidentifier())
+        return {
+            file.relative_to(folder): _digest_syntax(file.read_text(encoding="utf-8"))
+            for file in modules
+        }
+
+    try:
+        return read_rules(core) == read_rules(other)
+    except (OSError, SyntaxError, ValueError):  # Whoever imports the module gets the error.
+        return False
+
+
 def find_outdated_imports() -> set[str]:
     """Return the core's modules of which PoQI still holds a definition from before a reload."""
     loaded = [module for name, module in list(sys.modules.items()) if name.startswith("poqi")]

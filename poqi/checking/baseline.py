@@ -6,11 +6,13 @@ The old rules may be those of another release, so each side is checked by a proc
 import io
 import json
 import os
+import re
+import shutil
 import subprocess
 import sys
 import tarfile
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
@@ -19,8 +21,10 @@ from tempfile import TemporaryDirectory
 import poqi_core
 from poqi.checking.comparison import JsonReport
 from poqi.checking.requests import RuleComparisonRequest
+from poqi_common.core_edits import have_same_rules
 from poqi_common.errors import CommandError, Exit
 from poqi_common.progress import environment_of_part
+from poqi_common.terminal import columns
 
 _CORE = Path(poqi_core.__path__[0]).resolve()
 """Folder with the rules of the protocol."""
@@ -44,7 +48,7 @@ class ComparedRules:
 
     def fetch_text(self) -> str:
         """Return what ``poqi check`` prints with these rules."""
-        return self._run_check().stdout.decode().rstrip()
+        return self._run_check().stdout.decode(errors="replace").rstrip()
 
     def fetch_report(self, *options: str) -> JsonReport:
         """Return the JSON of ``poqi check`` with these rules, and with further ``options``.
@@ -55,17 +59,22 @@ class ComparedRules:
         checked = self._run_check("--json", *options)
         if checked.returncode not in (Exit.OK, Exit.VIOLATED, Exit.UNDETERMINED):
             raise CommandError("there is nothing to compare", Exit(checked.returncode))
-        report: JsonReport = json.loads(checked.stdout)
-        return report
+        printed = checked.stdout.decode(errors="replace")
+        # In an earlier release, what a rule prints stands before the report.
+        for start in re.finditer(r'\{\s*"', printed):
+            with suppress(ValueError):
+                report: JsonReport = json.loads(printed[start.start() :])
+                return report
+        raise CommandError("there is nothing to compare, as a check has failed; see above")
 
     def _run_check(self, *options: str) -> subprocess.CompletedProcess[bytes]:
         path = [*map(str, self.core), *filter(None, sys.path)]
-        return subprocess.run(
-            [sys.executable, "-m", "poqi", "check", *self.options, *options],
-            env={**environment_of_part(), "PYTHONPATH": os.pathsep.join(path)},
-            cwd=self.core[0] if self.core else None,
-            stdout=subprocess.PIPE,
-        )
+        environment = {**environment_of_part(), "PYTHONPATH": os.pathsep.join(path)}
+        if "--json" not in options:  # The text comes through a pipe, but is for this terminal.
+            environment["COLUMNS"] = str(columns())
+        # With -P, Python imports nothing from the working folder.
+        command = [sys.executable, "-P", "-m", "poqi", "check", *self.options, *options]
+        return subprocess.run(command, env=environment, stdout=subprocess.PIPE)
 
 
 @contextmanager
@@ -93,6 +102,16 @@ def open_both_rules(
         yield ComparedRules(unchanged, core), ComparedRules(yours)
 
 
+def names_same_rules(named: str | None) -> bool:
+    """Return whether ``--unchanged`` names a folder that has the user's rules."""
+    return named is not None and _is_core(Path(named)) and have_same_rules(Path(named), _CORE)
+
+
+def _is_core(folder: Path) -> bool:
+    # Without __init__.py, Python would pass over the folder, and import the user's rules.
+    return all((folder / name).is_file() for name in ("__init__.py", "step.py"))
+
+
 def drop_options(words: Sequence[str], flag: str) -> list[str]:
     """Return the words that the user has typed, without ``flag`` and its values."""
     return [
@@ -110,7 +129,7 @@ def _extract_unchanged_rules(named: str | None) -> Iterator[Sequence[Path]]:
     packages might not work with the old rules.
 
     Args:
-        named: the commit with the old rules, or a folder ``poqi_core`` that contains them; None for
+        named: the commit with the old rules, or a copy of ``poqi_core`` under any name; None for
             the last commit.
 
     Yields:
@@ -119,13 +138,22 @@ def _extract_unchanged_rules(named: str | None) -> Iterator[Sequence[Path]]:
     Raises:
         CommandError: there is no such commit or folder.
     """
-    if named is not None and Path(named, "step.py").is_file():
-        yield (Path(named).resolve().parent,)
+    if named is not None and _is_core(Path(named)):
+        # In a folder of its own, the copy has the right name, and nothing else is beside it.
+        with TemporaryDirectory() as folder:
+            bytecode = shutil.ignore_patterns("__pycache__")
+            shutil.copytree(
+                named, Path(folder, _CORE.name), ignore=bytecode, ignore_dangling_symlinks=True
+            )
+            yield (Path(folder),)
         return
     since = named or "HEAD"
     exists = _git("rev-parse", "--quiet", "--verify", f"{since}:./{_CORE.name}").returncode == 0
     if not exists and named is not None:
-        raise CommandError(f"--unchanged {named} is neither a commit nor a folder poqi_core")
+        raise CommandError(
+            f"--unchanged {named} is neither a commit nor a folder poqi_core, which has the files "
+            "__init__.py and step.py"
+        )
     # Outside a repository, poqi_core is an installed copy and is assumed to be unedited.
     if not exists or _git("diff", "--quiet", since, "--", _CORE.name).returncode == 0:
         yield ()
@@ -133,8 +161,14 @@ def _extract_unchanged_rules(named: str | None) -> Iterator[Sequence[Path]]:
     with TemporaryDirectory() as folder:
         archive = io.BytesIO(_git("archive", since).stdout)
         with tarfile.open(fileobj=archive) as files:
-            files.extractall(folder, filter="data")
+            files.extractall(folder, filter(_is_of_package, files), filter="data")
         yield [Path(folder, package) for package in _PACKAGES]
+
+
+def _is_of_package(member: tarfile.TarInfo) -> bool:
+    """Return whether a file of a commit is PoQI's; another one could hide a module of Python."""
+    top = member.name.partition("/")[0]
+    return top in _PACKAGES or top.startswith("poqi")
 
 
 def _git(*words: str) -> subprocess.CompletedProcess[bytes]:

@@ -3,15 +3,20 @@
 The unchanged rules may be those of an earlier release, whose answer lacks the newer fields.
 """
 
+import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import chain, islice, zip_longest
 from typing import NamedTuple, NotRequired, TypeAlias, TypedDict
 
 from poqi.checking.gaps import JsonFollowUp, spell_follow_ups
 from poqi.checking.scope_table import scope_table
-from poqi_common.terminal import fitted, table
+from poqi_common.terminal import columns, fitted, table
 from poqi_common.words import counted, joined
 from poqi_core.properties import OF_THE_PAPER
+
+_GAP = 2
+"""The spaces between two columns of a table."""
 
 JsonResult: TypeAlias = Mapping[str, object]
 """The JSON fields of one property; empty if it was not asked."""
@@ -53,10 +58,15 @@ def read_verdict(result: JsonResult) -> str:
 
 @dataclass(frozen=True)
 class Comparison:
-    """The answers to one question, ``before`` and ``after`` a change of the rules."""
+    """The answers to one question, ``before`` and ``after`` a change of the rules.
+
+    Attributes:
+        notes: what the reader should know about the two sides.
+    """
 
     before: JsonReport
     after: JsonReport
+    notes: Sequence[str] = ()
 
     @property
     def has_one_property(self) -> bool:
@@ -99,6 +109,7 @@ class Comparison:
         four = self.after.get("four_properties")
         reports = [self.after] if four is None else [four, self.after]
         lines = ["", f"{counted(len(self.changes), 'verdict')} changed"]
+        lines += [f"note: {note}" for note in self.notes]
         if four is not None and (violated := _violated(four)):
             samples = counted(four["samples"], "sample")
             lines.append(f"With {samples}, your rules violate {joined(violated)}.")
@@ -121,12 +132,29 @@ class Comparison:
         pairs = list(_pairs(self.before, self.after))
         four = self.after.get("four_properties")
         if four is None:
-            return table([head, *_rows(pairs)])
+            return _fit_tables([head, *_rows(pairs)])[0]
         leading = _rows(list(_pairs(self.before.get("four_properties"), four)))
         others = _rows([pair for pair in pairs if is_verbose or not _says_nothing(*pair)])
-        first, *lines = table([head, *leading, *others]).splitlines()
-        lines[len(leading) : len(leading)] = ["", self.after["heading"]]
-        return "\n".join([four["heading"], first, *lines])
+        upper, lower = _fit_tables([head, *leading], others)
+        return "\n".join([fitted(four["heading"]), upper, "", fitted(self.after["heading"]), lower])
+
+
+def _fit_tables(*parts: Sequence[Sequence[str]]) -> list[str]:
+    """Return tables with the same columns, in which long verdicts wrap to fit the terminal."""
+    cells = zip(*chain.from_iterable(parts), strict=True)
+    names, *verdicts = (max(map(len, column)) for column in cells)
+    room = max(columns() - names - 2 * _GAP, 2 * len("undetermined"))
+    # The column with the shorter verdicts leaves its spare room to the other one.
+    width = max(room // 2, room - min(verdicts))
+
+    def wrap(row: Sequence[str]) -> Iterator[Sequence[str]]:
+        name, *both = row
+        wrapped = (textwrap.wrap(cell, width, break_on_hyphens=False) for cell in both)
+        return zip_longest([name], *wrapped, fillvalue="")
+
+    rows = [[line for row in part for line in wrap(row)] for part in parts]
+    lines = iter(table([*chain.from_iterable(rows)]).split("\n"))
+    return ["\n".join(islice(lines, len(part))) for part in rows]
 
 
 def _by_name(report: JsonReport | None) -> dict[str, JsonResult]:

@@ -1,11 +1,19 @@
 """``poqi compare`` shows which verdicts change with an edited rule of the protocol."""
 
+import json
 import os
+import shlex
 import shutil
 import subprocess
 import sys
 from collections.abc import Sequence
 from pathlib import Path
+
+import pytest
+
+from poqi.checking.comparison import Comparison
+from poqi.main import main
+from poqi_common.core_edits import have_same_rules
 
 CORE = Path(__file__).parents[3] / "poqi_core"
 QUESTION = ("-n", "2", "-f", "0", "--predictions", "AB", "--views", "1", "--property", "agreement")
@@ -109,11 +117,124 @@ def test_each_sentence_is_about_the_run_that_its_command_shows(tmp_path: Path) -
 
 def test_a_plain_comparison_asks_the_four_properties_with_two_samples(tmp_path: Path) -> None:
     words = "compare -n 2 -f 0 --reading quorum=majority --workers 1 --max-seconds 600"
-    found = subprocess.run(
-        [sys.executable, "-m", "poqi", *words.split()], cwd=tmp_path, capture_output=True, text=True
-    )
+
+    def poqi(words: Sequence[str]) -> subprocess.CompletedProcess[str]:
+        command, environment = (
+            [sys.executable, "-m", "poqi", *words],
+            {**os.environ, "COLUMNS": "80"},
+        )
+        return subprocess.run(
+            command, cwd=tmp_path, env=environment, capture_output=True, text=True
+        )
+
+    found = poqi(words.split())
     assert found.returncode == 1
     lines = [" ".join(line.split()) for line in found.stdout.splitlines()]
     assert lines[3] == "agreement violated holds"
     assert "view-consistency violated in 3 steps holds for one sample" in lines
-    assert f"poqi {words} --samples 2 --network rounds --property agreement --first" in lines
+    command = f"poqi {words} --samples 2 --network rounds --property agreement --first"
+    assert command in lines
+    prose = [line for line in found.stdout.splitlines() if not line.startswith("  poqi ")]
+    assert max(map(len, prose)) <= 80
+    shown = poqi(shlex.split(command)[1:])
+    assert shown.returncode == 1
+    assert "with the unchanged rules:" in shown.stdout
+
+
+def copy_core(folder: Path, old: str = "", new: str = "") -> Path:
+    """Copy the core to ``folder``, and replace ``old`` by ``new`` in its ``rules.py``."""
+    shutil.copytree(CORE, folder, ignore=shutil.ignore_patterns("__pycache__"))
+    file = folder / "protocols" / "rules.py"
+    text = file.read_text(encoding="utf-8")
+    assert old in text
+    file.write_text(text.replace(old, new, 1), encoding="utf-8")
+    return folder
+
+
+QUORUM = "return 2 * self.faults + 1"
+LARGER_QUORUM = "return 2 * self.faults + 2"
+
+
+@pytest.mark.slow  # Starts checks.
+def test_a_backup_beside_the_edited_core_is_the_unchanged_side(tmp_path: Path) -> None:
+    copy_core(tmp_path / "poqi_core", QUORUM, LARGER_QUORUM)
+    copy_core(tmp_path / "poqi_core (old)")
+    found = compare(tmp_path, "--unchanged", "poqi_core (old)", "--json")
+    assert (found.returncode, found.stderr) == (1, "")
+    assert json.loads(found.stdout)["unchanged"]["agreement"]["verdict"] == "violated"
+
+
+@pytest.mark.slow  # Starts checks.
+def test_nothing_is_imported_from_the_working_folder_or_beside_the_copy(tmp_path: Path) -> None:
+    copy_core(tmp_path / "old/poqi_core", QUORUM, LARGER_QUORUM)
+    for file in "random.py", "old/random.py", "poqi_core/__init__.py":
+        (tmp_path / file).parent.mkdir(exist_ok=True)
+        (tmp_path / file).write_text("raise SystemExit('a file of the user was run')")
+    command = [sys.executable, "-P", "-m", "poqi", "compare", *QUESTION]
+    found = subprocess.run(
+        [*command, "--unchanged", "old/poqi_core"], cwd=tmp_path, capture_output=True, text=True
+    )
+    assert (found.returncode, found.stderr) == (1, "")
+    assert "agreement  vacuous    violated in 3 steps" in found.stdout
+
+
+@pytest.mark.slow  # Starts checks.
+def test_a_print_in_a_rule_goes_to_stderr(tmp_path: Path) -> None:
+    talks = """print('{"my": "quorum"}', end=''); """
+    copy_core(tmp_path / "poqi_core", QUORUM, talks + LARGER_QUORUM)
+    copy_core(tmp_path / "old", QUORUM, talks + QUORUM)
+    found = compare(tmp_path, "--unchanged", "old")
+    assert found.returncode == 1
+    assert "with the unchanged rules:\n\nagreement is violated" in found.stdout
+    assert ('"my"' in found.stdout, '"my"' in found.stderr) == (False, True)
+
+
+@pytest.mark.slow  # Starts checks.
+def test_a_note_says_that_a_folder_has_the_same_rules(tmp_path: Path) -> None:
+    copy_core(tmp_path / "backup", QUORUM, f"{QUORUM}  # A comment.")
+    note = "note: backup has the same rules as yours"
+    found = compare(tmp_path, "--unchanged", "backup")
+    assert found.returncode == 0
+    assert f"0 verdicts changed\n{note}\n" in found.stdout
+    found = compare(tmp_path, "--unchanged", "backup", "--json", "--reading", "quorum=majority")
+    assert (json.loads(found.stdout)["changed"], note in found.stderr) == (["agreement"], True)
+
+
+@pytest.mark.parametrize("new", [LARGER_QUORUM, "return ("])
+def test_other_rules_are_not_the_same(new: str, tmp_path: Path) -> None:
+    assert not have_same_rules(copy_core(tmp_path / "copy", QUORUM, new), CORE)
+
+
+def test_a_folder_that_python_would_pass_over_is_refused(tmp_path: Path, capsys) -> None:
+    (tmp_path / "step.py").touch()
+    assert main(["compare", *QUESTION, "--unchanged", str(tmp_path)]) == 2
+    assert "__init__.py" in capsys.readouterr().err
+
+
+@pytest.mark.slow  # Starts checks.
+def test_a_copy_that_cannot_be_imported_is_no_difference(tmp_path: Path) -> None:
+    copy_core(tmp_path / "old", QUORUM, "return (")
+    found = compare(tmp_path, "--unchanged", "old")
+    assert found.returncode not in (0, 1)
+    assert "nothing to compare" in found.stderr.splitlines()[-1]
+
+
+@pytest.mark.parametrize("option", ["--trace", "--save"])
+def test_the_help_offers_no_option_that_is_refused(option: str, tmp_path: Path, capsys) -> None:
+    assert main(["compare", *QUESTION, option, str(tmp_path / "file")]) == 2
+    assert main(["compare", "--help-all"]) == 0
+    assert option not in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("words", [(1, 1), (1, 30), (30, 1), (30, 30)])
+def test_the_table_fits_the_terminal_and_loses_no_word(words, monkeypatch) -> None:
+    def report(summary: str) -> dict:
+        result = {"property": "reward-consistency", "verdict": "holds", "summary": summary}
+        part = {"results": [result], "scope": "", "heading": "A long heading. " * 9, "samples": 2}
+        return {**part, "four_properties": part}
+
+    monkeypatch.setenv("COLUMNS", "80")
+    comparison = Comparison(report("before " * words[0]), report("after " * words[1]))
+    text = comparison.as_text(is_verbose=False)
+    assert max(map(len, text.splitlines())) <= 80
+    assert (text.count("before"), text.count("after")) == (2 * words[0], 2 * words[1])

@@ -1,11 +1,13 @@
 """The title of a run: what goes wrong, in words that need no list of the properties."""
 
 from poqi_common.words import counted
-from poqi_core.properties import TRUE_LABEL
+from poqi_core.properties import IN_TRACES, TRUE_LABEL
 from poqi_core.runs.endless_runs import ONLY_TESTED, steps_of_loop
 from poqi_traces.trace import Trace
 
 _WHAT_GOES_WRONG = {
+    # A property that was added to the core has this title until it gets a shorter one below.
+    **{entry.name: f"it is not true that {entry.meaning}" for entry in IN_TRACES},
     "agreement": "honest nodes disagree on a sample",
     "integrity": "an honest node decides a sample twice",
     "total-order": "honest nodes have different histories",
