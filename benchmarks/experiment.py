@@ -82,19 +82,20 @@ def rules_in_poqi(samples: int | None = None) -> poqi.Experiment:
 
 
 def example(samples: int | None = None) -> poqi.Experiment:
-    """Run the README's example."""
+    """Run the guide's example."""
     inside = [poqi.inside(profile, weighted) for profile in LATE_VOTES]
     with tempfile.TemporaryDirectory() as store:
         return poqi.experiment(
             methods=["majority", "hardened", *inside],
             attacks="adaptive",
+            liars=[[5, 6], [1, 3]],
             samples=samples,
             store=store,
         )
 
 
 def weighted(votes: Labels) -> Labels:
-    """Apply the rule of the README: a vote weighs the log odds of its model."""
+    """Apply the rule of the guide: a vote weighs the log odds of its model."""
     return np.asarray(np.tensordot(WEIGHTS, votes[..., None] == np.arange(10), 1).argmax(axis=-1))
 
 
@@ -181,7 +182,7 @@ def main() -> None:
     expected, plain = timed("six rules in a plain loop", plain_loop)
     found, rules = timed("six rules in poqi.experiment", rules_in_poqi)
     _, fewer_rules = timed("six rules on a tenth of the samples", lambda: rules_in_poqi(1000))
-    _, whole = timed("the README's example", example)
+    _, whole = timed("the guide's example", example)
     _, fewer = timed("the example on a tenth of the samples", lambda: example(1000))
     print(f"\nPoQI takes {rules / plain:.1f} times the CPU time of the loop.")
     print(

@@ -32,7 +32,7 @@ from poqi.experimenting.request import (
     ExperimentRequest,
     split_profile,
 )
-from poqi.options.answers import add_source_options, read_source
+from poqi.options.answers import add_source_options, read_source, spell_source
 from poqi.options.common import whole_number_from
 from poqi_common.errors import CommandError, Exit
 from poqi_common.output import STANDARD_STREAM, check_all_writable, print_answer, write_result
@@ -136,7 +136,9 @@ def run(arguments: argparse.Namespace) -> int:
         design = request.load_design()  # A mistake in it shows before any model runs.
         source = ask_models(request.source, "experiment", needs_truth=True)
         with redirect_stdout(sys.stderr):  # What a user's function prints is not the result.
-            reading, result = conduct_experiment(replace(request, source=source), design, warn)
+            reading, result = conduct_experiment(
+                replace(request, source=source), design, warn, [*spell_source(arguments)]
+            )
     except DataError as error:
         raise CommandError(str(error)) from None
     except KeyboardInterrupt:

@@ -49,8 +49,15 @@ def remarks(certificates: Certificates, reading: LoadedAnswers) -> Iterator[str]
     if rules:
         yield (
             f"{joined(rules)}: each node applies your rule to the agreed votes, and all that nodes "
-            "can agree on were tried. That the rule draws no lots, and decides each sample alone, "
-            "was only tested. Here spoiled compares with your rule without liars."
+            "can agree on were tried. The certificate is about the rule applied to one sample at a "
+            "time. That it draws no lots, and decides a whole table alike, was only tested. Here "
+            "spoiled compares with your rule without liars."
+        )
+        others = [*certificates.protocols, *certificates.baselines]
+        yield (
+            f"Ties: the rows of {joined(others)} count a tie as lost. Your rule breaks its own "
+            "ties, so even a plain majority can certify more in its rows. For a fair comparison, "
+            "use poqi experiment."
         )
 
 

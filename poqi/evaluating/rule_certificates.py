@@ -24,6 +24,7 @@ from poqi_runner.experiments.design import name_item
 from poqi_runner.experiments.enumeration import Enumeration, count_late_votes
 from poqi_runner.experiments.inside import PROFILES_WITH_EVIDENCE
 from poqi_runner.experiments.methods import apply_rule
+from poqi_runner.experiments.missing_votes import describe_outvoting
 from poqi_runner.experiments.premises import NoCertificateError
 from poqi_runner.voting.tally import Integers
 
@@ -36,10 +37,16 @@ class NamedRule(NamedTuple):
 
     def certify(self, scenario: AttackScenario, profile: str) -> Certified:
         """Do what :func:`certify_rule` does."""
-        who = f"the rule {self.name}"
-        return certify_rule(
-            scenario, profile, partial(apply_rule, who, self.function, scenario.outputs.classes)
-        )
+        return certify_rule(scenario, profile, self._bind(scenario))
+
+    def list_warnings(self, scenario: AttackScenario) -> list[str]:
+        """Return a warning if missing votes outvote real ones in this rule."""
+        outputs = scenario.outputs
+        mistake = describe_outvoting(self._bind(scenario), outputs.nodes, outputs.classes)
+        return [] if mistake is None else [f"the rule {self.name} {mistake}"]
+
+    def _bind(self, scenario: AttackScenario) -> Callable[[Integers], Integers]:
+        return partial(apply_rule, f"the rule {self.name}", self.function, scenario.outputs.classes)
 
 
 def load_rule(rule: Callable[[Integers], object] | str) -> NamedRule:

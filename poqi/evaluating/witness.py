@@ -34,7 +34,7 @@ from poqi_checker.poqi_protocol.analyses.attacks import (
     play,
     within_the_sample,
 )
-from poqi_common.words import joined
+from poqi_common.words import counted, joined
 from poqi_core import Config
 from poqi_core.messages.prediction import ABSTAINS, Label, Prediction, Softmax
 from poqi_core.properties import property_named
@@ -449,12 +449,16 @@ _HARMS = {
 
 
 def _outcome_in_words(trace: poqi_traces.Trace, attack: _Attack, damage: str) -> str:
-    """Say what the honest models answer for the attacked sample, and how it ends."""
+    """Say what the honest models predict for the attacked sample, and how it ends."""
     run, names, target = trace.run, trace.run.names, attack.plan.target
     assert names is not None
     classes = {ABSTAINS: "nothing", **dict(names.classes)}
     counts = Counter(run.predicted[target].values()).most_common()
-    said = joined([f"{classes[label]} ({votes})" for label, votes in counts])
+    said = [
+        f"{votes if place else counted(votes, 'honest model')} "
+        f"predict{'s' * (votes == 1)} {classes[label]}"
+        for place, (label, votes) in enumerate(counts)
+    ]
     deciders: dict[Label, list[str]] = {}
     for node, record in trace.snapshots[-1].records.items():
         for sample, label in record.history:
@@ -466,4 +470,4 @@ def _outcome_in_words(trace: poqi_traces.Trace, attack: _Attack, damage: str) ->
         for label, who in deciders.items()
     ]
     stuck = "they wait forever" if damage == "blocked" and trace.breach else "none decides"
-    return f"The honest models answer {said}, and {'; '.join(ends) or stuck}."
+    return f"{joined(said)}, and {'; '.join(ends) or stuck}."

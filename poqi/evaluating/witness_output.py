@@ -26,7 +26,11 @@ def print_witnesses(witnesses: list[SampleWitness], file: Path | None, *, is_jso
         write_result(file, poqi_traces.write(trace))
         show = shlex.join(["poqi", "show", str(file)])
         if file != STANDARD_STREAM:
-            lines += ["", f"The run under {trace.origin.profile} is in {file}; {show}"]
+            lines += [
+                "",
+                f"The run under {trace.origin.profile} is in {file}. To read it:",
+                f"  {show}",
+            ]
     elif file is not None:
         lines += ["", f"There is no run, so {file} was not written."]
     if is_json:

@@ -16,6 +16,7 @@ from poqi.experimenting.request import (
     list_choices,
     list_items,
 )
+from poqi.experimenting.worst_liars import spell_given_source
 from poqi_runner.experiments.inside import RuleInside
 from poqi_runner.experiments.result import Experiment
 from poqi_runner.kinds.classes.numbering import GivenClasses
@@ -61,7 +62,8 @@ def experiment(
             By default ``hardened``, ``majority``, ``weighted_average`` and ``median``.
         attacks: ``random``, ``colluding``, ``equivocating``, ``experts`` or ``adaptive``;
             subclasses of :class:`poqi.Attack`; or functions from the scores and the list of the
-            liars' numbers to what they send, of shape (liars, samples, classes).  By default
+            liars' numbers to what they send, of shape (liars, samples, classes).  Each run calls a
+            copy of the function, whose random generators go on drawing new numbers.  By default
             ``random`` and ``adaptive``.
         liars: the choices of liars.  A number means the last models, and a list names them, by name
             or number from 0: ``[0, 1, ["vgg11", "vgg16"]]``.  By default 0 to ``faults``.
@@ -101,5 +103,6 @@ def experiment(
             store=None if store is None else Path(store),
             workers=workers,
         )
-        _, result = conduct_experiment(request, request.load_design(), warn_at_call)
+        source_options = spell_given_source(request.source)
+        _, result = conduct_experiment(request, request.load_design(), warn_at_call, source_options)
     return result

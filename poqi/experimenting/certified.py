@@ -1,4 +1,8 @@
-"""The column ``certified`` of an experiment: what ``poqi certify`` promises for the same liars."""
+"""The column ``certified`` of an experiment: what ``poqi certify`` promises for the same liars.
+
+Only the majority differs: ``certify`` counts its ties as lost, and here the lowest class wins them,
+as it does in the runs and would in a user's own majority.
+"""
 
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
@@ -13,6 +17,7 @@ from poqi_checker.instance import QuestionError
 from poqi_common.words import counted, joined
 from poqi_core import ConfigError
 from poqi_core.readings import profile_named
+from poqi_runner.experiments.close_votes import CloseVotes
 from poqi_runner.experiments.design import Design
 from poqi_runner.experiments.methods import (
     AnyMethod,
@@ -23,9 +28,6 @@ from poqi_runner.experiments.methods import (
 )
 from poqi_runner.experiments.rows import CertifiedShares
 from poqi_runner.experiments.schedule import Runs
-
-_BASELINES = {"majority": "majority voting", "weighted_average": "weighted average"}
-"""Baseline -> its name in ``poqi certify``."""
 
 
 class CertifiedColumn(NamedTuple):
@@ -76,8 +78,8 @@ def _state_premises(design: Design, shares: CertifiedShares) -> Iterator[str]:
     rules = [method.title for method in design.methods if isinstance(method, InsideMethod)]
     if titles := [title for title in rules if title in certified]:
         yield (
-            f"The certificates of {joined(titles)} assume that the rule draws no lots, and decides "
-            "each sample alone. That was only tested."
+            f"The certificates of {joined(titles)} are about the rule applied to one sample at a "
+            "time. That it draws no lots, and decides a whole table alike, was only tested."
         )
 
 
@@ -93,8 +95,10 @@ def _certify(ensemble: Ensemble, scenario: AttackScenario, method: AnyMethod) ->
     Raises:
         QuestionError, ConfigError: it has the method, but promises nothing in this case.
     """
-    if isinstance(method, BaselineMethod) and method.name in _BASELINES:
-        return certify_aggregations(scenario)[_BASELINES[method.name]](scenario.liars).certified
+    if isinstance(method, BaselineMethod) and method.name == "majority":
+        return CloseVotes(ensemble.outputs, scenario.placements[0]).keeps_majority
+    if isinstance(method, BaselineMethod) and method.name == "weighted_average":
+        return certify_aggregations(scenario)["weighted average"](scenario.liars).certified
     if isinstance(method, InsideMethod):
         profile = _find_profile(method.protocol)
         if profile is None:

@@ -1,6 +1,7 @@
 """The way from an experiment's request to its runs: the answers, f, the liars and the warnings."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from dataclasses import replace
 from functools import partial
 
 from poqi.evaluating.inputs import load_labelled_answers
@@ -8,6 +9,7 @@ from poqi.evaluating.votes import warnings_about_missing_votes
 from poqi.experimenting.certified import certify_design
 from poqi.experimenting.request import ExperimentRequest
 from poqi.experimenting.running import run_experiment
+from poqi.experimenting.worst_liars import advise_on_liars
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_common.resources import cores
@@ -25,9 +27,14 @@ from poqi_runner.kinds.outputs import LoadedAnswers
 
 
 def conduct_experiment(
-    request: ExperimentRequest, design: Design, warn: Callable[[str], object]
+    request: ExperimentRequest,
+    design: Design,
+    warn: Callable[[str], object],
+    source_options: Sequence[str] | None,
 ) -> tuple[LoadedAnswers, Experiment]:
     """Read the answers, and run the ``design`` that the request has loaded, with its liars.
+
+    ``source_options`` name the answers in a command that is suggested; None if none can.
 
     Raises:
         CommandError, DataError: the answers do not fit the request, or a user's code fails.
@@ -59,7 +66,8 @@ def conduct_experiment(
     )
     for warning in warn_of_memory(first_labels, decide_without_liars(ensemble, design)):
         warn(warning)
-    return reading, result
+    advice = advise_on_liars(request, design, outputs.nodes, source_options)
+    return reading, replace(result, advice=advice)
 
 
 def _check_protocol(method: ProtocolMethod, ensemble: Ensemble) -> None:

@@ -68,6 +68,12 @@ class ExperimentRequest:
         attackers = attackers_of([_load_item(item, load) for item in self.attacks])
         return Design(methods, attackers, placements=(), seeds=self.seeds)
 
+    def list_rules_in_files(self) -> list[str]:
+        """Return ``FILE.py:NAME`` for each method that is a rule from a file inside a protocol."""
+        named = [function for function in map(_find_function, self.methods) if function]
+        splits = ((*split_profile(function.file), function.name) for function in named)
+        return [f"{file}:{name}" for profile, file, name in splits if profile is not None]
+
 
 def list_items(given: object) -> tuple[object, ...]:
     """Return the methods or attacks in a list or a dict by title; anything else is the only one."""

@@ -223,3 +223,34 @@ def test_the_limits_count_lies_late_votes_and_different_samples(monkeypatch):
             patch.setattr(enumeration, name, limit - 1)
             with pytest.raises(NoCertificateError, match="take fewer"):
                 Enumeration(plurality, outputs, liars=2, late=1, placements=10)
+
+
+def test_cases_are_decided_again_alone_the_closest_first_and_up_to_a_count(monkeypatch):
+    monkeypatch.setattr(enumeration, "MOST_ALONE", 100)
+    votes, truth = draw_table(np.random.default_rng(0), models=7, samples=300, gaps=0)
+    votes[0] = truth
+    alone = []
+
+    def first_model(votes):
+        alone.extend(count(votes) if votes.shape[1] == 1 else ())
+        return votes[0]
+
+    cases = Enumeration(first_model, make_outputs(votes, truth, 3), liars=2, late=0)
+    alone.clear()
+    assert cases.search((5, 6)).certified.all()
+    assert len(alone) == 100
+    assert all(second == first for *_, second, first in np.sort(alone))
+
+
+@pytest.mark.parametrize("is_better_alone", [False, True])
+def test_one_close_case_with_another_label_alone_costs_the_certificate(is_better_alone):
+    votes = np.array([[0, 0, 1, 1, 0], [0, 0, 0, 0, 0]]).T
+    special = np.array([[0, 0, 1, 1, -1]]).T
+
+    def rule(votes):
+        is_wrong = (votes == special).all(axis=0) & ((votes.shape[1] > 1) == is_better_alone)
+        return np.where(is_wrong, 1, votes[0])
+
+    cases = Enumeration(rule, make_outputs(votes, votes[0], 3), liars=1, late=0)
+    with pytest.raises(NoCertificateError, match="does not decide each sample alone"):
+        cases.search((4,))

@@ -1,6 +1,7 @@
 """The figures of ``poqi.experiment``, beside an enumeration, ``poqi evaluate`` and ``certify``."""
 
 import json
+from functools import partial
 from itertools import product
 
 import numpy as np
@@ -267,3 +268,17 @@ def test_there_is_a_row_for_each_method_attack_and_number_of_liars(drawn, experi
     ]:
         found = experiment(named, truth, liars=liars)
         assert found.to_frame("polars")["faulty_nodes"].to_list() == expected
+
+
+@pytest.mark.parametrize("workers", [1, 2])
+def test_no_two_runs_of_an_attack_draw_the_same_numbers(workers, experiment) -> None:
+    drawn = []
+
+    def noise(scores, liars, random):
+        drawn.append(random.random())
+        return scores[liars]
+
+    attack = partial(noise, random=np.random.default_rng(0))
+    for _ in range(2):
+        experiment(attacks=[attack, "colluding"], liars=[[0], [1]], workers=workers)
+    assert drawn == np.random.default_rng(0).random(4).tolist()

@@ -48,9 +48,9 @@ def test_names_stay_text_in_every_table(found: poqi.Experiment, tmp_path: Path) 
     assert r"=\[a\] \$x\$ 5% \& #\_{b} \\input \<i\>\|--" in markdown
     assert r"={[}a] \$x\$ 5\% \& \#\_\{b\} \textbackslash{}input" in latex
     assert r"\textbar{}-{}-" in latex
-    assert re.search(r"^ \{\*\} x +& +1 & \\_majority", latex, re.M)
+    assert re.search(r"\{\*\} x, 1 liar: .*\n\\_majority & ", latex)
     assert latex.isascii()
-    assert re.findall(r"^\\(\w+)rule$", latex, re.M) == ["top", "mid", "bottom"]
+    assert re.findall(r"^\\(\w+)rule$", latex, re.M) == ["top", *["mid"] * 4, "bottom"]
     rows = [*csv.DictReader((tmp_path / "table.csv").read_text().splitlines())]
     assert [float(row["accuracy"]) for row in rows] == [row.accuracy for row in found.rows]
     assert (rows[1]["method"], rows[1]["certified"]) == (f"'{ODD}", "")
@@ -62,8 +62,8 @@ def test_the_printed_table_is_in_per_cent_and_rounds_a_bound_down(found: poqi.Ex
     )
     other = row._replace(faulty_nodes="eve", p_value=0.001)
     lines = repr(poqi.Experiment((row, other), found.nodes, 30, 1, {})).splitlines()
-    assert lines[2].split()[-5:] == ["66.67", "50.00–75.00", "10.00", "66.66", "<0.001"]
-    assert lines[3].split()[2::6] == ["eve", "0.001"], "names tell equal numbers of liars apart"
+    assert lines[3].split()[-5:] == ["66.67", "50.00–75.00", "10.00", "66.66", "<0.001"]
+    assert (lines[5], lines[6].split()[-1]) == ("* x, 1 liar: eve", "0.001")
     assert repr(pickle.loads(pickle.dumps(found))) == repr(found)
 
 
@@ -167,11 +167,28 @@ def test_ctrl_c_says_how_to_go_on(asked, capsys, monkeypatch) -> None:
     assert "the same command goes on" in capsys.readouterr().err
 
 
+GUIDE = (ROOT / "docs" / "guide" / "experiments.md").read_text("utf-8")
+EXAMPLES = re.findall(r"^```python\n(.*?)^```$", GUIDE, re.M | re.S)
+
+
 @pytest.mark.filterwarnings("ignore:the true labels of the first")
 def test_the_examples_of_the_guide_run(tmp_path: Path, monkeypatch) -> None:
-    text = (ROOT / "docs" / "guide" / "experiments.md").read_text("utf-8")
-    blocks = re.findall(r"^```python\n(.*?)^```$", text, re.M | re.S)
     monkeypatch.setattr(poqi, "experiment", partial(poqi.experiment, samples=10))
     monkeypatch.chdir(tmp_path)
-    exec("\n".join(blocks), {})
+    exec("\n".join(EXAMPLES), {})
     assert {"table.tex", "figure.pdf"} <= {file.name for file in tmp_path.iterdir()}
+
+
+@pytest.mark.slow
+def test_the_first_example_of_the_guide_prints_what_it_shows(tmp_path, monkeypatch, capsys) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("COLUMNS", "80")
+    exec(EXAMPLES[0], names := {})
+    shown = re.findall(r"^```text\n(.*?)^\.\.\.\n```$", GUIDE, re.M | re.S)[0]
+    assert capsys.readouterr().out.startswith(shown)
+    names["found"].save("figure.svg")
+    words, published = (
+        re.findall("<text[^>]*>([^<]*)<", file.read_text("utf-8"))
+        for file in (Path("figure.svg"), ROOT / "docs" / "experiment.svg")
+    )
+    assert words == published

@@ -1,10 +1,13 @@
 """The figure of an experiment shows each number of its rows, and says what they are."""
 
+from io import BytesIO
 from itertools import combinations
 
 import numpy as np
 import pytest
+from matplotlib import style
 from matplotlib.colors import to_rgb
+from matplotlib.image import imread
 from numpy.testing import assert_allclose
 
 from poqi_runner.experiments import figure as drawing
@@ -124,7 +127,7 @@ def test_no_text_overlaps_another_or_leaves_the_figure(methods, attacks, choices
         ]
     )
     figure.draw_without_rendering()
-    texts = list(figure.legends[0].texts)
+    texts = [*figure.legends[0].texts, figure.legends[0].get_title()]
     for axes in figure.axes:
         texts += [axes.title, axes.xaxis.label, axes.yaxis.label, *axes.get_xticklabels()]
         assert axes.get_window_extent().height > 1.5 * figure.dpi
@@ -139,3 +142,33 @@ def test_an_arrow_stands_only_for_a_bound_below_the_axis(lower, has_arrow):
     (axes,) = draw([higher._replace(method="other", certified=lower), higher]).axes
     assert any(line.get_label() == "bound below the axis" for line in axes.lines) == has_arrow
     assert (100 * lower < axes.get_ylim()[0]) == has_arrow
+
+
+def test_the_legend_names_the_liars_that_the_axis_only_counts():
+    figure = draw([row(liars="abcde"[5 - count :]) for count in (0, 1, 3, 5)])
+    title = figure.legends[0].get_title().get_text().replace("\n", " ")
+    assert title == "1 liar: e; 3 liars: c, d, e; 5 liars: also a, b"
+
+
+def test_no_line_joins_choices_of_liars_that_have_no_order():
+    (axes,) = draw([row(liars=liars, certified=0.45) for liars in ("ab", "cd")]).axes
+    points, bounds = axes.lines
+    assert points.get_linestyle() == "None"
+    assert_allclose(bounds.get_xdata(), [-0.09, 0, 0.09, np.nan, 0.91, 1, 1.09, np.nan])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["dark_background", "seaborn-v0_8-poster", "classic"])
+def test_a_style_of_matplotlib_changes_nothing_but_the_typeface(name):
+    rows = [row(liars=liars, certified=0.45) for liars in ("", "a")]
+    usual = drawing.rendered(draw(rows), ".png")
+    with style.context([name, {"font.family": "DejaVu Sans"}]):
+        assert drawing.rendered(draw(rows), ".png") == usual
+        figure = draw(rows)
+        figure.savefig(saved := BytesIO(), format="png")
+    saved.seek(0)
+    assert np.median(imread(saved)) == 1, "the paper stays white if the user saves the figure"
+    ticks = figure.axes[0].get_yticklabels()
+    assert {(to_rgb(tick.get_color()), tick.get_size()) for tick in ticks} == {((0, 0, 0), 8)}
+    with style.context({"font.family": "serif"}):
+        assert draw(rows).axes[0].title.get_family() == ["serif"]

@@ -120,7 +120,7 @@ def test_all_nodes_have_one_vote_of_a_liar_who_equivocates_or_none(profile, has_
 def test_a_note_says_that_the_premises_of_a_certified_rule_are_only_tested(run):
     methods = ["majority", poqi.inside("synchronous", plurality), poqi.inside("hardened", learning)]
     (note,) = [note for note in run(methods=methods, liars=0).notes if "only tested" in note]
-    assert note.startswith("The certificates of synchronous+plurality assume that the rule")
+    assert note.startswith("The certificates of synchronous+plurality are about the rule applied")
     assert "only tested" not in str(run(methods="majority", liars=0))
 
 
@@ -130,7 +130,7 @@ def test_a_learning_rule_runs_without_a_certificate_and_notes_say_why(run):
     assert result.rows[1].accuracy == 1
     no_certificate, about_adaptive = result.caveats
     assert no_certificate.startswith("hardened+learning has no certificate for 0 or 1 liars: the")
-    assert about_adaptive.startswith("hardened+learning: adaptive attacks each sample alone.")
+    assert about_adaptive.startswith("hardened+learning: adaptive attacks each sample alone,")
 
 
 @pytest.mark.parametrize(
@@ -238,3 +238,23 @@ def test_the_command_takes_a_rule_in_a_file(tmp_path, monkeypatch, capsys):
     ]
     assert printed["notes"][-1].startswith("hardened+first: late messages")
     assert not Path("runs").exists()
+
+
+@pytest.mark.parametrize("seed", seed_range(ci=2, soak=100))
+def test_a_majority_has_one_certificate_built_in_or_written_by_hand(seed, run):
+    random = np.random.default_rng(seed)
+    votes = random.integers(-1, 3, size=(5, 40))
+    votes[1] = truth = np.arange(40) % 3
+    by_hand = poqi.inside("synchronous", lambda votes: count(votes).argmax(axis=-1))
+    options = {"liars": [0, 1, [0, 3]], "faults": 2, "schema": {"missing": -1}}
+    rows = run(votes, truth, methods=["majority", by_hand], **options).rows
+    assert [row.certified for row in rows[::2]] == [row.certified for row in rows[1::2]]
+    assert [row.certified for row in rows] == [row.accuracy for row in rows]
+
+
+def test_nodes_that_draw_lots_differ_although_they_agree_on_the_votes(run):
+    random = np.random.default_rng(0)
+    lots = poqi.inside("hardened", lambda votes: random.integers(3, size=votes.shape[1]))
+    (row,) = run(methods=lots, liars=0).rows
+    assert row.differ > 0
+    assert row.certified is None

@@ -60,3 +60,20 @@ def test_pdflatex_compiles_a_table_with_any_character_in_its_titles(tmp_path):
     command = ["pdflatex", "-halt-on-error", "-draftmode", "paper.tex"]
     ran = subprocess.run(command, cwd=tmp_path, input="", capture_output=True, text=True)
     assert ran.returncode == 0, ran.stdout[-1000:]
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("pdflatex"), reason="needs Debian's texlive-latex-base")
+def test_a_table_fits_the_width_of_an_article(tmp_path):
+    liars = ", ".join(["google/vit-base-patch16-224"] * 5)
+    figures = 1.0, 0.99, 1.0, "samples", 1.0, 1.0, 0.0, 0.0001, 2, liars
+    row = ExperimentRow("synchronous+weighted", "adaptive", 5, *figures)
+    long = row._replace(method="the geometric median of calibrated scores " * 3, varies="seeds")
+    table = as_latex([row, long], ["Run:\n  poqi certify -f 5 --verbose"], [])
+    assert "\n%   poqi certify -f 5 --verbose\n" in table
+    document = rf"\documentclass{{article}}\begin{{document}}\noindent{table}\end{{document}}"
+    (tmp_path / "paper.tex").write_text(document, encoding="ascii")
+    command = ["pdflatex", "-halt-on-error", "-draftmode", "paper.tex"]
+    ran = subprocess.run(command, cwd=tmp_path, input="", capture_output=True, text=True)
+    assert ran.returncode == 0, ran.stdout[-1000:]
+    assert "Overfull" not in ran.stdout

@@ -1,5 +1,7 @@
 """What the last of four models sends to baselines and to a protocol, in each form of an attack."""
 
+from random import Random
+
 import numpy as np
 import pytest
 from numpy.testing import assert_equal
@@ -98,3 +100,33 @@ def test_each_run_calls_a_copy_of_an_attack_with_state():
     attack = Counting()
     for _ in range(2):
         assert_equal(conspiracy(function=attack).against(MAJORITY)[0, 0], CERTAIN[[1, 1]])
+
+
+class Drawing:
+    """An attack that counts its calls, and keeps its source of numbers deep inside."""
+
+    def __init__(self, source, draw):
+        self.parts = {"source": [source], "draw": draw, "calls": 0}
+
+    def __call__(self, scores, liars):
+        self.parts["calls"] += 1
+        return np.full(
+            (1, 2, 3), [self.parts["calls"], self.parts["draw"](*self.parts["source"]), 0]
+        )
+
+
+@pytest.mark.parametrize(
+    ("make", "draw"),
+    [
+        (np.random.default_rng, lambda source: source.random()),
+        (np.random.RandomState, lambda source: source.rand()),
+        (Random, lambda source: source.random()),
+        (lambda seed: np.random.default_rng(seed).random, lambda source: source()),
+        (np.random.SeedSequence, lambda source: source.spawn(1)[0].generate_state(1)[0]),
+    ],
+)
+def test_the_copies_of_an_attack_go_on_with_its_random_numbers(make, draw):
+    attack = Drawing(make(0), draw)
+    sent = [conspiracy(function=attack).against(MAJORITY)[0, 0, 0, :2].tolist() for _ in range(3)]
+    source = make(0)
+    assert sent == [[1, draw(source)] for _ in range(3)]

@@ -7,7 +7,6 @@ import subprocess
 import sys
 import tracemalloc
 from collections.abc import Callable, Hashable
-from functools import partial
 from importlib import import_module
 from pathlib import Path
 
@@ -372,7 +371,6 @@ def test_the_examples_of_a_page_print_what_it_shows(
     page: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(poqi, "experiment", partial(poqi.experiment, samples=50))
     names: dict[str, object] = {"probabilities": FOUR_NODES}
     assert blocks(page)
     for program, shown in blocks(page):

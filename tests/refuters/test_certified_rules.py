@@ -1,11 +1,14 @@
 """Real runs of the protocols reach the evidence that a rule's certificate counts, and no other."""
 
+import warnings
+from functools import partial
 from itertools import combinations, product
 from random import Random
 
 import numpy as np
 import pytest
 
+import poqi
 from poqi_checker.poqi_protocol.adversary.simulation import run_of
 from poqi_checker.question import Question
 from poqi_core import Config
@@ -113,3 +116,32 @@ def test_hardened_can_agree_on_each_evidence_that_costs_a_certificate(nodes, fau
         assert not is_certified_against(signed, votes, config, liars)
     signed[honest[: faults + 1]] = -1
     assert is_certified_against(signed, votes, config, liars), "no more than f votes are late"
+
+
+def drop_unreliable(least, votes):
+    """Take the majority of the voters who agree with the majority often enough."""
+
+    def majority(votes):
+        return (votes[..., np.newaxis] == np.arange(CLASSES)).sum(axis=0).argmax(axis=-1)
+
+    shares = (votes == majority(votes)).sum(axis=1) / np.maximum((votes >= 0).sum(axis=1), 1)
+    return majority(np.where(shares[:, np.newaxis] >= least, votes, -1))
+
+
+def test_a_rule_that_learns_is_refused_or_right_on_each_certified_sample_alone(trials):
+    for random in trials(6):
+        truth = (random.random(1000) < 0.02).astype(int)
+        votes = truth ^ (
+            random.random((7, 1000)) < np.where(random.random(1000) < 0.03, 0.5, 0.001)
+        )
+        rule = partial(drop_unreliable, random.uniform(0.5, 0.7))
+        options = {"faulty_nodes": [6], "profile": "synchronous", "kind": "votes", "workers": 1}
+        try:
+            with warnings.catch_warnings(action="ignore"):
+                certified = poqi.certify(votes, truth, rule=rule, **options).certified
+        except ValueError as error:
+            assert "does not decide each sample alone" in str(error)  # noqa: PT017 - Or certified.
+            continue
+        for *honest, _, label in np.unique(np.vstack([votes, truth])[:, certified], axis=1).T:
+            for lie in range(-1, CLASSES):
+                assert rule(np.array([[*honest, lie]]).T) == label, honest

@@ -2,22 +2,27 @@
 
 They lie only where that can work.  Elsewhere they send the true label, and so keep the rewards that
 break a protocol's ties.  They look at one sample at a time, and never equivocate or delay.
+
+A rule that learns or draws lots can shrug off such lies.  So unless they are known to be the worst,
+the liars also tip close votes (:mod:`.close_votes`), and the run with the lowest accuracy counts.
 """
 
-from collections.abc import Callable, Iterator
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator
 from itertools import product
 
 import numpy as np
 
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.experiments.enumeration import Enumeration
-from poqi_runner.experiments.premises import NoCertificateError
+from poqi_runner.experiments.close_votes import CloseVotes
 from poqi_runner.kinds.outputs import LabelledScores
 from poqi_runner.voting.tally import Integers
+from poqi_runner.voting.weights import Floats
 
 MOST_COMBINATIONS = 2000
 """The most combinations of lies that are tried on a rule without certificate."""
+
+MOST_RIVALS = 10
+"""The most wrong labels that are tried for a sample on the geometric median."""
 
 
 def mislead_protocol(
@@ -27,36 +32,65 @@ def mislead_protocol(
 
     ``simulate`` takes such labels, and returns those of the honest nodes.
     """
-    rows = np.arange(outputs.samples)
-    votes = np.zeros(outputs.vectors.shape[1:], dtype=np.int32)
-    for labels in np.delete(outputs.votes, liars, axis=0):
-        votes[rows, labels] += labels != ABSTAINS
-    right = votes[rows, outputs.truth]
-    votes[rows, outputs.truth] = -1
-    rivals = np.asarray(votes.argmax(axis=1))
-    can_tie = votes[rows, rivals] + len(liars) >= right
+    close = CloseVotes(outputs, liars)
     # A lie can also leave the true label without its quorum.  The protocol itself shows where.
-    does_harm = (simulate(rivals) != outputs.truth).any(axis=0)
-    return np.where(can_tie | does_harm, rivals, outputs.truth)
+    does_harm = (simulate(close.rivals) != outputs.truth).any(axis=0)
+    return np.where(close.can_tie | does_harm, close.rivals, outputs.truth)
 
 
-def mislead_rule_of_scores(outputs: LabelledScores, decide: Callable[[int], Integers]) -> Integers:
+def mislead_rule_of_scores(
+    outputs: LabelledScores, decide: Callable[[Floats], Integers], trials: Iterable[Integers]
+) -> Integers:
     """Return for each sample a label that makes a rule wrong if all liars are certain of it.
 
-    ``decide`` returns the rule's labels if the liars send one label for all samples.
+    ``decide`` returns the rule's labels if all liars send scores of shape (samples, classes).  Each
+    of ``trials`` has a label for each sample.
     """
-    chosen = outputs.truth.copy()
-    for label in range(outputs.vectors.shape[2]):
-        chosen[decide(label) != outputs.truth] = label
+    chosen = outputs.truth
+    for labels in trials:
+        chosen = np.where(decide(_one_hot(outputs, labels)) != outputs.truth, labels, chosen)
     return chosen
+
+
+def list_all_labels(outputs: LabelledScores) -> Iterator[Integers]:
+    """Yield the trials for a rule of which nothing is known: each label, for all samples."""
+    return (np.full(outputs.samples, label) for label in range(outputs.vectors.shape[2]))
+
+
+def list_strong_labels(
+    outputs: LabelledScores,
+    liars: tuple[int, ...],
+    baseline: str,
+    decide: Callable[[Floats], Integers],
+) -> Iterator[Integers]:
+    """Yield the trials for a baseline, whose number does not grow with the classes."""
+    if baseline == "majority":
+        yield CloseVotes(outputs, liars).rivals
+    elif baseline != "geometric_median":
+        # These rules take each class by itself, so one call can back all wrong classes at once.
+        yield decide(1 - _one_hot(outputs, outputs.truth))
+    else:
+        totals = np.zeros(outputs.vectors.shape[1:])
+        for model in set(range(outputs.nodes)).difference(liars):
+            totals += outputs.vectors[model]
+        labels = outputs.truth
+        for _ in range(min(MOST_RIVALS, totals.shape[1] - 1)):
+            totals[np.arange(outputs.samples), labels] = -np.inf
+            labels = totals.argmax(axis=1)
+            yield labels
+
+
+def _one_hot(outputs: LabelledScores, labels: Integers) -> Floats:
+    return np.asarray(labels[:, np.newaxis] == np.arange(outputs.vectors.shape[2]), np.float64)
 
 
 def mislead_rule_of_votes(
     outputs: LabelledScores, liars: tuple[int, ...], decide: Callable[[Integers], Integers]
 ) -> Integers:
-    """Return the votes of all models as class numbers; each liar has its own label, or none."""
-    with suppress(NoCertificateError):
-        return Enumeration(decide, outputs, len(liars), late=0).search(liars).evidence
+    """Attack a rule that cannot be enumerated; each liar has its own label, or none.
+
+    The result has the votes of all models, as class numbers.
+    """
     # The rule may learn, so it gets the whole table, with the same lie in every sample.
     truth = outputs.classes_at(outputs.truth)
     votes = outputs.classes_at(outputs.votes).copy()

@@ -6,7 +6,7 @@ from functools import partial
 import numpy as np
 
 from poqi_common.words import joined
-from poqi_runner.experiments.adaptive import has_too_many_lies
+from poqi_runner.experiments.adaptive import MOST_RIVALS, has_too_many_lies
 from poqi_runner.experiments.design import Design
 from poqi_runner.experiments.enumeration import Enumeration
 from poqi_runner.experiments.methods import (
@@ -19,6 +19,7 @@ from poqi_runner.experiments.methods import (
     UsersMethod,
     find_protocol,
 )
+from poqi_runner.experiments.missing_votes import describe_outvoting
 from poqi_runner.experiments.premises import NoCertificateError, check_premises
 from poqi_runner.experiments.rows import ExperimentRow
 from poqi_runner.experiments.schedule import Runs
@@ -100,6 +101,11 @@ def list_caveats(
     ensemble: Ensemble, design: Design, runs: Runs, rows: Sequence[ExperimentRow]
 ) -> Iterator[str]:
     """Yield the notes that say why an accuracy may be too high, or a certificate lower."""
+    outputs = ensemble.outputs
+    for rule in (method for method in design.methods if isinstance(method, InsideMethod)):
+        decide = partial(rule.decide, ensemble)
+        if mistake := describe_outvoting(decide, outputs.nodes, outputs.classes):
+            yield f"{rule.title} {mistake}."
     if any(design.placements) and any(attacker.is_adaptive for attacker in design.attackers):
         yield from _describe_adaptive(ensemble, design)
     certified = {row.method for row in rows if row.certified is not None}
@@ -125,14 +131,17 @@ def _describe_adaptive(ensemble: Ensemble, design: Design) -> Iterator[str]:
     learners = [method for method in design.methods if _may_learn(ensemble, method)]
     if learners:
         yield (
-            f"{_join(learners)}: adaptive attacks each sample alone. To a rule that learns across "
-            "samples or draws lots, other attacks can do far more harm."
+            f"{_join(learners)}: adaptive attacks each sample alone, or tips close votes. To a "
+            "rule that learns across samples or draws lots, other attacks can do far more harm."
         )
     if published := _join(filter(_is_published, design.methods)):
         yield (
             f"{published}: adaptive only sends wrong labels. To the published protocol, liars who "
             "equivocate or stay silent can do far more harm."
         )
+    medians = (method for method in design.methods if _is_geometric_median(method))
+    if ensemble.outputs.vectors.shape[2] > MOST_RIVALS + 1 and (titles := _join(medians)):
+        yield f"{titles}: adaptive tries only a sample's {MOST_RIVALS} strongest wrong classes."
     most_liars = max(map(len, design.placements))
     if has_too_many_lies(ensemble.outputs, most_liars):
         inside = (method for method in design.methods if isinstance(method, InsideMethod))
@@ -170,6 +179,10 @@ def _is_enumerated(ensemble: Ensemble, method: InsideMethod, liars: int) -> bool
 def _has_ballots(method: AnyMethod) -> bool:
     protocol = find_protocol(method)
     return protocol is not None and protocol.readings.agree_on == "evidence"
+
+
+def _is_geometric_median(method: AnyMethod) -> bool:
+    return isinstance(method, BaselineMethod) and method.name == "geometric_median"
 
 
 def _is_published(method: AnyMethod) -> bool:

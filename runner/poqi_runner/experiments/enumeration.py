@@ -9,6 +9,9 @@ In ``hardened`` and ``synchronous``, all honest nodes agree on a set of signed v
 
 A *case* is one choice of the lies and of the late votes.  The rule need not be monotone, nor treat
 labels or models alike, so every case is tried.  Samples with the same votes are tried once.
+
+The result is about the rule applied to one sample at a time.  For speed the rule gets many cases in
+one call, from which it could learn.  So the closest cases are decided again, each in its own call.
 """
 
 from collections.abc import Callable, Iterator
@@ -22,6 +25,7 @@ from numpy.typing import NDArray
 
 from poqi_core import Config
 from poqi_core.messages.prediction import ABSTAINS
+from poqi_runner.experiments.close_votes import CloseVotes, measure_leads, put_lies
 from poqi_runner.experiments.premises import (
     NoCertificateError,
     check_alone,
@@ -37,6 +41,12 @@ MOST_CASES = 1_000_000
 
 MOST_WORK = 20_000_000_000
 """The limit on cases x different samples x models x classes, which takes some minutes."""
+
+MOST_ALONE = 1000
+"""The most cases that are decided again alone.  Several choices of liars share this number."""
+
+_FEWEST_ALONE = 100
+"""How many of these each choice of liars gets all the same."""
 
 _BATCH = 1 << 19
 """Samples x models x classes for one call of the rule, which may well make one-hot rows."""
@@ -85,7 +95,11 @@ class Enumeration:
             ExperimentError: the rule fails on the models' own votes.
         """
         self._decide = decide
+        self._outputs = outputs
         self._classes = outputs.classes
+        self._placements = placements
+        self._batch = max(_FEWEST_IN_BATCH, _BATCH // (outputs.nodes * outputs.classes))
+        self._labels_alone: dict[bytes, int] = {}
         self._late = late
         self._votes = outputs.classes_at(outputs.votes)
         self._truth = outputs.classes_at(outputs.truth)
@@ -121,29 +135,31 @@ class Enumeration:
         table = self._distinct.copy()
         table[list(liars)] = table[-1]  # What the liars would have answered does not matter.
         table, columns = _merge_equal(table)
-        batch = max(_FEWEST_IN_BATCH, _BATCH // (len(self._votes) * self._classes))
         with _failing_softly():
-            parts = [
-                self._search_part(table[:, start : start + batch], liars, batch)
-                for start in range(0, table.shape[1], batch)
-            ]
-            columns = columns[self._column_of_sample]
-            fields = zip(*parts, strict=True)
-            harm = RuleHarm(*(np.concatenate(field, axis=-1)[..., columns] for field in fields))
+            parts = [self._search_part(part, liars) for part in self._split(table)]
+            merged = RuleHarm(
+                *(np.concatenate(field, axis=-1) for field in zip(*parts, strict=True))
+            )
+            harm = RuleHarm(*(field[..., columns[self._column_of_sample]] for field in merged))
             check_alone(self._decide(harm.evidence) == self._truth, harm.certified)
+            self._check_cases_alone(table, liars, merged)
+            if liars and self._placements == 1:
+                self._check_tipping(liars, harm.certified)
         return harm
 
-    def _search_part(self, table: Integers, liars: tuple[int, ...], batch: int) -> RuleHarm:
+    def _split(self, table: Integers) -> Iterator[Integers]:
+        starts = range(0, table.shape[1], self._batch)
+        return (table[:, start : start + self._batch] for start in starts)
+
+    def _search_part(self, table: Integers, liars: tuple[int, ...]) -> RuleHarm:
         """Search the columns of ``table``, whose last row has the true labels."""
         votes = table[:-1]
         truth = table[-1]
         harm = RuleHarm(np.ones(len(truth), np.bool_), np.zeros(len(truth), np.bool_), votes.copy())
         remaining = self._list_cases(liars)
         unbroken = np.arange(len(truth))
-        while len(unbroken) and (next_cases := list(islice(remaining, batch // len(unbroken)))):
-            cases = np.array(next_cases).T[:, :, np.newaxis]
-            # The axes are models, cases and samples.
-            evidence = np.where(cases == _HONEST, votes[:, np.newaxis, unbroken], cases)
+        while len(unbroken) and (cases := list(islice(remaining, self._batch // len(unbroken)))):
+            evidence = _apply_cases(cases, votes[:, unbroken])
             labels = self._decide_batch(evidence.reshape(len(votes), -1)).reshape(-1, len(unbroken))
             is_missed = labels != truth[unbroken]
             missed = np.flatnonzero(is_missed.any(axis=0))
@@ -161,6 +177,54 @@ class Enumeration:
             check_same_labels(self._decide, evidence, labels, part)
         return labels
 
+    def _check_cases_alone(self, table: Integers, liars: tuple[int, ...], harm: RuleHarm) -> None:
+        """Decide the closest cases again, one in each call; ``table`` has the true labels too."""
+        most = max(_FEWEST_ALONE, MOST_ALONE // self._placements)
+        missed = np.vstack([harm.evidence, table[-1]])[:, ~harm.certified]
+        # Most calls go to the certified samples, as only these carry a promise.
+        missed = self._keep_closest(self._split(missed), most // 5)
+        kept = self._keep_closest(
+            self._list_evidence(table[:, harm.certified], liars), most - missed.shape[1]
+        )
+        for cases, is_right in (kept, True), (missed, False):
+            for case in cases.T:
+                check_alone(self._decide_alone(case[:-1]) == case[-1], is_right)
+
+    def _decide_alone(self, votes: Integers) -> int:
+        key = votes.tobytes()
+        if key not in self._labels_alone:
+            self._labels_alone[key] = int(self._decide(votes[:, np.newaxis])[0])
+        return self._labels_alone[key]
+
+    def _list_evidence(self, table: Integers, liars: tuple[int, ...]) -> Iterator[Integers]:
+        """Yield every case of every column in batches, with the true labels in the last row."""
+        for part in self._split(table):
+            remaining = ((*case, _HONEST) for case in self._list_cases(liars))
+            while cases := list(islice(remaining, self._batch // part.shape[1])):
+                yield _apply_cases(cases, part).reshape(len(part), -1)
+
+    def _keep_closest(self, batches: Iterator[Integers], most: int) -> Integers:
+        """Return the columns whose true label, in the last row, is nearest to a tie; in order."""
+        random = np.random.default_rng(0)
+        kept = np.empty((len(self._votes) + 1, 0), dtype=np.int64)
+        distances = np.empty(0)
+        for batch in batches:
+            # Lots choose among equals, so that no liar, lie or sample is preferred.
+            new = abs(measure_leads(batch[:-1], batch[-1], self._classes))
+            new = new + random.random(len(new))
+            is_closer = new < (distances[-1] if len(distances) == most else np.inf)
+            distances = np.append(distances, new[is_closer])
+            order = distances.argsort()[:most]
+            kept = np.hstack([kept, batch[:, is_closer]])[:, order]
+            distances = distances[order]
+        return kept
+
+    def _check_tipping(self, liars: tuple[int, ...], certified: NDArray[np.bool_]) -> None:
+        """Decide the real table with few lies, from which a rule learns to trust the liars."""
+        for lies in CloseVotes(self._outputs, liars).list_tipping_lies():
+            labels = self._decide(put_lies(self._outputs, liars, lies))
+            check_alone(labels[certified], self._truth[certified])
+
     def _list_cases(self, liars: tuple[int, ...]) -> Iterator[tuple[int, ...]]:
         """Yield each case, as the entry of each model: a label, -1 or :data:`_HONEST`."""
         models = range(len(self._votes))
@@ -171,6 +235,12 @@ class Enumeration:
             for late in combinations(honest, size):
                 entries = dict.fromkeys(late, (ABSTAINS,)) | lies
                 yield from product(*(entries.get(model, (_HONEST,)) for model in models))
+
+
+def _apply_cases(cases: list[tuple[int, ...]], votes: Integers) -> Integers:
+    """Return the evidence in each case for each sample, of shape (models, cases, samples)."""
+    entries = np.array(cases).T[:, :, np.newaxis]
+    return np.where(entries == _HONEST, votes[:, np.newaxis], entries)
 
 
 def _merge_equal(table: Integers) -> tuple[Integers, Integers]:

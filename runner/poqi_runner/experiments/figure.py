@@ -2,10 +2,14 @@
 
 Each method has a marker of its own, so that the figure can be printed in grey.  All bars are
 intervals over the samples, also where the table has one over the seeds.
+
+The figure is dark on white, with sizes that suit a paper.  Of matplotlib's style it takes only the
+typeface, since colours and sizes from there can hide a method, or push the labels out.
 """
 
 import io
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from math import ceil, nan
 from textwrap import fill
 from typing import TYPE_CHECKING, NamedTuple
@@ -14,7 +18,8 @@ import numpy as np
 
 from poqi_common.errors import install_hint
 from poqi_common.output import MARK
-from poqi_runner.experiments.rows import ExperimentRow, choices_of_liars
+from poqi_common.words import counted
+from poqi_runner.experiments.rows import ExperimentRow
 from poqi_runner.voting.significance import interval_over_samples
 
 if TYPE_CHECKING:
@@ -48,6 +53,17 @@ _LEGEND_HANDLE = 0.45
 _AXIS_LABELS = 0.6
 """Inches for a line of text, for a sign in the legend with its gaps, and beside a panel."""
 
+_SETTINGS = {
+    "font.size": _FONT_SIZE,
+    "text.parse_math": False,  # Names are text, also if they have a dollar sign.
+    "pdf.fonttype": 42,  # Publishers refuse the Type 3 fonts that are the default.
+    "svg.fonttype": "none",
+    "svg.hashsalt": MARK,
+}
+
+_LIARS_IN_FULL = 3
+"""Up to this number all liars of a choice are named, and beyond it those that join the last one."""
+
 _PANELS_IN_A_ROW = 3
 
 _DEEPEST = 3
@@ -62,6 +78,9 @@ class _Style(NamedTuple):
     marker: str
     shift: float
     """How far the points stand beside their number of liars, so that none hides another."""
+    reach: float | None
+    """None if lines join the points.  Named liars have no order, so there a bound is a short line
+    that reaches so far to both sides."""
 
     def make_line(self, at: Sequence[float] = (), accuracies: Sequence[float] = ()) -> "Line2D":
         """Return the line of the method.  A dark edge keeps the shape of a light marker clear."""
@@ -69,6 +88,7 @@ class _Style(NamedTuple):
 
         line = Line2D(at, accuracies, color=self.colour, linewidth=1.1, marker=self.marker)
         line.set(markersize=_MARKERS[self.marker], markeredgecolor="black", markeredgewidth=0.4)
+        line.set_linestyle("-" if self.reach is None else "none")
         return line
 
     def make_bound(self, at: Sequence[float], bounds: Sequence[float], linestyle: str) -> "Line2D":
@@ -76,6 +96,9 @@ class _Style(NamedTuple):
         line = self.make_line(at, bounds)
         line.set(linestyle=linestyle, linewidth=0.8, zorder=1.5)
         line.set(markerfacecolor="white", markeredgecolor=self.colour, markeredgewidth=0.7)
+        if self.reach is not None and linestyle != "none":
+            sides = np.add.outer(at, [-self.reach, 0, self.reach, nan])
+            line.set(data=(sides.ravel(), np.repeat(bounds, 4)), markevery=(1, 4))
         return line
 
 
@@ -86,20 +109,23 @@ def draw(rows: Sequence[ExperimentRow], samples: int) -> "Figure":
         ModuleNotFoundError: matplotlib is not installed.
     """
     try:
-        from matplotlib import rc_context
+        from matplotlib import patches
         from matplotlib.figure import Figure
     except ModuleNotFoundError as error:
         raise ModuleNotFoundError(NEEDS_MATPLOTLIB, name=error.name) from None
 
     attacks = list(dict.fromkeys(row.attack for row in rows))
-    styles = _choose_styles(list(dict.fromkeys(row.method for row in rows)))
+    methods = list(dict.fromkeys(row.method for row in rows))
+    styles = _choose_styles(methods, are_joined=_are_numbered(rows))
     lines = ceil(len(attacks) / _PANELS_IN_A_ROW)
     columns = ceil(len(attacks) / lines)
     width = _WIDTH if columns > 1 else _WIDTH / 2
     room = width / columns - _AXIS_LABELS
-    # Names are text, also if they have a dollar sign.
-    with rc_context({"font.size": _FONT_SIZE, "text.parse_math": False, "text.usetex": False}):
+    with _use_own_style():
         figure = Figure((width, _PANEL_HEIGHT), layout="constrained")
+        # If the user saves the figure, her style's savefig.facecolor replaces its own colour.
+        paper = patches.Rectangle((0, 0), 1, 1, color="white", zorder=-1, in_layout=False)
+        figure.add_artist(paper)
         for number, attack in enumerate(attacks):
             axes = figure.add_subplot(lines, columns, number + 1)
             panel = [row for row in rows if row.attack == attack]
@@ -108,7 +134,7 @@ def draw(rows: Sequence[ExperimentRow], samples: int) -> "Figure":
             axes.set_title(_wrap(attack, room), fontsize=_FONT_SIZE)
             if number % columns == 0:
                 axes.set_ylabel("accuracy in %")
-        legend_lines = _add_legend(figure, styles, width)
+        legend_lines = _add_legend(figure, styles, _name_numbered_liars(rows), width)
         label_lines = max(map(_count_label_lines, figure.axes))
         figure.set_figheight(
             lines * (_PANEL_HEIGHT + _LINE_HEIGHT * (label_lines - 2)) + _LINE_HEIGHT * legend_lines
@@ -116,14 +142,41 @@ def draw(rows: Sequence[ExperimentRow], samples: int) -> "Figure":
     return figure
 
 
-def _choose_styles(methods: Sequence[str]) -> dict[str, _Style]:
+def _use_own_style() -> AbstractContextManager[None]:
+    from matplotlib import rcParams, style
+
+    typeface = rcParams.find_all(r"^font\.(family|serif|sans-serif|monospace|cursive|fantasy)$")
+    return style.context(["default", dict(typeface), _SETTINGS])
+
+
+def _are_numbered(rows: Sequence[ExperimentRow]) -> bool:
+    """Return whether the axis has numbers of liars.  If two choices have one, it has names."""
+    return len({row.liars for row in rows}) == len({row.faulty_nodes for row in rows})
+
+
+def _name_numbered_liars(rows: Sequence[ExperimentRow]) -> str:
+    """Say which models the numbers on the axis stand for; nothing if the axis names them."""
+    if not _are_numbered(rows):
+        return ""
+    parts = []
+    before = ""
+    for number, names in sorted({(row.liars, row.faulty_nodes) for row in rows if row.liars}):
+        added = names.removesuffix(f", {before}")
+        is_short = number <= _LIARS_IN_FULL or added == names
+        parts.append(f"{counted(number, 'liar')}: {names if is_short else f'also {added}'}")
+        before = names
+    return "; ".join(parts)
+
+
+def _choose_styles(methods: Sequence[str], *, are_joined: bool) -> dict[str, _Style]:
     markers = list(_MARKERS)
-    step = min(0.07, 0.56 / len(methods))
+    step = min(0.07, 0.56 / len(methods)) if are_joined else min(0.18, 0.72 / len(methods))
     return {
         method: _Style(
             _COLOURS[number % len(_COLOURS)],
             markers[number % len(markers)],
             step * (number - (len(methods) - 1) / 2),
+            None if are_joined else step / 2,
         )
         for number, method in enumerate(methods)
     }
@@ -131,10 +184,9 @@ def _choose_styles(methods: Sequence[str]) -> dict[str, _Style]:
 
 def _label_liars(axes: "Axes", rows: Sequence[ExperimentRow], room: float) -> dict[str, int]:
     """Label the axis of the liars, ``room`` inches long; return each ``faulty_nodes`` -> place."""
-    choices = choices_of_liars(rows)
     places = {row.faulty_nodes: row.liars for row in sorted(rows, key=lambda row: row.liars)}
     axes.set_xlabel("liars")
-    if all(choices[row.faulty_nodes] == str(row.liars) for row in rows):
+    if _are_numbered(rows):
         # Of many numbers, only some have room.
         numbers = list(places.values())
         least_gap = (numbers[-1] - numbers[0] + 1) * 1.5 * _measure(str(numbers[-1])) / room
@@ -145,14 +197,15 @@ def _label_liars(axes: "Axes", rows: Sequence[ExperimentRow], room: float) -> di
         axes.set_xticks(ticks, list(map(str, ticks)))
     else:
         places = {names: place for place, names in enumerate(places)}
-        labels = [choices[names].replace(", ", "\n") for names in places]
+        labels = [(names or "0").replace(", ", "\n") for names in places]
         if max(map(_measure, labels)) < 0.85 * room / len(places):
             axes.set_xticks(range(len(places)), labels)
         else:
             most_lines = max(1, int(room / len(places) / _LINE_HEIGHT))
-            labels = [_wrap_into(choices[names], most_lines) for names in places]
+            labels = [_wrap_into(names or "0", most_lines) for names in places]
             axes.set_xticks(range(len(places)), labels, rotation=90)
-    axes.set_xlim(min(places.values()) - 0.4, max(places.values()) + 0.4)
+    margin = 0.4 if _are_numbered(rows) else 0.5
+    axes.set_xlim(min(places.values()) - margin, max(places.values()) + margin)
     return places
 
 
@@ -188,6 +241,8 @@ def _draw_panel(
     axes.grid(axis="y", color="0.9", linewidth=0.6)
     axes.set_axisbelow(True)
     axes.spines[["top", "right"]].set_visible(False)
+    # Ticks are made when they are first needed, in the style of that time; later ones copy these.
+    axes.yaxis.get_major_ticks()
 
 
 def _compute_bar(row: ExperimentRow, samples: int) -> tuple[float, float]:
@@ -209,8 +264,8 @@ def _choose_range(rows: Sequence[ExperimentRow], samples: int) -> tuple[float, f
     return bottom, top
 
 
-def _add_legend(figure: "Figure", styles: dict[str, _Style], width: float) -> int:
-    """Add the legend below the panels, and return the number of its lines."""
+def _add_legend(figure: "Figure", styles: dict[str, _Style], liars: str, width: float) -> int:
+    """Add the legend below the panels, with the ``liars`` as its title; return its lines."""
     from matplotlib.lines import Line2D
 
     entries = [(method, style.make_line()) for method, style in styles.items()]
@@ -226,10 +281,13 @@ def _add_legend(figure: "Figure", styles: dict[str, _Style], width: float) -> in
     labels = [_wrap(label, _WIDTH / 2 - _LEGEND_HANDLE - 0.1) for label, _ in entries]
     columns = max(1, int(width / (_LEGEND_HANDLE + max(map(_measure, labels)))))
     handles = [handle for _, handle in entries]
-    figure.legend(
+    legend = figure.legend(
         handles, labels, loc="outside lower center", ncols=columns, columnspacing=1, frameon=False
     )
-    return ceil(sum(label.count("\n") + 1.25 for label in labels) / columns) + 1
+    title = _wrap(liars, width - 0.3)
+    legend.set_title(title)
+    label_lines = ceil(sum(label.count("\n") + 1.25 for label in labels) / columns)
+    return label_lines + len(title.splitlines()) + 1
 
 
 def _count_label_lines(axes: "Axes") -> float:
@@ -269,21 +327,18 @@ def _wrap_into(text: str, lines: int) -> str:
 
 
 def _wrap_until(text: str, widths: range, fits: Callable[[str], bool]) -> str:
-    return next(filter(fits, (fill(text, width) for width in widths)), text)
+    return next(filter(fits, (fill(text, width, break_on_hyphens=False) for width in widths)), text)
 
 
 def rendered(figure: "Figure", ending: str) -> bytes:
     """Return a figure as a file with one of the endings :data:`FIGURES`, without a date."""
-    from matplotlib import rc_context
-
     metadata: dict[str, dict[str, str | None]] = {
         ".pdf": {"CreationDate": None},
         ".svg": {"Date": None},
         ".png": {"Software": MARK},
     }
     stream = io.BytesIO()
-    # Publishers refuse the Type 3 fonts that are the default, and text in an SVG should be text.
-    with rc_context({"pdf.fonttype": 42, "svg.fonttype": "none", "svg.hashsalt": MARK}):
+    with _use_own_style():
         figure.savefig(stream, format=ending[1:], dpi=200, metadata=metadata[ending])
     content = stream.getvalue()
     # A command replaces a file only if it finds the mark near one of its ends.

@@ -22,8 +22,9 @@ def inside(profile: str, rule: Callable[[Integers], object]) -> RuleInside:
     """Put your own rule of votes inside a protocol, as a method for :func:`poqi.experiment`.
 
     The nodes run the unchanged protocol to agree on signed votes, and each then applies the rule to
-    these.  If the rule draws no lots and decides each sample alone, it gets an exact certificate.
-    In the command, write ``hardened+FILE.py:NAME``.
+    these.  So honest nodes decide alike, unless the rule draws lots.  Its certificate is exact, and
+    is about the rule applied to one sample at a time; a rule that is seen to draw lots, or to learn
+    from other samples, gets none.  In the command, write ``hardened+FILE.py:NAME``.
 
     Args:
         profile: ``hardened`` or ``synchronous``.

@@ -8,7 +8,7 @@
 same.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from fractions import Fraction
 from functools import cached_property, partial
@@ -19,12 +19,25 @@ import numpy as np
 from poqi_core import Config
 from poqi_runner.arrays import zeros
 from poqi_runner.experiments.adaptive import (
+    list_all_labels,
+    list_strong_labels,
     mislead_protocol,
     mislead_rule_of_scores,
     mislead_rule_of_votes,
 )
-from poqi_runner.experiments.methods import Ensemble, FunctionMethod, InsideMethod, LocalMethod
-from poqi_runner.experiments.user_code import call_on_copy, checked_numbers, copy_state, naming
+from poqi_runner.experiments.close_votes import CloseVotes, put_lies
+from poqi_runner.experiments.enumeration import Enumeration
+from poqi_runner.experiments.methods import (
+    AnyMethod,
+    BaselineMethod,
+    Ensemble,
+    FunctionMethod,
+    InsideMethod,
+    LocalMethod,
+    ProtocolMethod,
+)
+from poqi_runner.experiments.premises import NoCertificateError
+from poqi_runner.experiments.user_code import call_on_copy, checked_numbers, copy_attack, naming
 from poqi_runner.simulation.attacks import ATTACKS, NOBODY, RANDOM_ATTACKS, Attack, AttackView
 from poqi_runner.simulation.network import SendingOrder
 from poqi_runner.simulation.run import Simulation
@@ -74,15 +87,39 @@ class RunSetting(NamedTuple):
 
 
 class Conspiracy:
-    """The liars of one setting, who face each method in turn."""
+    """The liars of one setting, who face each method in turn.
 
-    def __init__(self, ensemble: Ensemble, setting: RunSetting) -> None:
+    With ``tips``, adaptive liars send these labels, one for each sample, whatever the method is.
+    """
+
+    def __init__(
+        self, ensemble: Ensemble, setting: RunSetting, tips: Integers | None = None
+    ) -> None:
+        self._setting = setting
+        self._tips = tips
+        self._enumerated: set[str] = set()
         self._ensemble = ensemble
         self._outputs = ensemble.outputs
         self._attacker = setting.attacker
         self._liars = setting.liars
         self._seed = setting.seed
         self._who = f"the attack {setting.attacker.title}"
+
+    def list_further_tries(self, method: AnyMethod, right: Integers) -> Iterator["Conspiracy"]:
+        """Yield liars who tip close votes, if these may do more harm than the adaptive ones have.
+
+        ``right`` is from the run of these against ``method``: the nodes that get a sample right.
+        """
+        if not (self._liars and self._attacker.is_adaptive) or method.title in self._enumerated:
+            return
+        if isinstance(method, BaselineMethod) and method.name != "geometric_median":
+            return  # No label does more harm than the one that was sent.
+        close = CloseVotes(self._outputs, self._liars)
+        is_repaired = isinstance(method, ProtocolMethod) and method.readings.agree_on == "evidence"
+        if is_repaired and not right[close.can_tie].any():
+            return  # All close votes are lost already, and no other one is tipped.
+        for tips in {lies.tobytes(): lies for lies in close.list_tipping_lies()}.values():
+            yield Conspiracy(self._ensemble, self._setting, tips)
 
     def against_protocol(self, config: Config) -> Attack:
         """Return a new attack for a simulation of nodes with ``config``."""
@@ -92,6 +129,8 @@ class Conspiracy:
             return self._make_attack(self._attacker.kind)
         if self._attacker.function is not None:
             return _Scripted(self._liars, lies=self._common_lies)
+        if self._tips is not None:
+            return _Scripted(self._liars, lies=self._certain_of(self._tips))
 
         def simulate(labels: Integers) -> Integers:
             attack = _Scripted(self._liars, lies=self._certain_of(labels))
@@ -106,8 +145,20 @@ class Conspiracy:
         if not (self._liars and self._attacker.is_adaptive):
             return VoteScores(outputs.vectors, outputs.kept), self.against_protocol(config)
         # A lie can be any class, also one for which the models' vectors have no entry.
-        votes = mislead_rule_of_votes(outputs, self._liars, partial(method.decide, self._ensemble))
-        return scores_of_votes(votes), Attack(self._liars)
+        return scores_of_votes(self._choose_votes(method)), Attack(self._liars)
+
+    def _choose_votes(self, method: InsideMethod) -> Integers:
+        """Return the votes of all models, with those of the adaptive liars, as class numbers."""
+        outputs = self._outputs
+        if self._tips is not None:
+            return put_lies(outputs, self._liars, self._tips)
+        decide = partial(method.decide, self._ensemble)
+        try:
+            harm = Enumeration(decide, outputs, len(self._liars), late=0).search(self._liars)
+        except NoCertificateError:
+            return mislead_rule_of_votes(outputs, self._liars, decide)
+        self._enumerated.add(method.title)
+        return harm.evidence
 
     def against(self, method: LocalMethod) -> Floats:
         """Return the lies to nodes that apply ``method``."""
@@ -115,13 +166,20 @@ class Conspiracy:
             return np.empty((0, 1, *self._outputs.vectors.shape[1:]))
         if not self._attacker.is_adaptive:
             return self._common_lies
-        scores = self.received(method, self._certain_of(self._outputs.truth), 0)
+        if self._tips is not None:
+            return self._certain_of(self._tips)
+        outputs = self._outputs
+        scores = self.received(method, self._certain_of(outputs.truth), 0)
 
-        def decide(label: int) -> Integers:
-            scores[list(self._liars)] = np.arange(scores.shape[2]) == label
+        def decide(sent: Floats) -> Integers:
+            scores[list(self._liars)] = sent
             return method.decide(self._ensemble, scores)
 
-        return self._certain_of(mislead_rule_of_scores(self._outputs, decide))
+        if isinstance(method, BaselineMethod):
+            trials = list_strong_labels(outputs, self._liars, method.name, decide)
+        else:
+            trials = list_all_labels(outputs)
+        return self._certain_of(mislead_rule_of_scores(outputs, decide, trials))
 
     def received(self, method: LocalMethod, lies: Floats, receiver: int) -> Floats:
         """Return the scores of all models as ``receiver`` has them for ``method``."""
@@ -145,7 +203,7 @@ class Conspiracy:
         return lies[:, :1] if (lies == lies[:, :1]).all() else lies
 
     def _call_function(self) -> Floats:
-        function = copy_state(self._attacker.function)
+        function = copy_attack(self._attacker.function)
         assert function is not None
         scores = self._ensemble.scores_for_users
         sent = call_on_copy(self._who, lambda copy: function(copy, list(self._liars)), scores)

@@ -1,6 +1,7 @@
 """One run of an experiment: a method faces some liars on all samples."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import NamedTuple
 
 import numpy as np
@@ -66,30 +67,39 @@ def measure(
     Raises:
         ExperimentError: a user's method or attack raises an exception, or breaks its contract.
     """
-    outputs = ensemble.outputs
     conspiracy = Conspiracy(ensemble, setting)
-    honest = [node for node in range(outputs.nodes) if node not in setting.liars]
     for method in methods:
-        truth = outputs.truth
-        if isinstance(method, InsideMethod):
-            decisions = _run_inside(ensemble, conspiracy, method, honest)
-            truth = outputs.classes_at(truth)
+        run = partial(_measure_one, ensemble, method, setting.liars)
+        first = run(conspiracy)
+        further = map(run, conspiracy.list_further_tries(method, first.right))
+        yield min([first, *further], key=lambda result: result.accuracy)
+
+
+def _measure_one(
+    ensemble: Ensemble, method: AnyMethod, liars: tuple[int, ...], conspiracy: Conspiracy
+) -> Measurement:
+    outputs = ensemble.outputs
+    honest = [node for node in range(outputs.nodes) if node not in liars]
+    truth = outputs.truth
+    if isinstance(method, InsideMethod):
+        decisions = _run_inside(ensemble, conspiracy, method, honest)
+        truth = outputs.classes_at(truth)
+    else:
+        if isinstance(method, ProtocolMethod):
+            decisions = _run_protocol(ensemble, conspiracy, method, liars)
         else:
-            if isinstance(method, ProtocolMethod):
-                decisions = _run_protocol(ensemble, conspiracy, method, setting.liars)
-            else:
-                decisions = _run_locally(ensemble, conspiracy, method, honest)
-            # Equal scores give the first class, but that is no answer.
-            decisions.labels[:, find_unanswered(outputs.votes)] = UNDECIDED
-        is_right = decisions.labels == truth
-        ways = count_decisions(decisions.decided_by) if decisions.decided_by else {}
-        yield Measurement(
-            is_right.sum(axis=0),
-            is_right.mean(axis=1).tolist(),
-            float(nodes_differ(decisions.labels).mean()),
-            {way: count / outputs.samples for way, count in ways.items()},
-            decisions.has_large_lies,
-        )
+            decisions = _run_locally(ensemble, conspiracy, method, honest)
+        # Equal scores give the first class, but that is no answer.
+        decisions.labels[:, find_unanswered(outputs.votes)] = UNDECIDED
+    is_right = decisions.labels == truth
+    ways = count_decisions(decisions.decided_by) if decisions.decided_by else {}
+    return Measurement(
+        is_right.sum(axis=0),
+        is_right.mean(axis=1).tolist(),
+        float(nodes_differ(decisions.labels).mean()),
+        {way: count / outputs.samples for way, count in ways.items()},
+        decisions.has_large_lies,
+    )
 
 
 def _restore_answers(ensemble: Ensemble) -> NodeAnswers:

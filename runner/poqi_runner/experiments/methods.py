@@ -10,7 +10,13 @@ import numpy as np
 from poqi_core import Config
 from poqi_core.readings import Readings
 from poqi_runner.arrays import row_slices, zeros
-from poqi_runner.experiments.user_code import call_on_copy, checked_labels, copy_state
+from poqi_runner.experiments.missing_votes import MEANING, fails_for_missing_votes
+from poqi_runner.experiments.user_code import (
+    ExperimentError,
+    call_on_copy,
+    checked_labels,
+    copy_state,
+)
 from poqi_runner.kinds.classes.evaluation import needs_no_messages
 from poqi_runner.kinds.outputs import LabelledScores
 from poqi_runner.voting.accuracy import accuracy_of_models
@@ -146,8 +152,18 @@ def apply_rule(
     Raises:
         ExperimentError: the rule raises an exception, or breaks its contract.
     """
-    result = call_on_copy(who, copy_state(rule), votes)
-    return checked_labels(who, result, votes.shape[1], classes, may_abstain=True)
+
+    def decide(table: Integers) -> Integers:
+        result = call_on_copy(who, copy_state(rule), table)
+        return checked_labels(who, result, table.shape[1], classes, may_abstain=True)
+
+    try:
+        return decide(votes)
+    except ExperimentError as error:
+        if not fails_for_missing_votes(decide, votes):
+            raise
+        advice = f"it works on votes without gaps: {MEANING}"
+        raise ExperimentError(f"{error}; {advice}") from error.__cause__
 
 
 LocalMethod: TypeAlias = BaselineMethod | FunctionMethod

@@ -40,6 +40,7 @@ class Experiment:
             counts the honest nodes that get each sample right, and ``by_node`` has their accuracy.
         caveats: the last of the :attr:`notes`, which say what the figures do not show.
         edited_rules: the places in ``poqi_core`` that were edited; empty if none were.
+        advice: the note that says how to find the worst liars; empty if no model lies.
     """
 
     rows: tuple[ExperimentRow, ...]
@@ -49,6 +50,7 @@ class Experiment:
     runs: Runs
     caveats: tuple[str, ...] = ()
     edited_rules: tuple[str, ...] = ()
+    advice: str = ""
 
     def to_frame(self, package: str = "pandas") -> "DataFrame":
         """Return a table with a row for each attack, number of liars and method.
@@ -105,7 +107,10 @@ class Experiment:
 
     @property
     def notes(self) -> list[str]:
-        """Sentences that say what the table's figures are, as for a caption."""
+        """Sentences that say what the table's figures are, as for a caption.
+
+        A command that one of them suggests follows it on a line of its own.
+        """
         choices = dict.fromkeys(row.faulty_nodes for row in self.rows if row.liars)
         seeds = max(row.seeds for row in self.rows)
         interval = "over the samples (Wilson)"
@@ -124,6 +129,8 @@ class Experiment:
                 f"p: exact paired test against {self.rows[0].method}, over the samples; not "
                 "corrected for the number of tests."
             )
+        if self.advice:
+            notes.append(self.advice)
         if self.edited_rules:
             notes.append(f"Note: {describe_edits(self.edited_rules)}.")
         return [*notes, *self.caveats]

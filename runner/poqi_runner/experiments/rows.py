@@ -94,11 +94,3 @@ def _comparison(own: Sequence[Measurement], first: Sequence[Measurement]) -> tup
     difference = mean(run.accuracy for run in own) - mean(run.accuracy for run in first)
     # All nodes and seeds see the same sample, so only the samples are independent.
     return difference, paired_test(sum(run.right for run in own), sum(run.right for run in first))
-
-
-def choices_of_liars(rows: Sequence[ExperimentRow]) -> dict[str, str]:
-    """Return each ``faulty_nodes`` -> what to call it: its number, unless two have the same."""
-    numbers = {row.faulty_nodes: row.liars for row in rows}
-    if len({*numbers.values()}) == len(numbers):
-        return {names: str(number) for names, number in numbers.items()}
-    return {names: names or "0" for names in numbers}

@@ -1,5 +1,7 @@
 """Call a user's method or attack, and refuse what it must not do, with an error that names it."""
 
+import random
+import sys
 import traceback
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -48,6 +50,25 @@ def copy_state(function: _Function) -> _Function:
     """
     try:
         return deepcopy(function)
+    except Exception:  # It is any object, and can raise anything.
+        return function
+
+
+def copy_attack(function: _Function) -> _Function:
+    """Do what :func:`copy_state` does, but let the copy share the generators of random numbers.
+
+    A copied generator would draw the same numbers in every run.
+    """
+    generators: list[type] = [random.Random, np.random.Generator, np.random.RandomState]
+    generators += [np.random.BitGenerator, np.random.SeedSequence]
+    if (torch := sys.modules.get("torch")) is not None:
+        generators.append(torch.Generator)
+    memo: dict[int, list[object]] = {}
+    try:
+        copy = deepcopy(function, memo)
+        parts = memo.get(id(memo), [])  # There, deepcopy lists all that it has copied.
+        shared = {id(part): part for part in parts if isinstance(part, tuple(generators))}
+        return deepcopy(function, shared) if shared else copy
     except Exception:  # It is any object, and can raise anything.
         return function
 

@@ -323,7 +323,7 @@ def attacked(rows: str, sample: int = 0, **options) -> poqi.SampleWitness:
         (
             "aaaab bbbbb",
             {"damage": "blocked"},
-            "m0 lies. The honest models answer a (3), and they wait",
+            "m0 lies. 3 honest models predict a, and they wait",
         ),
         ("-aaab bbbbb", {}, "m0 lies. "),
         ("baaaaaab", {"faults": 2, "faulty_nodes": [0, 1]}, "m0 and m1 lie. "),

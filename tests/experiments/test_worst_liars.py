@@ -1,0 +1,72 @@
+"""Table and figure name their liars, and the command in a note finds the worst ones."""
+
+import json
+import re
+import shlex
+from itertools import combinations
+from pathlib import Path
+
+import pytest
+
+from poqi.main import main
+
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
+
+NAMES = ["ann", "bob", "eve", "joe"]
+
+
+@pytest.fixture(autouse=True)
+def files(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("my rules.py").write_text("def second(votes):\n    return votes[1]")
+    rows = ["a,a,b,a,a,a", "b,b,b,a,b,b", "a,a,a,a,b,a", "b,b,b,b,b,b"] * 3
+    Path("my votes.csv").write_text("\n".join([",".join([*NAMES, "old", "gold"]), *rows]))
+
+
+def check_finds_bob(printed, capsys):
+    (command,) = re.findall(r"^  poqi (certify .*)$", printed, re.M)
+    assert main([*shlex.split(command), "--json"]) == 0
+    found = json.loads(capsys.readouterr().out)
+    assert (found["nodes"], found["samples"]) == (NAMES, 8)
+    assert main(shlex.split(command)) == 0
+    assert re.search(r"synchronous\+second.*\n  most harm: node 1 ", capsys.readouterr().out)
+
+
+def test_the_command_suggests_one_for_the_same_answers_and_rule(capsys, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+    asked = "experiment --outputs 'my votes.csv' --label-col gold --exclude old --samples 8"
+    asked += " --methods 'synchronous+my rules.py:second' --attacks random --seeds 2 --workers 1"
+    assert main(shlex.split(asked)) == 0
+    printed = capsys.readouterr().out
+    result = printed.partition("This schema")[0]
+    own = [line for line in result.splitlines() if not line.startswith("  poqi ")]
+    assert max(map(len, own)) <= 80
+    check_finds_bob(printed, capsys)
+
+
+def test_the_function_suggests_the_same(capsys, experiment):
+    options = {"exclude": ["old"], "samples": 8, "methods": "synchronous+my rules.py:second"}
+    check_finds_bob(str(experiment("my votes.csv", "gold", **options)), capsys)
+
+
+def test_for_answers_in_memory_the_note_has_an_argument(experiment):
+    assert "liars=itertools.combinations(range(4), 1)" in experiment().advice
+    assert len(experiment(liars=combinations(range(4), 1)).rows) == 4
+    assert experiment(liars=0).advice == ""
+
+
+@pytest.mark.parametrize("liars", [[0, 1, 2], [["ann", "eve"]], [["ann"], ["eve"]]])
+def test_every_table_and_the_figure_name_the_liars(liars, drawn, experiment):
+    scores, truth = drawn()
+    found = experiment(dict(zip(NAMES, scores, strict=True)), truth, liars=liars)
+    for ending in "tex", "md", "svg":
+        found.save(f"found.{ending}")
+    without_notes = [
+        str(found).partition("In % of")[0],
+        re.sub("(?m)^%.*", "", Path("found.tex").read_text()),
+        Path("found.md").read_text("utf-8").partition("In % of")[0],
+        " ".join(re.findall("<text[^>]*>([^<]*)<", Path("found.svg").read_text("utf-8"))),
+    ]
+    lying = ", ".join(row.faulty_nodes for row in found.rows)
+    for text in without_notes:
+        assert [name for name in NAMES if name in text] == [name for name in NAMES if name in lying]
