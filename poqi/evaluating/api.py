@@ -106,7 +106,10 @@ class Certification:
                 f"one run over all samples is known to break {known:,} of these.{remark}"
             )
         if self.rule is not None:
-            remark = f" That is for the rule {self.rule} inside {self.profile}.{remark}"
+            remark = (
+                f" That is for the rule {self.rule} inside {self.profile}. It is about the rule "
+                f"applied to one sample at a time.{remark}"
+            )
         answer = certified_answer(liars, who, self.profile, self.certified, self.breakable, remark)
         return as_estimate(answer, self.undetermined)
 
@@ -145,8 +148,9 @@ def certify(
             every choice of f models.
         profile: the protocol, ``hardened``, ``synchronous`` or ``paper``.
         rule: your own function of the votes, as for :func:`poqi.inside`, or ``FILE.py:NAME``.  It
-            decides in place of the plurality, inside ``hardened`` or ``synchronous``.  It must be
-            deterministic, and decide each sample by its votes alone; PoQI only tests that.
+            decides in place of the plurality, inside ``hardened`` or ``synchronous``.  The
+            certificate is about the rule applied to one sample at a time.  That it is
+            deterministic, and decides a whole table alike, is only tested.
         faulty_nodes: the models that lie, by name or number from 0, in place of every choice.
         workers: the number of processes; by default one for each core.
         kind: ``votes``, ``probabilities``, ``logits``, or None to infer it.
@@ -183,6 +187,8 @@ def certify(
         if own_rule is None:
             figures = certify_profile(scenario, profile)
         else:
+            for warning in own_rule.list_warnings(scenario):
+                warn_at_call(warning)
             figures = own_rule.certify(scenario, profile)
     liars = None
     if not isinstance(scenario.liars, int):

@@ -1,6 +1,6 @@
 """Certificates as the text that ``poqi certify`` prints: the table, its legend and its scope."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from poqi.checking.scope_table import scope_table
 from poqi.evaluating.certificates import (
@@ -14,6 +14,7 @@ from poqi.evaluating.certification import (
 )
 from poqi.evaluating.harm import number_of
 from poqi.evaluating.remarks import remarks
+from poqi_common.terminal import columns
 from poqi_common.words import percent_at_least, percent_at_most
 from poqi_runner.kinds.outputs import LoadedAnswers
 
@@ -38,7 +39,10 @@ ABOUT_BOUNDS = (
     "be out of step."
 )
 
-_TITLE_WIDTH = 24
+_WIDTHS = 10, 11, 9, 9, 10, 9
+_TITLE_WIDTH = 22
+"""The widths of the columns, and the least one of the titles: 80 in all."""
+
 IF_NAMED = "if samples are named"
 _ONLY_ESTIMATES = "undetermined: these are estimates, and no bounds"
 
@@ -49,12 +53,13 @@ def format_certificates(
     """Format the result as a table, its legend, and what limits the figures of each protocol."""
     scenario = certificates.scenario
     nodes = (f"{node} {name}" for node, name in enumerate(scenario.outputs.names))
-    width = max([_TITLE_WIDTH, *map(len, certificates.rules)])
+    fitting = (len(title) for title in certificates.rules if len(title) + sum(_WIDTHS) <= columns())
+    width = max([_TITLE_WIDTH, *fitting])
     lines = [
         f"nodes: {', '.join(nodes)}",
         "",
-        f"{'% of samples':<{width}}" + "".join(f"{name:>11}" for name in COLUMNS),
-        " " * width + "".join(f"{bound:>11}" for bound in _BOUNDS),
+        _align("% of samples", COLUMNS, width),
+        _align("", _BOUNDS, width),
     ]
     for name, figures in certificates.methods.items():
         if isinstance(figures, str):
@@ -89,7 +94,13 @@ def _format_row(title: str, shares: Shares, width: int) -> str:
         "-" if share is None else formatted(share, 2)
         for formatted, share in zip(FORMATS, shares.values(), strict=True)
     )
-    return f"{title:<{width}}" + "".join(f"{cell:>11}" for cell in cells)
+    return _align(title, cells, width)
+
+
+def _align(title: str, cells: Iterable[str], width: int) -> str:
+    """Put cells into their columns; a title beyond ``width`` gets a line of its own."""
+    start = title.ljust(width) if len(title) <= width else f"{title}\n{'':{width}}"
+    return start + "".join(map(str.rjust, cells, _WIDTHS))
 
 
 def _describe_liars(scenario: AttackScenario) -> str:

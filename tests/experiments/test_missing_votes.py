@@ -84,9 +84,11 @@ def test_a_rule_that_skips_missing_votes_is_told_nothing(models, classes):
     assert [rule.__name__ for rule in rules if describe(rule, models, classes)] == []
 
 
-def test_an_experiment_has_a_note_on_it(experiment):
+def test_an_experiment_has_a_note_and_certify_a_warning(drawn, experiment):
     result = experiment(methods=poqi.inside("synchronous", mode), liars=0)
     assert any(note.startswith("synchronous+mode seems to count missing") for note in result.notes)
+    with pytest.warns(UserWarning, match="the rule mode seems to count missing votes"):
+        poqi.certify(*drawn(), rule=mode)
 
 
 def test_an_error_blames_a_missing_vote_only_if_the_rule_works_without_it():

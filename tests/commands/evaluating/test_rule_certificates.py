@@ -27,6 +27,9 @@ def last(votes):
 def learning(votes):
     return np.roll(votes[0], 1)
 
+def by_index(votes):
+    return np.eye(2)[votes].sum(axis=0).argmax(axis=-1)
+
 def failing(votes):
     return votes.top
 """
@@ -109,6 +112,24 @@ def test_a_long_name_keeps_the_columns_and_a_remark_names_the_premises(certify):
     rows = [line for line in output.splitlines() if line.startswith(("PoQI,", "synchronous+"))]
     assert rows[0].index(".") == rows[1].index(".")
     assert "was only tested" in " ".join(output.split())
+
+
+def test_the_table_fits_80_columns_and_says_which_rows_lose_a_tie(certify, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+    _, output, _ = certify("--rule rules.py:first_of_three_alike --profile synchronous --verbose")
+    lines = output.splitlines()
+    head = next(line for line in lines if line.startswith("% of samples"))
+    figures = lines[lines.index("synchronous+first_of_three_alike") + 1]
+    assert (len(head), len(figures), len(figures.split())) == (80, 80, 6)
+    rows = "synchronous, majority voting and weighted average"
+    assert f"the rows of {rows} count a tie as lost" in " ".join(output.split())
+
+
+def test_a_rule_that_counts_missing_votes_for_a_class_gets_a_warning(certify):
+    status, output, errors = certify("--rule rules.py:by_index --profile synchronous --json")
+    (warning,) = [said for said in json.loads(output)["warnings"] if "by_index" in said]
+    assert (status, warning in errors) == (0, True)
+    assert "missing votes as votes for class 1" in warning
 
 
 def test_a_rule_that_breaks_a_premise_has_no_certificate(certify):
