@@ -10,11 +10,13 @@ from poqi_checker.poqi_protocol.conformance import refutation, shipped, start
 from poqi_checker.poqi_protocol.conformance.check import (
     forbidden_step,
     forbidden_step_if_edited,
+    missed_duty,
     proved_config,
 )
 from poqi_checker.poqi_protocol.conformance.concrete_checks import wrong_threshold
 from poqi_checker.poqi_protocol.conformance.explanation import sizes_of_certificate
 from poqi_checker.poqi_protocol.conformance.kinds import StepKind
+from poqi_checker.poqi_protocol.conformance.layout import MOST_PROOFS
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_core import Config
 from poqi_core.messages.message_types import EvidencePrepare
@@ -62,6 +64,13 @@ def test_the_rules_with_the_digest_are_proved(config: Config) -> None:
     assert proved_config(config, with_buffer=with_buffer).nodes == config.nodes
 
 
+@pytest.mark.slow  # Runs a proof.
+@pytest.mark.parametrize("faults", [2, *in_soak(1)])
+def test_seven_nodes_miss_no_duty(faults: int) -> None:
+    """``test_partial_synchrony.py`` has the whole proof of termination, for four nodes."""
+    assert missed_duty(Config(7, faults, HARDENED, proofs=MOST_PROOFS)) is None
+
+
 def test_the_proved_sizes_tell_the_quorums_apart_and_have_two_faults() -> None:
     def count_thresholds(config: Config) -> int:
         nodes, faults = config.nodes, config.faults
@@ -84,7 +93,10 @@ def test_a_node_that_counts_to_2f_plus_1_is_refuted_at_a_proved_size(monkeypatch
 @pytest.mark.parametrize(
     ("config", "sizes"),
     [
-        (Config(7, 1, HARDENED), "at N=4 f=1, N=7 f=1 and N=7 f=2 by PoQI's test suite"),
+        (
+            Config(7, 1, HARDENED),
+            "at N=4 f=1, N=7 f=1 and N=7 f=2, its termination at N=4 f=1, by PoQI's test suite",
+        ),
         (
             Config(9, 4, SYNCHRONOUS),
             "at N=4 f=1 and N=5 f=2 by PoQI's test suite (at N=9 f=4, only the thresholds are "

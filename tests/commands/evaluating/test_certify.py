@@ -57,8 +57,8 @@ def test_every_method_has_a_row_and_the_last_lines_are_the_scope_and_a_witness(
         "  faults      any 1 of them faulty (4 choices)",
         "  network     messages in any order, also in lock-step rounds; synchronous needs rounds",
         "  bounds      12 samples, one after the other, from every start view",
-        "  code proved hardened at N=4 f=1, N=7 f=1 and N=7 f=2 by PoQI's test suite; synchronous "
-        "at N=4 f=1 and N=5 f=2 by PoQI's test suite",
+        "  code proved hardened at N=4 f=1, N=7 f=1 and N=7 f=2, its termination at N=4 f=1, by "
+        "PoQI's test suite; synchronous at N=4 f=1 and N=5 f=2 by PoQI's test suite",
     ]
     assert certify.__doc__.split("\n\n")[2] in shown.out, "the help has the same legend"
     assert shown.out.splitlines()[-1].startswith("  poqi certify -f 1 --outputs ")

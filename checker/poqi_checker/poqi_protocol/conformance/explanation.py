@@ -12,6 +12,7 @@ from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_common.words import joined
 from poqi_core.config import Config
 from poqi_core.node.state import initial
+from poqi_core.readings import HARDENED
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.text.steps import delivery_in_words
 
@@ -62,6 +63,8 @@ def sizes_of_certificate(config: Config) -> str:
     """Say at which N and f the code is proved on which a certificate for ``config`` rests."""
     if is_proved_as_shipped(config):
         proofs, by_whom = list_shipped_proofs(config), " by PoQI's test suite"
+        if config.readings == HARDENED:  # Ballots need a proof of their own to terminate.
+            by_whom = f", its termination at N=4 f=1,{by_whom}"
     else:
         proofs, by_whom = [proved_config(config, with_buffer=False)], ""
     *sizes, asked = (f"N={one.nodes} f={one.faults}" for one in (*proofs, config))
