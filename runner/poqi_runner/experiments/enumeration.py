@@ -42,7 +42,7 @@ MOST_CASES = 1_000_000
 MOST_WORK = 20_000_000_000
 """The limit on cases x different samples x models x classes, which takes some minutes."""
 
-MOST_ALONE = 1000
+MOST_ALONE = 300
 """The most cases that are decided again alone.  Several choices of liars share this number."""
 
 _FEWEST_ALONE = 100
