@@ -12,7 +12,7 @@ from poqi_core.config import Config
 from poqi_core.history import Facet
 from poqi_core.properties import Property, is_termination
 from poqi_core.readings import Readings
-from poqi_core.runs.faults_and_networks import Fault
+from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS, Fault, Partition, has_rounds
 
 
 class Setting(Protocol):
@@ -29,6 +29,9 @@ class Setting(Protocol):
 
     @property
     def network(self) -> str: ...  # noqa: D102
+
+    @property
+    def partition(self) -> Partition | None: ...  # noqa: D102
 
     @property
     def engine(self) -> str: ...  # noqa: D102
@@ -64,12 +67,15 @@ def obstacle_in_options(question: Setting) -> str | None:
     This does not test whether the protocol's code was edited.
     """
     config = question.config
-    if question.network not in ("asynchronous", "rounds"):
+    if question.network == PARTIALLY_SYNCHRONOUS:
         asynchronous = spell_argument("network", "asynchronous")
-        return f"it works with {asynchronous} and rounds, not with {question.network}"
+        return f"it works with {asynchronous}, rounds and lossy, not with {question.network}"
+    if question.partition is not None:
+        # It would take a property as tested, though the partition may keep every run from it.
+        return f"it does not work with {spell_argument('partition')}"
     if question.has_faulty_nodes and not question.fault.forges:
         return f"it does not work with {spell_argument('fault', question.fault.name)}"
-    if question.network == "rounds" and config.has_timers:
+    if has_rounds(question.network) and config.has_timers:
         return (
             "in lock-step rounds, it works only without timers (timeout=none, and collect=quorum "
             "or a number)"
@@ -120,6 +126,8 @@ def obstacle_in_property(question: Setting, entry: Property) -> str | None:
         return "the property is not declared pairwise"
     if entry.of_evidence or entry.of_signed is not None:
         return "the property is about evidence or signed messages"
+    if entry.when_stuck and question.network == "lossy":
+        return "a lost message can block a node that an asynchronous run lets finish"
     if entry.when_stuck:
         has_all_views = question.views_a_sample >= question.config.conflict_after
         if is_termination(entry) and question.samples == 1 and has_all_views:

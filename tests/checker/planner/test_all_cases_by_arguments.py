@@ -8,7 +8,7 @@ import pytest
 from poqi_checker.poqi_protocol.planner import all_cases
 from poqi_checker.poqi_protocol.results.verdicts import Visited
 from poqi_core.readings import LITERAL, PAPER
-from poqi_core.runs.faults_and_networks import SILENCE
+from poqi_core.runs.faults_and_networks import SILENCE, Partition
 from tests.checker.helpers.partial_answers import asked, begun
 
 NAMED = replace(PAPER, name_sample="yes")
@@ -21,7 +21,7 @@ NAMED = replace(PAPER, name_sample="yes")
         (asked("total-order", NAMED, samples=2, byzantine=(0,), labels=1), "views leak"),
         (asked(engine="full"), "names the engine full"),
         (asked(readings=LITERAL), "needs stop_after_decision=yes"),
-        (asked(network="lossy"), "do not cover the network lossy"),
+        (asked(network="lossy", losses=1), "views leak"),
         (asked("total-order", samples=2), "only total-order, with name_sample=yes"),
         (asked("agreement", NAMED, samples=2), "only total-order, with name_sample=yes"),
         (asked("termination"), "more than decisions"),
@@ -70,7 +70,8 @@ def settled(question) -> str:
         (asked(fault=SILENCE), "perhaps"),
         (asked("total-order", NAMED, samples=2), "holds"),
         (asked("integrity", samples=2), "holds"),
-        (asked("integrity", samples=2, network="lossy"), "perhaps"),
+        (asked("integrity", samples=2, network="lossy", losses=1), "holds"),
+        (asked(network="lossy", partition=Partition(((0, 1), (2, 3)))), "perhaps"),
         (asked("integrity", case="?AAB,?AAA", adversary_labels=1), "perhaps"),
     ],
 )

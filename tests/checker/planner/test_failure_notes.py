@@ -9,6 +9,7 @@ from poqi_checker.poqi_protocol.planner.proof import NOT_COVERED
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Obstacle, PropertyResult
 from poqi_checker.verdict import Verdict
 from poqi_core.readings import HARDENED, LITERAL
+from poqi_core.runs.faults_and_networks import SILENCE
 from tests.checker.helpers.partial_answers import STEP, asked, found, holding
 
 ERRS = "with N=4 and f=1, node 0 errs"
@@ -90,9 +91,10 @@ def test_samples_that_interact_are_noted_if_a_search_followed(reason, states, co
     [
         (asked("agreement,blame-soundness"), None, True),
         (asked("blame-soundness"), None, False),
-        (asked(network="lossy"), None, False),
-        (asked("integrity", network="lossy"), None, False),
-        (asked("integrity", network="lossy", samples=2), None, True),
+        (asked(network="lossy"), None, True),
+        (asked(fault=SILENCE), None, False),
+        (asked("integrity", fault=SILENCE), None, False),
+        (asked("integrity", fault=SILENCE, samples=2), None, True),
         (asked("integrity", LITERAL, samples=2), None, False),
         (asked(nodes=5), CheckMethod.RANDOM_RUN, True),
         (asked(nodes=6), CheckMethod.RANDOM_RUN, False),

@@ -7,7 +7,7 @@ import pytest
 from poqi_checker.composable import obstacle_in_options, obstacle_in_property
 from poqi_checker.provable import obstacle_to_agreement
 from poqi_core.readings import HARDENED, LITERAL, PAPER, SYNCHRONOUS
-from poqi_core.runs.faults_and_networks import SILENCE
+from poqi_core.runs.faults_and_networks import SILENCE, Partition
 from tests.checker.helpers.partial_answers import asked
 
 EARLY_REWARDS = replace(PAPER, reward_when="not_rejected")
@@ -38,7 +38,10 @@ def test_the_options_of_the_proof_of_agreement(readings, options, reason) -> Non
         (asked(readings=LITERAL), "needs stop_after_decision=yes"),
         (asked(faults=0), "a quorum of at least two"),
         (asked(readings=replace(PAPER, quorum="majority"), nodes=3), None),
-        (asked(network="lossy"), "not with lossy"),
+        (asked(network="lossy", losses=1), None),
+        (asked("termination", network="lossy", losses=1), "a lost message can block a node"),
+        (asked(network="lossy", partition=Partition(((0, 1), (2, 3)))), "not work with partition"),
+        (asked(readings=replace(PAPER, timeout="vote"), network="lossy"), "only without timers"),
         (asked(fault=SILENCE), "fault='silence'"),
         (asked(network="rounds"), None),
         (asked(readings=replace(PAPER, timeout="vote"), network="rounds"), "only without timers"),

@@ -44,6 +44,10 @@ from poqi_core.runs.run import Run
 _UNIFORM = 0.2
 """The share of uniform runs."""
 
+_WITHOUT_LOSSES = 0.5
+"""The share of the published protocol's runs in a lossy network that lose nothing, so that liars
+can follow a plan."""
+
 _AS_IN_A_CLUSTER = 0.4
 """The share of the other runs in which nodes keep early messages and proofs, and sign batches."""
 
@@ -107,6 +111,10 @@ def _played(
     most_steps: int | None = None,
 ) -> RandomRun:
     """Play a run; in a partially synchronous network, only the part before it is timely."""
+    if _has_lossless_plans(question) and random.random() < _WITHOUT_LOSSES:
+        reliable = replace(question, network="rounds", losses=0), replace(instance, losses=0)
+        played = _played(*reliable, properties, random, aim, most_steps)
+        return played._replace(run=replace(played.run, network="lossy", losses=question.losses))
     is_uniform = aim is None and random.random() < _UNIFORM
     # Phases are planned for liars and delays.  Losses and crashes are left to chance.
     if is_uniform or question.network == "lossy" or instance.fault.crashes:
@@ -128,6 +136,13 @@ def _played(
     inputs = Inputs(instance, random, has_batches=has_batches)
     play_by_phases(player, _adversary(instance, inputs, random, aim))
     return player.result()
+
+
+def _has_lossless_plans(question: Question) -> bool:
+    """Return whether the network is lossy, and each planned run in rounds is one of its runs."""
+    is_lossy = question.network == "lossy" and question.partition is None
+    has_liars = question.fault.forges and question.has_faulty_nodes
+    return is_lossy and has_liars and not question.config.uses_evidence
 
 
 def draw_divided_instance(question: Question, random: Random) -> Instance:

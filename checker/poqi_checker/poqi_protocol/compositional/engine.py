@@ -1,6 +1,7 @@
 """Run the ``composed`` engine: chain views into runs, and check these runs."""
 
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from functools import lru_cache, reduce
 from itertools import islice
 from operator import or_
@@ -48,8 +49,8 @@ class Judged(NamedTuple):
 class _Findings:
     """The violating runs found in an instance, at most one for each property."""
 
-    def __init__(self, properties: Sequence[Property], network: str) -> None:
-        self._network = network
+    def __init__(self, properties: Sequence[Property], network: str, losses: int) -> None:
+        self._network, self._losses = network, losses
         self.could_fail: set[str] = set()
         self._runs: dict[str, Run] = {}
         self._tries = dict.fromkeys((entry.name for entry in properties), 0)
@@ -72,7 +73,8 @@ class _Findings:
         violates ``entry``.
         """
         self._tries[entry.name] += 1
-        found = run if self._network == "asynchronous" else in_rounds(run, entry)
+        is_direct = self._network == "asynchronous"
+        found = run if is_direct else in_rounds(run, entry, self._network, self._losses)
         if found is not None:
             self._runs[entry.name] = found
 
@@ -127,9 +129,9 @@ class ComposedEngine:
         """Search ``instance`` for a counterexample to each property, not always a shortest one.
 
         The search always explores asynchronous runs, even if ``network`` is lock-step rounds.  A
-        property that holds asynchronously also holds in rounds.  A counterexample, however, must be
-        confirmed by replaying it in rounds.  A property with only unconfirmed counterexamples is
-        omitted from the result, and another engine must check it.
+        property that holds asynchronously also holds in rounds, and a safety property also with
+        losses.  A counterexample, however, must be confirmed by replaying it in rounds.  A property
+        with only unconfirmed counterexamples is omitted, and another engine must check it.
 
         With several samples, ``must_end`` gets the number of states at fixed intervals, and returns
         True to leave the search unfinished.
@@ -137,7 +139,8 @@ class ComposedEngine:
         if len(instance.predicted) > 1:
             return self._explore_several(instance, properties, budget, network, must_end)
         always = [entry for entry in properties if not entry.when_stuck]
-        found = _Findings(properties, network)
+        found = _Findings(properties, network, instance.losses)
+        instance = replace(instance, losses=0)
         search = OneSampleSearch(self.explored_views, instance)
         complete = True
         try:
@@ -247,8 +250,9 @@ class ComposedEngine:
     ) -> SearchResult:
         """Check ``properties`` together in one search of an instance with several samples."""
         facets = reduce(or_, (entry.facets for entry in properties))
+        found = _Findings(properties, network, instance.losses)
+        instance = replace(instance, losses=0)
         views = SeveralSamplesViews(self.explored_views, instance, facets)
-        found = _Findings(properties, network)
         complete = True
         try:
             with bounded_by(budget):

@@ -26,12 +26,14 @@ _QUIET = 3
 """The number of consecutive idle rounds after which a replay stops."""
 
 
-def in_rounds(run: Run, entry: Property) -> Run | None:
+def in_rounds(run: Run, entry: Property, network: str = "rounds", losses: int = 0) -> Run | None:
     """Replay ``run`` in lock-step rounds; return None if it no longer violates ``entry``.
 
-    Messages of faulty nodes are left out if they have no effect in rounds.
+    Messages of faulty nodes are left out if they have no effect in rounds.  The replay loses no
+    message, so it is a run of any ``network`` with rounds, however many ``losses`` that allows.
     """
-    return _Replay(run, entry).play()
+    replayed = _Replay(run, entry).play()
+    return replayed and replace(replayed, network=network, losses=losses)
 
 
 class _Now(Enum):

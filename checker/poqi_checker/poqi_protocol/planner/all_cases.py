@@ -4,7 +4,8 @@ Integrity needs only one node (:mod:`..compositional.alone`).  With one sample, 
 about decisions may need only single views (:mod:`..compositional.any_order`).  Both arguments allow
 more than can happen.  So they can show only that a property holds, and a real run must show that it
 is not vacuous.  Without such a run a search decides that, unless a limit ends it.  The arguments
-let faulty nodes lie, which covers every weaker fault.
+let faulty nodes lie, which covers every weaker fault, and let messages come at any time or never,
+which covers every network.
 """
 
 from collections.abc import Sequence
@@ -71,8 +72,6 @@ def obstacle_to_views(question: Question, entry: Property) -> str | None:
     """Say why single views cannot settle ``entry``; None if they may."""
     if (reason := question.named_engine or obstacle_in_readings(question)) is not None:
         return reason
-    if question.network not in ("asynchronous", "rounds"):
-        return f"they do not cover the network {question.network}"
     if question.samples > 1 and not (entry == _TOTAL_ORDER and question.config.names_samples):
         return "of several samples they show only total-order, with name_sample=yes"
     if entry.when_stuck or entry.facets & FACETS_OF_VIEWS:
@@ -152,7 +151,7 @@ def _occurs(question: Question, instances: Sequence[Instance], entry: Property) 
 def _liars_can_follow(question: Question) -> bool:
     """Return whether the runs of ``question`` include those in which nothing goes wrong."""
     is_free = question.fault != SILENCE or not question.has_faulty_nodes
-    return is_free and question.network in ("asynchronous", "rounds")
+    return is_free and question.partition is None
 
 
 def _occurs_without_faults(question: Question, instance: Instance, entry: Property) -> bool:

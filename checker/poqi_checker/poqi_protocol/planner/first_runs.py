@@ -10,6 +10,7 @@ from poqi_checker.poqi_protocol.planner.directed import (
 from poqi_checker.poqi_protocol.planner.partial_answer import Applies, PartialAnswer
 from poqi_checker.question import Question
 from poqi_core.properties import Property
+from poqi_core.runs.faults_and_networks import has_rounds
 
 _SHORT_SEARCH = 100
 """Up to this size, a search of one view at a time is quicker than random runs."""
@@ -60,7 +61,7 @@ def _count_runs(question: Question, entry: Property, is_composed: Applies) -> in
     if size >= most:
         return most  # Without the tests of the rules, which take seconds at this size.
     # In rounds, a violation that needs a late message leaves its case to a search of all nodes.
-    if is_composed(question, entry) and (question.network != "rounds" or cases == 1):
+    if is_composed(question, entry) and (not has_rounds(question.network) or cases == 1):
         if size <= _SHORT_SEARCH and (question.samples == 1 or nodes <= 3):
             return 0
     elif _has_many_lies(question):

@@ -29,6 +29,7 @@ from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, QuestionRes
 from poqi_checker.progress import Progress
 from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_core.properties import Property
+from poqi_core.runs.faults_and_networks import has_rounds
 
 FEW_NODES = 5
 """The maximum number of nodes for which a shortest counterexample is usually found in seconds."""
@@ -181,7 +182,7 @@ class _Shortening:
             ExhaustedError: the allowance is used up.
         """
         lengths = dict(known)
-        if self._question.network == "rounds" and self._question.samples == 1:
+        if has_rounds(self._question.network) and self._question.samples == 1:
             self._by_asynchronous_runs(lengths)
         # The lower bound is usually tight, so first look for runs of exactly that length.
         for by_bound in (True, False):
@@ -212,7 +213,8 @@ class _Shortening:
         safety = {entry: most for entry, most in lengths.items() if self._is_composed_safety(entry)}
         if not safety:
             return
-        question = replace(self._question, network="asynchronous", properties=tuple(safety))
+        asked = self._question
+        question = replace(asked, network="asynchronous", losses=0, properties=tuple(safety))
         known = {result.name: result for result in self.found.results}
         found = replace(self.found, results=tuple(known[entry.name] for entry in safety))
         found = replace(found, seconds=0.0)
@@ -223,14 +225,15 @@ class _Shortening:
         for entry, least in zip(safety, inner.found.results, strict=True):
             result = known[entry.name]
             if least.run is not None and least.run.network == "asynchronous":
-                replayed = in_rounds(least.run, entry)
+                replayed = in_rounds(least.run, entry, asked.network, asked.losses)
                 run = None if replayed is None else shorten(replayed, entry)
                 if run is not None and len(run.deliveries) <= lengths[entry]:
                     confirm(run, entry)
                     result, lengths[entry] = replace(least, run=run), len(run.deliveries)
             is_shortest = least.shortest and result.steps == least.steps
             known[entry.name] = replace(result, shortest=is_shortest)
-            if is_shortest:
+            # With losses, a search of the rounds uses up its work within the first cases.
+            if is_shortest or (asked.losses and asked.instances_count > 1):
                 del lengths[entry]
         self.found = replace(inner.found, results=tuple(known.values()))
 

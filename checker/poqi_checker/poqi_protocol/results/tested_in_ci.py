@@ -33,6 +33,7 @@ _REPAIRED = f"{_SAFETY} acceptance evidence-agreement view-consistency reward-co
 
 RUNS: Sequence[PlayedRuns] = (
     _list_runs(Question(4, 1), _SAFETY, 126),
+    _list_runs(Question(4, 1, PAPER, "lossy", losses=1), _SAFETY, 126),
     _list_runs(Question(4, 1, PAPER, "rounds", samples=2), "integrity", 126),
     _list_runs(Question(4, 1, HARDENED, drawn=True), _REPAIRED, 375),
     _list_runs(Question(4, 1, HARDENED, samples=2, drawn=True), _REPAIRED, 126),
@@ -46,7 +47,7 @@ RUNS: Sequence[PlayedRuns] = (
         for samples in (1, 2)
     ),
 )
-"""The runs of the plain check and of ``compare --paper``, with four nodes."""
+"""The runs of the plain check, of ``compare --paper``, and with one loss, for four nodes."""
 
 _PUBLISHED = Config(4, 1, PAPER, 1), Config(4, 1, PAPER, 2), Config(7, 2, PAPER, 1)
 """The plain check's two questions, and the certificate for the seven stored models."""
