@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from poqi_checker.poqi_protocol.planner import all_cases
-from poqi_checker.poqi_protocol.results.verdicts import Visited
+from poqi_checker.poqi_protocol.results.verdicts import SearchSize
 from poqi_core.readings import LITERAL, PAPER
 from poqi_core.runs.faults_and_networks import SILENCE, Partition
 from tests.checker.helpers.partial_answers import asked, begun
@@ -45,12 +45,14 @@ def arguments(monkeypatch) -> SimpleNamespace:
 
     def of_one_node(bounds):
         script.labels.append(bounds[0].labels)
-        return Visited(5, 7)
+        return SearchSize(5, 7)
 
     monkeypatch.setattr(all_cases, "finishes_samples_once", of_one_node)
     monkeypatch.setattr(all_cases, "decides_in_order", of_one_node)
-    monkeypatch.setattr(all_cases, "decides_one_label", lambda instance: Visited(1, 1))
-    monkeypatch.setattr(all_cases, "holding_in_any_order", lambda _, asked: (asked, Visited(3, 4)))
+    monkeypatch.setattr(all_cases, "decides_one_label", lambda instance: SearchSize(1, 1))
+    monkeypatch.setattr(
+        all_cases, "holding_in_any_order", lambda _, asked: (asked, SearchSize(3, 4))
+    )
     monkeypatch.setattr(all_cases, "run_of", lambda *_: script.random_run)
     return script
 
@@ -85,6 +87,8 @@ def test_total_order_needs_one_label_in_every_case_and_covers_an_extra_one(argum
     question = asked("total-order", NAMED, samples=2, labels=3)
     assert (settled(question), arguments.labels) == ("holds", [4])
     monkeypatch.setattr(
-        all_cases, "decides_one_label", lambda case: None if 2 in case.predicted[0] else Visited()
+        all_cases,
+        "decides_one_label",
+        lambda case: None if 2 in case.predicted[0] else SearchSize(),
     )
     assert settled(question) == "open"

@@ -23,7 +23,7 @@ from poqi_checker.poqi_protocol.compositional.transitions import concrete_events
 from poqi_checker.poqi_protocol.compositional.view import Group
 from poqi_checker.poqi_protocol.results.cache import search_cached_on_disk
 from poqi_checker.poqi_protocol.results.tested_in_ci import is_premise_tested
-from poqi_checker.poqi_protocol.results.verdicts import Visited
+from poqi_checker.poqi_protocol.results.verdicts import SearchSize
 from poqi_core.messages.prediction import Batch, Label, label_of
 from poqi_core.node.state import NodeState, finished, initial
 from poqi_core.node.step_outputs import Conflicted, Decided, Output, Undecided
@@ -58,7 +58,7 @@ class _BetweenViews(NamedTuple):
 
 
 @search_cached_on_disk
-def finishes_samples_once(asked: tuple[Instance, tuple[int, ...]]) -> Visited | None:
+def finishes_samples_once(asked: tuple[Instance, tuple[int, ...]]) -> SearchSize | None:
     """Show that none of some nodes can finish a sample twice; return None if that is not certain.
 
     ``asked`` is an instance and the nodes.  Of the instance, only the configuration, the bounds and
@@ -68,7 +68,7 @@ def finishes_samples_once(asked: tuple[Instance, tuple[int, ...]]) -> Visited | 
 
 
 @search_cached_on_disk
-def decides_in_order(asked: tuple[Instance, tuple[int, ...]]) -> Visited | None:
+def decides_in_order(asked: tuple[Instance, tuple[int, ...]]) -> SearchSize | None:
     """Show that nodes decide all but their conflict samples in order, each as a view ends.
 
     ``asked`` is as for :func:`finishes_samples_once`, and None means that it is not certain.
@@ -78,7 +78,7 @@ def decides_in_order(asked: tuple[Instance, tuple[int, ...]]) -> Visited | None:
 
 def _always(
     instance: Instance, nodes: Sequence[int], holds: Callable[[_BetweenViews], bool]
-) -> Visited | None:
+) -> SearchSize | None:
     alone = _NodeAlone(instance)
     reached, transitions = set[Hashable](), 0
     queue = [alone.start(node) for node in nodes]
@@ -92,7 +92,7 @@ def _always(
                 if after.without_labels() not in reached:
                     reached.add(after.without_labels())
                     queue.append(after)
-    visited = Visited(len(queue), transitions)
+    visited = SearchSize(len(queue), transitions)
     if is_premise_tested("random views", (instance, nodes)):
         return visited
     drawn = zip(range(_RANDOM_VIEWS), alone.random_views(nodes), strict=False)

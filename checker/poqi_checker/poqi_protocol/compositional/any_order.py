@@ -21,7 +21,7 @@ from poqi_checker.poqi_protocol.compositional.transitions import concrete_events
 from poqi_checker.poqi_protocol.compositional.view import Group
 from poqi_checker.poqi_protocol.results.cache import search_cached_on_disk
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
-from poqi_checker.poqi_protocol.results.verdicts import Visited
+from poqi_checker.poqi_protocol.results.verdicts import SearchSize
 from poqi_core.history import Facet, Record, extend_record
 from poqi_core.messages.prediction import Label
 from poqi_core.node.state import finished, initial
@@ -31,7 +31,7 @@ from poqi_core.step import step
 
 def holding_in_any_order(
     instances: Sequence[Instance], properties: Sequence[Property]
-) -> tuple[list[Property], Visited]:
+) -> tuple[list[Property], SearchSize]:
     """Return the ``properties`` that hold in ``instances``, however their nodes are numbered.
 
     The size of their common search is returned with them.  The properties must be pairwise, and the
@@ -39,7 +39,7 @@ def holding_in_any_order(
     """
     left, records_of = list(properties), cache(_records_of)
     facets = reduce(or_, (entry.facets for entry in properties))
-    searches: dict[Hashable, Visited] = {}
+    searches: dict[Hashable, SearchSize] = {}
     for instance in instances:
         predicted = instance.predicted_by_honest
         asked = [entry for entry in left if entry.premise(predicted)]
@@ -54,7 +54,7 @@ def holding_in_any_order(
             found, searches[alone] = records_of(*alone)
             reached |= {(decided, record) for decided, record in found if decided in ends}
         if ends != {decided for decided, _ in reached}:
-            return [], Visited()  # One node alone cannot do what a view says that it can.
+            return [], SearchSize()  # One node alone cannot do what a view says that it can.
         records = {record for _, record in reached}
         nodes = instance.honest[:2]
         for entry in asked:
@@ -63,17 +63,17 @@ def holding_in_any_order(
             )
             if any(guarded(entry).violation(pair, predicted) for pair in pairs):
                 left.remove(entry)
-    return left, Visited.total(searches.values())
+    return left, SearchSize.total(searches.values())
 
 
 @search_cached_on_disk
-def decides_one_label(instance: Instance) -> Visited | None:
+def decides_one_label(instance: Instance) -> SearchSize | None:
     """Show that all views of the one sample of ``instance`` decide at most one label; else None."""
     labels, visited = _decidable(instance)
     return visited if len(labels) <= 1 else None
 
 
-def _decidable(instance: Instance) -> tuple[set[Label], Visited]:
+def _decidable(instance: Instance) -> tuple[set[Label], SearchSize]:
     """Return the labels that a view can decide with any kind of primary, and the searches' size.
 
     All nodes enter it with their predictions, as fewer nodes or nodes that wait can do no more.
@@ -91,12 +91,12 @@ def _decidable(instance: Instance) -> tuple[set[Label], Visited]:
         for result in explored.results:
             leaves.update(*(node for group in result.options for node in group))
     labels = {leave.label for leave in leaves if leave is not None and leave.label is not None}
-    return labels, Visited.total(searches)
+    return labels, SearchSize.total(searches)
 
 
 def _records_of(
     engine: ComposedEngine, bounds: Instance, label: Label, facets: Facet
-) -> tuple[set[tuple[Label | None, Record]], Visited]:
+) -> tuple[set[tuple[Label | None, Record]], SearchSize]:
     """Lead each node that predicts ``label`` through all views, on the protocol's code.
 
     Returns:
@@ -125,4 +125,4 @@ def _records_of(
             if (state, record) not in seen:
                 seen.add((state, record))
                 queue.append((state, record))
-    return found, Visited(len(queue), transitions)
+    return found, SearchSize(len(queue), transitions)

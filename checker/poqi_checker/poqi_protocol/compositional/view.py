@@ -17,7 +17,7 @@ from typing import NamedTuple, TypeAlias
 from poqi_checker.budget import check_budget
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.compositional.node import Leave, Role, RoleEdge, Sent, tabulate
-from poqi_checker.poqi_protocol.results.verdicts import Visited
+from poqi_checker.poqi_protocol.results.verdicts import SearchSize
 from poqi_common.arguments import spell_argument
 from poqi_core.config import Config
 from poqi_core.messages.prediction import Label
@@ -158,7 +158,7 @@ class _Explored(NamedTuple):
 
     results: tuple[ViewResult, ...]
     came_from: Mapping[State, tuple[State, tuple[ViewMove, ...]]]
-    visited: Visited
+    visited: SearchSize
 
 
 class ExploredView:
@@ -286,7 +286,7 @@ class ExploredView:
                     if following != first and following not in came_from:
                         came_from[following] = state, moves
                         queue.append(following)
-        visited = Visited(len(queue), transitions)
+        visited = SearchSize(len(queue), transitions)
         return _Explored(tuple(reversed(results.values())), came_from, visited)
 
     def enabled(self, state: State, *, byzantine: bool = True) -> Iterator[ViewMove]:

@@ -25,7 +25,12 @@ from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rule
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
 from poqi_checker.poqi_protocol.results.vacuity import by_bounds, holds
-from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, Status, Visited
+from poqi_checker.poqi_protocol.results.verdicts import (
+    CheckMethod,
+    PropertyResult,
+    SearchSize,
+    Status,
+)
 from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_checker.verdict import Verdict
 from poqi_core.history import FACETS_OF_VIEWS
@@ -93,7 +98,7 @@ def by_single_views(answer: PartialAnswer, question: Question) -> None:
             _settle_order(answer, question)
 
 
-def _holding(entry: Property, method: CheckMethod, visited: Visited) -> PropertyResult:
+def _holding(entry: Property, method: CheckMethod, visited: SearchSize) -> PropertyResult:
     return PropertyResult(entry.name, Verdict.HOLDS, method=method, states=visited.states)
 
 
@@ -135,7 +140,7 @@ def _settle_order(answer: PartialAnswer, question: Question) -> None:
     labels = max(unanimous.labels, question.labels + 1)
     bounds = replace(_with_liars(unanimous), adversary_labels=labels)
     if (of_nodes := decides_in_order((bounds, tuple(range(question.nodes))))) is not None:
-        visited = Visited.total([*searches, of_nodes])
+        visited = SearchSize.total([*searches, of_nodes])
         answer.count_argument(visited)
         result = _holding(_TOTAL_ORDER, CheckMethod.SINGLE_VIEWS, visited)
         _take(answer, result, _occurs(question, [unanimous], _TOTAL_ORDER))

@@ -19,7 +19,7 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     Obstacle,
     PropertyResult,
     QuestionResult,
-    Visited,
+    SearchSize,
     unanswered,
     violated,
 )
@@ -76,7 +76,7 @@ class PartialAnswer:
         """The properties that have had enough random runs for a ``holds``."""
         self._unsearched: list[QuestionResult] = []
         """The answers for the properties that no search covers."""
-        self._of_arguments = Visited()
+        self._of_arguments = SearchSize()
 
     # The verdicts
 
@@ -158,9 +158,9 @@ class PartialAnswer:
         if swept.exhausted not in _NO_LIMIT:
             self._stop(swept.exhausted)
 
-    def count_argument(self, visited: Visited) -> None:
+    def count_argument(self, visited: SearchSize) -> None:
         """Count the search of an argument for all cases; a limit on states is about the others."""
-        self._of_arguments = Visited.total([self._of_arguments, visited])
+        self._of_arguments = SearchSize.total([self._of_arguments, visited])
 
     def note_cases(self, cases: int) -> None:
         """Remember how many cases an argument has covered, which can be more than were asked."""

@@ -21,7 +21,7 @@ from types import ModuleType
 from typing import NamedTuple, Protocol, TypeVar
 
 from poqi_checker.poqi_protocol.results.tested_in_ci import is_premise_tested
-from poqi_checker.poqi_protocol.results.verdicts import Visited
+from poqi_checker.poqi_protocol.results.verdicts import SearchSize
 from poqi_checker.symbolic.read_sets import ReadSet
 from poqi_common.core_edits import DIGESTS_FILE, edited_rules, find_outdated_imports
 from poqi_common.fileio import cache_folder
@@ -74,18 +74,18 @@ def cached_on_disk(trial: Callable[[Subject], bool]) -> Callable[[Subject], bool
 
 
 def search_cached_on_disk(
-    search: Callable[[Subject], Visited | None],
-) -> Callable[[Subject], Visited | None]:
+    search: Callable[[Subject], SearchSize | None],
+) -> Callable[[Subject], SearchSize | None]:
     """Like :func:`cached_on_disk`, for a search that returns its size, or None if it fails."""
 
     @until_edited
     @lru_cache
     @wraps(search)
-    def cached(subject: Subject) -> Visited | None:
+    def cached(subject: Subject) -> SearchSize | None:
         check = search.__name__, subject
         if has_passed(check):
             with suppress(OSError, TypeError, ValueError):  # A file that is cut short is not JSON.
-                return Visited._make(json.loads(_file_of(check).read_bytes()))
+                return SearchSize._make(json.loads(_file_of(check).read_bytes()))
         visited = search(subject)
         if visited is not None:
             note_passes(check, text=json.dumps(visited))

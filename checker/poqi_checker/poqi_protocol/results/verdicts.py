@@ -82,16 +82,16 @@ _METHOD_NAMES = {
 }
 
 
-class Visited(NamedTuple):
+class SearchSize(NamedTuple):
     """The numbers of states and transitions that a search has visited."""
 
     states: int = 0
     transitions: int = 0
 
     @staticmethod
-    def total(parts: Iterable["Visited"]) -> "Visited":
+    def total(parts: Iterable["SearchSize"]) -> "SearchSize":
         """Return the sums over several searches."""
-        return Visited(*map(sum, zip(*parts, strict=True)))
+        return SearchSize(*map(sum, zip(*parts, strict=True)))
 
 
 class Obstacle(NamedTuple):
