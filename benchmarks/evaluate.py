@@ -4,6 +4,7 @@
     python benchmarks/evaluate.py --large         # also 50,000 samples of 1,000 classes
     python benchmarks/evaluate.py --attacks       # only `poqi evaluate`, with every kind of attack
     python benchmarks/evaluate.py --sparse        # only reading five million votes, beside pandas
+    python benchmarks/evaluate.py --explain       # only explaining the last sample, beside all
 
 The simple vote is a plurality vote in NumPy.  All times are CPU times.
 """
@@ -31,6 +32,9 @@ from poqi_runner.simulation.attacks import ATTACKS
 from poqi_runner.simulation.network import NETWORKS
 
 COMMANDS = ("evaluate --profile hardened", "evaluate", "robustness", "certify -f 1")
+
+EXPLAINED = ("evaluate --profile hardened", "evaluate", "evaluate --faulty-nodes 6")
+"""The evaluations to measure with ``--explain``."""
 
 ATTACKED = tuple(
     f"evaluate --network {network} --attack {attack} --faulty-nodes {faulty}"
@@ -151,6 +155,16 @@ def sparse(path: Path) -> None:
             )
 
 
+def explaining(trace: Path) -> None:
+    """Print the best of three times for an evaluation, and for the trace of its last sample."""
+    print(f"{'':<58}{'seconds':>8}{'explain':>9}{'ratio':>7}")
+    for command in EXPLAINED:
+        options = (), ("--explain", "9999", "--trace", str(trace))
+        times = [running(command, *words)[0] for words in options * 3]
+        whole, last = min(times[::2]), min(times[1::2])
+        print(f"{command:<58}{whole:>8.2f}{last:>9.2f}{last / whole:>7.2f}", flush=True)
+
+
 def main() -> None:
     """Print how long commands take, compared with a simple vote."""
     parser = argparse.ArgumentParser(
@@ -161,12 +175,17 @@ def main() -> None:
         "--attacks", action="store_true", help="only attacks, with 1 and 3 faulty nodes"
     )
     parser.add_argument("--sparse", action="store_true", help="only reading a long table of votes")
+    parser.add_argument("--explain", action="store_true", help="only explaining the last sample")
     arguments = parser.parse_args()
     if arguments.sparse:
         with tempfile.TemporaryDirectory() as folder:
             sparse(Path(folder, "votes.csv"))
         return
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+    if arguments.explain:
+        with tempfile.TemporaryDirectory() as folder:
+            explaining(Path(folder, "last.itf.json"))
+        return
     print(f"{'':<58}{'seconds':>8}{'MiB':>7}{'a vote':>9}{'x a vote':>9}")
     outputs = read_outputs(shipped_outputs("cifar10")).vectors.astype(np.float64)
     if arguments.attacks:

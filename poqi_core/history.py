@@ -95,6 +95,15 @@ class Record(NamedTuple):
     evidence: tuple[Basis, ...] = ()
     """The evidence from which the node computed the label of each sample, oldest first."""
 
+    def about(self, sample: int) -> "Record":
+        """Return the record without its results for other samples; those for views stay."""
+        return self._replace(
+            history=tuple(entry for entry in self.history if entry.sample == sample),
+            conflicts=tuple(other for other in self.conflicts if other == sample),
+            undecided=tuple(other for other in self.undecided if other == sample),
+            evidence=tuple(basis for basis in self.evidence if basis.sample == sample),
+        )
+
 
 def extend_record(
     record: Record, outputs: Iterable[Output], after: NodeState, facets: Facet

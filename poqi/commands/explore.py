@@ -19,6 +19,7 @@ import re
 from poqi.checking.loading import load_protocol
 from poqi.checking.recorded import RecordedOwnRun, read_run, refuse_protocol_file
 from poqi.explorer.custom import own_pages, pages_from
+from poqi.explorer.excerpt import ExcerptScenario
 from poqi.explorer.pages import Pages
 from poqi.explorer.poqi_protocol import Scenario, scenario_of_question, scenario_of_trace
 from poqi.explorer.server import PORT, ExplorerServer
@@ -107,6 +108,8 @@ def _pages(arguments: argparse.Namespace) -> Pages:
             return pages_from(recorded.trace, recorded.own, recorded.protocol)
         recorded.replay()
     try:
+        if recorded.trace.run.excerpt is not None:
+            return ExcerptScenario(recorded.trace.run, recorded.trace.origin.profile).pages()
         return _pages_for(scenario_of_trace(recorded.trace))
     except QuestionError as error:
         raise CommandError(f"{name} cannot be explored: {error}") from None

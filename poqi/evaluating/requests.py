@@ -34,6 +34,7 @@ class EvaluateRequest:
         profile: the protocol; None to choose it by the answers.
         readings: changes to the protocol's rules, each as ``NAME=VALUE``.
         known: the file with gold labels.
+        explain: the name or number of the one sample to explain, in place of the report.
     """
 
     source: AnswerSource = field(default_factory=AnswerSource)
@@ -47,6 +48,7 @@ class EvaluateRequest:
     network: str = _DEFAULTS.network
     amplitude: float = _DEFAULTS.amplitude
     seed: int = _DEFAULTS.seed
+    explain: str | None = None
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "profile", _choose_profile(self.profile, self.source))

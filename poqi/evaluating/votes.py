@@ -1,13 +1,21 @@
-"""Warnings about missing and odd votes, and about the chosen samples."""
+"""Warnings about missing and odd votes, about the chosen samples, and about a long wait."""
 
 from collections.abc import Iterator
 
 import numpy as np
 
 from poqi_common.arguments import spell_argument
+from poqi_common.words import counted
 from poqi_core.readings import Readings
 from poqi_runner.kinds.classes.kind import warnings_about_models
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.voting.rules import Rules
+
+_MANY_MODELS = 10
+"""From so many models on, patterns of labels seldom repeat, and the simulation's caches fail."""
+
+_MINUTE = 400_000
+"""About a minute of simulation, in pairs of nodes times samples; each liar adds as many pairs."""
 
 
 def warnings_about_missing_votes(reading: LoadedAnswers, readings: Readings) -> Iterator[str]:
@@ -20,6 +28,25 @@ def warnings_about_missing_votes(reading: LoadedAnswers, readings: Readings) -> 
         yield (
             "the published protocol has no abstention, so missing answers count as votes for the "
             "first class; to count them as missing, add --profile hardened"
+        )
+
+
+def warnings_about_long_simulation(
+    reading: LoadedAnswers, rules: Rules, samples: int
+) -> Iterator[str]:
+    """Yield a warning if the simulation of so many ``samples`` can take minutes."""
+    nodes = len(reading.sources)
+    work = nodes**2 * samples * (1 + len(rules.faulty))
+    if (
+        reading.has_classes
+        and rules.exchanges_messages
+        and nodes >= _MANY_MODELS
+        and work >= _MINUTE
+    ):
+        yield (
+            f"simulating the messages of {nodes:,} models for {counted(samples, 'sample')} can "
+            "take minutes; --profile hardened counts their votes in seconds"
+            + (", if you leave out --faulty-nodes" if rules.faulty else "")
         )
 
 

@@ -1,5 +1,6 @@
 """Runs of the PoQI protocol in ``poqi explore``: next steps, picture and saved trace."""
 
+from abc import abstractmethod
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -39,16 +40,8 @@ END_OF_ROUND = Delivery(-1, RoundEnded(-1, -1))
 """The choice that ends the current round.  It happens at no node."""
 
 
-class ScenarioRun(PoqiRun):
+class ChosenRun(PoqiRun):
     """A run in which the user also chooses the messages of liars, and ends the rounds."""
-
-    def __init__(self, scenario: "Scenario") -> None:
-        instance = scenario.instance
-        run = replace(
-            instance.run(scenario.network, ()), truth=scenario.truth, names=scenario.names
-        )
-        super().__init__(run, [*[TRUE_LABEL] * bool(run.truth), *properties_for(instance.config)])
-        self._system = scenario.system
 
     @property
     def round(self) -> int:
@@ -64,7 +57,7 @@ class ScenarioRun(PoqiRun):
         """Yield the end of the round if it is due, and then the steps of each node."""
         if self.can_end_round:
             yield END_OF_ROUND
-        for delivery in dict.fromkeys(self._possible()):
+        for delivery in dict.fromkeys(self.possible_steps()):
             if self.effect(delivery)[0] != self.states[delivery.node]:
                 yield delivery
 
@@ -81,7 +74,23 @@ class ScenarioRun(PoqiRun):
             return True
         return super().take(step)
 
-    def _possible(self) -> Iterator[Delivery]:
+    @abstractmethod
+    def possible_steps(self) -> Iterator[Delivery]:
+        """Yield all enabled steps, including those without effect."""
+
+
+class ScenarioRun(ChosenRun):
+    """A run in which liars can send all that they can in a check."""
+
+    def __init__(self, scenario: "Scenario") -> None:
+        instance = scenario.instance
+        run = replace(
+            instance.run(scenario.network, ()), truth=scenario.truth, names=scenario.names
+        )
+        super().__init__(run, [*[TRUE_LABEL] * bool(run.truth), *properties_for(instance.config)])
+        self._system = scenario.system
+
+    def possible_steps(self) -> Iterator[Delivery]:
         """Yield all enabled steps, including those without effect."""
         sent = dict.fromkeys(
             HonestMessage(executed.delivery.node, output.recipients, output.message)
@@ -122,8 +131,63 @@ class ScenarioRun(PoqiRun):
         return not all(map(self.run.is_within_limits, self.states.values()))
 
 
+class PoqiBeginning(Beginning[ChosenRun]):
+    """A start of the PoQI protocol, and how the runs from it are drawn and saved."""
+
+    profile: str
+
+    @property
+    @abstractmethod
+    def before_steps(self) -> ChosenRun:
+        """The run without steps; it must be the same object at each call."""
+
+    def with_start(self, work: Callable[[ChosenRun], Result]) -> Result:
+        """Return ``work(start)`` for the run without steps."""
+        return work(self.before_steps)
+
+    def picture(self, run: ChosenRun, address_of_step: Callable[[int], str]) -> Picture:
+        """Return what a page shows of ``run``; each step in the diagram links to its address."""
+        trace, remarks = self._trace(run, None), []
+        if run.rounds is not None:
+            due = " It can end when no node has anything left to do in it."
+            remarks.append(f"This is round {run.round}.{'' if run.can_end_round else due}")
+        return Picture(
+            diagram(Drawing(trace, run.executed_steps, address=address_of_step)),
+            cards(trace, run.executed_steps),
+            [
+                (name, in_own_names(with_letters(how.conjunct), run.run, models=True))
+                for name, how in run.violations().items()
+            ],
+            remarks,
+            settings(trace),
+        )
+
+    def file(self, run: ChosenRun) -> str:
+        """Return ``run`` as a trace file: a counterexample if its last step violates a property."""
+        for name in run.violated():
+            # Recording fails if the property was violated before the last step; try the next.
+            with suppress(poqi_traces.TraceError):
+                return poqi_traces.write(self._trace(run, name))
+        return poqi_traces.write(self._trace(run, None))
+
+    def _trace(self, run: ChosenRun, violated: str | None) -> poqi_traces.Trace:
+        deliveries = tuple(executed.delivery for executed in run.executed_steps)
+        whole = replace(run.run, deliveries=deliveries)
+        return poqi_traces.record(whole, violated, profile=self.profile)
+
+
+def check_number_of_nodes(nodes: int) -> None:
+    """Check that a page can show so many nodes.
+
+    Raises:
+        QuestionError: it cannot.
+    """
+    if nodes > MOST_NODES:
+        raise QuestionError(f"{nodes} nodes are too many to explore by hand, at most {MOST_NODES}")
+
+
 @dataclass(frozen=True)
-class Scenario(Beginning[ScenarioRun]):
+class Scenario(PoqiBeginning):
     """Nodes, predictions, faults and network of a run that the user explores step by step.
 
     Attributes:
@@ -148,7 +212,6 @@ class Scenario(Beginning[ScenarioRun]):
 
     def __post_init__(self) -> None:
         instance = self.instance
-        nodes = instance.config.nodes
         if self.network not in ("asynchronous", "rounds") or not (
             instance.fault.forges or not instance.byzantine
         ):
@@ -156,10 +219,7 @@ class Scenario(Beginning[ScenarioRun]):
                 "only runs with Byzantine nodes, in the networks asynchronous and rounds, can be "
                 f"explored, not {self.network} with the fault {instance.fault.name}"
             )
-        if nodes > MOST_NODES:
-            raise QuestionError(
-                f"{nodes} nodes are too many to explore by hand, at most {MOST_NODES}"
-            )
+        check_number_of_nodes(instance.config.nodes)
         if next(islice(byzantine_messages(instance), MOST_MESSAGES, None), None) is not None:
             raise QuestionError(
                 f"the faulty nodes can send more than {MOST_MESSAGES:,} messages, too many to "
@@ -175,43 +235,10 @@ class Scenario(Beginning[ScenarioRun]):
         """Return the pages on which the user explores this scenario."""
         return Pages([self], self.start)
 
-    def with_start(self, work: Callable[[ScenarioRun], Result]) -> Result:
-        """Return ``work(start)`` for the run without steps."""
-        return work(self._start)
-
     @cached_property
-    def _start(self) -> ScenarioRun:
+    def before_steps(self) -> ScenarioRun:
+        """The run without steps."""
         return ScenarioRun(self)
-
-    def picture(self, run: ScenarioRun, address_of_step: Callable[[int], str]) -> Picture:
-        """Return what a page shows of ``run``; each step in the diagram links to its address."""
-        trace, remarks = self._trace(run, None), []
-        if run.rounds is not None:
-            due = " It can end when no node has anything left to do in it."
-            remarks.append(f"This is round {run.round}.{'' if run.can_end_round else due}")
-        return Picture(
-            diagram(Drawing(trace, run.executed_steps, address=address_of_step)),
-            cards(trace, run.executed_steps),
-            [
-                (name, in_own_names(with_letters(how.conjunct), run.run, models=True))
-                for name, how in run.violations().items()
-            ],
-            remarks,
-            settings(trace),
-        )
-
-    def file(self, run: ScenarioRun) -> str:
-        """Return ``run`` as a trace file: a counterexample if its last step violates a property."""
-        for name in run.violated():
-            # Recording fails if the property was violated before the last step; try the next.
-            with suppress(poqi_traces.TraceError):
-                return poqi_traces.write(self._trace(run, name))
-        return poqi_traces.write(self._trace(run, None))
-
-    def _trace(self, run: ScenarioRun, violated: str | None) -> poqi_traces.Trace:
-        deliveries = tuple(executed.delivery for executed in run.executed_steps)
-        whole = replace(run.run, deliveries=deliveries)
-        return poqi_traces.record(whole, violated, profile=self.profile)
 
 
 def scenario_of_question(question: Question, profile: str) -> Scenario:

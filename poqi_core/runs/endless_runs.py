@@ -289,6 +289,9 @@ def violation_in_the_end(execution: Execution, entry: Property) -> Violation | N
     run = execution.run
     if violation is None:
         return None
+    # In an evaluation, honest nodes often wait for a liar whose message then arrives.
+    if run.excerpt is not None and execution.steps_taken < len(run.deliveries):
+        return None
     if execution.clock is None:
         can_go_on = _is_cut_off(execution) or next(execution.honest_steps(), None) is not None
         return None if can_go_on else violation

@@ -22,7 +22,7 @@ from typing import NamedTuple
 from poqi_core.interning import Numbering
 from poqi_core.messages.events import Crash, Event, Received, RoundEnded, Sample
 from poqi_core.messages.message_types import Message
-from poqi_core.node.state import NodeState, awaited_sample, initial
+from poqi_core.node.state import NodeState, awaited_sample
 from poqi_core.node.step_outputs import IgnoredEvent, Output, Send
 from poqi_core.protocols.running_timers import (
     COLLECTIONS,
@@ -109,7 +109,7 @@ class RoundRules:
         self._run = run
         self._effects: dict[tuple[int, int], Effect] = {}
         self._routes: dict[tuple[int, int], list[tuple[int, int]]] = {}
-        starts = [initial(run.config, node, run.start_view) for node in run.running]
+        starts = [run.initial_state(node) for node in run.running]
         self.start = [NodeInRound(self.states.number(state)) for state in starts]
         self.came_from: dict[int, int] = {}
 
@@ -336,7 +336,7 @@ class RoundRules:
 
         The sample of a faulty node has label 0, which stands for any label.
         """
-        predicted, state = self._run.predicted, self.states.values[here.state]
+        predicted, state = self._run.predicted_by_sample, self.states.values[here.state]
         awaited = awaited_sample(state)
         if awaited is not None and awaited < len(predicted):
             yield self.events.number(Sample(awaited, predicted[awaited].get(state.node, 0)))

@@ -9,13 +9,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import cached_property
-from typing import NamedTuple, overload
+from typing import NamedTuple
 
 from poqi_core.config import Config
 from poqi_core.messages.events import Event
 from poqi_core.messages.message_types import BallotChange, Message
 from poqi_core.messages.prediction import Label
-from poqi_core.node.state import NodeState, finished
+from poqi_core.node.state import NodeState, finished, initial
+from poqi_core.properties import LaterPredictions
 from poqi_core.runs.faults_and_networks import BYZANTINE, Fault, Partition, has_rounds
 
 
@@ -44,6 +45,7 @@ class Names(NamedTuple):
     """What the nodes, samples and labels of a run on real data stand for.
 
     Attributes:
+        samples: the names from ``Run.start_sample`` on.
         classes: ``(label, name)`` for the labels that occur in the run.
     """
 
@@ -52,27 +54,16 @@ class Names(NamedTuple):
     classes: tuple[tuple[Label, str], ...]
 
 
-@dataclass(frozen=True)
-class _Later(Sequence[Mapping[int, Label]]):
-    """Predictions from the sample ``start`` on.  The empty ones before it take no memory."""
+class Excerpt(NamedTuple):
+    """What makes a run a part of a longer one, in which the nodes have already drifted apart.
 
-    start: int
-    predicted: tuple[Mapping[int, Label], ...]
+    Attributes:
+        sample: the sample for which the part was cut out.  Properties judge no other.
+        states: the state in which each honest node begins.  All wait for ``Run.start_sample``.
+    """
 
-    def __len__(self) -> int:
-        return self.start + len(self.predicted)
-
-    @overload
-    def __getitem__(self, index: int) -> Mapping[int, Label]: ...
-    @overload
-    def __getitem__(self, index: "slice[int | None]") -> Sequence[Mapping[int, Label]]: ...
-    def __getitem__(
-        self, index: "int | slice[int | None]"
-    ) -> Mapping[int, Label] | Sequence[Mapping[int, Label]]:
-        sample = range(len(self))[index]
-        if isinstance(sample, range):
-            return [self[one] for one in sample]
-        return self.predicted[sample - self.start] if sample >= self.start else {}
+    sample: int
+    states: tuple[NodeState, ...]
 
 
 @dataclass(frozen=True)
@@ -81,7 +72,7 @@ class Run:
 
     Attributes:
         network: a name in :data:`~poqi_core.runs.faults_and_networks.NETWORKS`.
-        start_view: the view in which every node begins.
+        start_view: the view in which every node begins that has no state in ``excerpt``.
         honest: the honest nodes, in ascending order.
         predicted: for each sample from ``start_sample`` on, the label of each honest node.
         deliveries: the events, in the order in which they happened.
@@ -95,6 +86,7 @@ class Run:
         truth: ``(sample, true label)`` for the samples that the property ``true-label`` judges.
         names: the names for a run on real data; they have no effect on it.
         loop: what repeats at the end of a partially synchronous run; None if nothing does.
+        excerpt: the nodes' own first states, if the run is cut out of an evaluation.
     """
 
     config: Config
@@ -113,6 +105,17 @@ class Run:
     truth: tuple[tuple[int, Label], ...] = ()
     names: Names | None = None
     loop: Loop | None = None
+    excerpt: Excerpt | None = None
+
+    def initial_state(self, node: int) -> NodeState:
+        """Return the state in which ``node`` begins."""
+        rewards = self.start_rewards
+        if self.excerpt is not None:
+            for state in self.excerpt.states:
+                if state.node == node:
+                    return state
+            rewards = self.excerpt.states[0].rewards
+        return initial(self.config, node, self.start_view, self.start_sample, rewards)
 
     @property
     def has_rounds(self) -> bool:
@@ -122,7 +125,8 @@ class Run:
     @cached_property
     def predicted_by_sample(self) -> Sequence[Mapping[int, Label]]:
         """:attr:`predicted`, indexed by the number of the sample even if the run begins later."""
-        return _Later(self.start_sample, self.predicted) if self.start_sample else self.predicted
+        start = self.start_sample
+        return LaterPredictions(start, self.predicted) if start else self.predicted
 
     @cached_property
     def faulty(self) -> tuple[int, ...]:

@@ -1,7 +1,7 @@
 """A run of PoQI behind the interface of any run, :class:`.OngoingRun`."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import fields, is_dataclass
+from dataclasses import fields, is_dataclass, replace
 from typing import NamedTuple, Self
 
 from poqi_core.history import Record
@@ -34,6 +34,11 @@ class PoqiRun(Execution, OngoingRun[Delivery, RecordedStep]):
         super().__init__(run)
         self.properties = properties
         self.executed_steps: list[ExecutedStep] = []
+
+    @classmethod
+    def for_trying(cls, run: Run, entry: Property) -> Self:
+        """Begin like ``run``, but for other events: its own say nothing about what is to come."""
+        return cls(replace(run, deliveries=()), [entry])
 
     @property
     def length(self) -> int:

@@ -282,11 +282,11 @@ class RunShrinker:
         """Return a run that has taken the first steps which ``plan`` shares with the best run."""
         best = self._best
         if replace(plan, deliveries=()) != replace(best.run, deliveries=()):
-            return PoqiRun(plan, [self._entry])
+            return PoqiRun.for_trying(plan, self._entry)
         shared = list(map(eq, plan.deliveries, self.run.deliveries[:-1]))
         length = sum(takewhile(bool, shared))
         if self._prefixes_of is not best:
-            self._prefixes_of, self._prefixes = best, [PoqiRun(best.run, [self._entry])]
+            self._prefixes_of, self._prefixes = best, [PoqiRun.for_trying(best.run, self._entry)]
         for step in best.executed_steps[len(self._prefixes) - 1 : length]:
             self._spend()
             longer = self._prefixes[-1].fork()
@@ -306,7 +306,7 @@ class RunShrinker:
 
     def _remove_single_steps(self) -> None:
         run = self.run
-        start = _CountedRun(run, [self._entry])
+        start = _CountedRun.for_trying(run, self._entry)
         start.spend = self._spend
         shrinker = Shrinker(start, run.deliveries, self._entry.name)
         try:

@@ -215,6 +215,18 @@ def _scores_of(answers: NodeAnswers, rules: Rules) -> VoteScores:
     return scores_of_votes(labels.reshape(len(labels), -1))
 
 
+def create_simulation(scores: VoteScores, rules: Rules) -> Simulation:
+    """Return the nodes, liars and network that ``rules`` ask for, before the first sample.
+
+    Raises:
+        ConfigError: there are too few nodes for f or for the readings.
+    """
+    kind = Attack if rules.attack is None else ATTACKS[rules.attack]
+    attack = kind(rules.faulty, rules.seed, rules.amplitude)
+    config, network = rules.config(len(scores.vectors)), NETWORKS[rules.network](rules.seed)
+    return Simulation(config, scores.vectors, attack, network)
+
+
 def simulate(
     answers: NodeAnswers,
     scores: VoteScores,
@@ -236,16 +248,13 @@ def simulate(
             f"simulated nodes have one f; give it, such as {setting('faults', 1)}, or count the "
             f"votes with {setting('profile', 'hardened')} and no liars"
         )
-    kind = Attack if rules.attack is None else ATTACKS[rules.attack]
-    attack = kind(rules.faulty, rules.seed, rules.amplitude)
-    config, network = rules.config(len(scores.vectors)), NETWORKS[rules.network](rules.seed)
-    simulation = Simulation(config, scores.vectors, attack, network)
+    simulation = create_simulation(scores, rules)
     run = simulation.run(watch, progress)
     labels, decided_by = run.agreed
     undecided = np.flatnonzero(labels == UNDECIDED)
     histories = {node.node: partial(_history_of_run, node, scores.kept) for node in run.honest}
     decisions = Decisions(scores.classes_at(labels), decided_by)
-    evidence = evidence_of_nodes(config, scores.classes_at(simulation.signed))
+    evidence = evidence_of_nodes(simulation.config, scores.classes_at(simulation.signed))
     return replace(
         _agreement(answers, rules, decisions, evidence),
         histories=_Histories(histories),

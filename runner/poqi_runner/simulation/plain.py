@@ -7,10 +7,11 @@ if they give another result, or if the rules are edited.
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from poqi_core import Config, Label, NodeState, initial, step
 from poqi_core.messages.events import Event, NextSample, Received, Sample
-from poqi_core.node.step_outputs import Decided, Send, Settled
+from poqi_core.node.step_outputs import Decided, Output, Send, Settled
 from poqi_core.protocols.running_timers import collection_timer, round_end, time_out
 from poqi_runner.errors import DataError
 from poqi_runner.simulation.books import Disputes
@@ -36,6 +37,14 @@ class PlainNode:
     disputes: Disputes = field(default_factory=Disputes)
 
 
+class TakenStep(NamedTuple):
+    """An event that has changed an honest node."""
+
+    node: int
+    event: Event
+    outputs: tuple[Output, ...]
+
+
 class PlainExchange:
     """Simulated nodes and the network between them, without any cache.
 
@@ -43,6 +52,7 @@ class PlainExchange:
         honest: the honest nodes, in ascending order.
         sent: the message counts so far.
         interventions: the samples that were given up, because a node would have waited forever.
+        steps: a list to which the steps of honest nodes are added, if the caller sets one.
     """
 
     def __init__(self, config: Config, nodes: Iterable[NodeCopy], network: SendingOrder) -> None:
@@ -57,6 +67,7 @@ class PlainExchange:
         self.honest = [node for node in self._all if node.receiver is None]
         self.sent: SentCounts = Counter()
         self.interventions: list[int] = []
+        self.steps: list[TakenStep] | None = None
         # With edited rules a sample may never end.  The shipped ones stay far below these limits.
         self._most_timeouts = 4 * (config.nodes + config.conflict_after)
         self._most_messages = 25 * self._most_timeouts * len(self._all) ** 2
@@ -137,6 +148,8 @@ class PlainExchange:
         if after is node.state:
             return False
         node.state = after
+        if self.steps is not None and node.receiver is None:
+            self.steps.append(TakenStep(after.node, event, outputs))
         node.disputes.extend(outputs)
         for output in outputs:
             if isinstance(output, Decided):

@@ -15,6 +15,7 @@ Edited rules never get the shortcuts, as an edit may concern a single sample.
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from copy import deepcopy
 from dataclasses import dataclass, replace
 from fractions import Fraction
@@ -29,6 +30,7 @@ from poqi_core import Config, Label
 from poqi_core.history import Entry, Record
 from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.messages.prediction import Batch
+from poqi_core.node.state import awaited_sample
 from poqi_core.node.step_outputs import Decided, DecisionRule
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
 from poqi_runner.arrays import row_slices
@@ -36,7 +38,13 @@ from poqi_runner.simulation.attacks import Attack, AttackView
 from poqi_runner.simulation.books import Disputes
 from poqi_runner.simulation.equivalence import SimilarSamples
 from poqi_runner.simulation.evidence import EvidenceLog
-from poqi_runner.simulation.network import MessageExchange, SendingOrder, SentCounts, initial_copies
+from poqi_runner.simulation.network import (
+    MessageExchange,
+    NodeCopy,
+    SendingOrder,
+    SentCounts,
+    initial_copies,
+)
 from poqi_runner.simulation.plain import PlainExchange
 from poqi_runner.simulation.spot_checks import CacheDiffersError, SampleChoice, SpotCheck
 from poqi_runner.votes import labels_or_abstentions
@@ -194,6 +202,7 @@ class Simulation:
         signed: the label that honest nodes accept as each node's prediction, even if it is a lie;
             int64, shape (nodes, samples).
         is_cached: False once the run does without the caches.
+        network: the order in which messages arrive.
     """
 
     def __init__(
@@ -216,8 +225,10 @@ class Simulation:
         self.signed = self.predictions.copy() if attack.faulty else self.predictions
         self.attack = attack
         self.is_cached = True
-        self._network = network
+        self.network = network
         self._log = log
+        self._samples: int = vectors.shape[1]
+        """The number of samples to decide."""
         self._at_the_start = deepcopy(attack), network.twin()
         """The attack and the network before they have drawn any random number."""
         self._choice = SampleChoice()
@@ -275,12 +286,47 @@ class Simulation:
         ]
         return self._result(nodes, plain.interventions, plain.sent)
 
+    def run_until(
+        self, begin: int, end: int, progress: Callable[[int], object] = lambda done: None
+    ) -> tuple[int, list[NodeCopy] | None]:
+        """Run up to a sample from ``begin`` on and before ``end``, for which all nodes wait.
+
+        A :class:`.PlainExchange` can go on from there, with :attr:`network` and
+        :meth:`draw_claims`.  If the caches cannot be used, that sample is 0.
+
+        Returns:
+            The sample, and the nodes before it; None if the caches hide their states up to ``end``.
+        """
+        if begin and not edited_rules(self.config.readings.agree_on):
+            with collector_paused(), suppress(CacheDiffersError):
+                self._samples = begin
+                self._run_with_caches(lambda here, faulty_outputs: None, progress)
+                for sample in range(begin, end):
+                    self._compute_skipped(sample)
+                    copies = self._exchange.real_copies() or []
+                    honest = (state for state, receiver in copies if receiver is None)
+                    if {*map(awaited_sample, honest)} == {sample}:
+                        self.is_cached = False
+                        return sample, copies
+                    self._decide(sample, self.draw_claims(sample, self._rewards))
+                return end, None
+        self.is_cached = False
+        self.attack, self.network = self._at_the_start
+        return 0, initial_copies(self.config, self.attack.faulty)
+
+    def draw_claims(
+        self, sample: int, rewards: Callable[[], Sequence[Fraction]]
+    ) -> dict[int, list[Label]]:
+        """Return the label that each faulty node tells each receiver about the next sample."""
+        labels = votes_in_protocol(self.config, self._faulty_outputs(sample, rewards)).tolist()
+        return dict(zip(self.attack.faulty, labels, strict=True))
+
     def _run_with_caches(self, watch: Watch, progress: Callable[[int], object]) -> SimulatedRun:
         if not self.attack.deceives and self._skip_all():
             self._each_sample(None, self._rewards, watch, progress)
         else:
             self._each_sample(self._decide_and_check, self._rewards, watch, progress)
-        self._compute_skipped(self.signed.shape[1])
+        self._compute_skipped(self._samples)
         nodes = [
             (books.node, books.decided, books.rewards, books.disputes)
             for books in self._exchange.books
@@ -299,8 +345,8 @@ class Simulation:
         ``decide`` is None if all samples are decided already.  ``rewards`` returns the current
         rewards, for the attack.
         """
-        nodes, samples, classes = self._vectors.shape
-        for here in row_slices(samples, classes):
+        nodes, _, classes = self._vectors.shape
+        for here in row_slices(self._samples, classes):
             own = self._vectors[list(self.attack.faulty), np.newaxis, here]
             faulty_outputs = np.repeat(own, nodes, axis=1).astype(np.float64)
             if decide is not None:
@@ -351,7 +397,7 @@ class Simulation:
         if copies is None:
             self._decide(sample, claimed)
             return False
-        plain = PlainExchange(self.config, copies, self._network.twin())
+        plain = PlainExchange(self.config, copies, self.network.twin())
         plain.simulate_sample(sample, self.predictions[:, sample].tolist(), claimed)
         check = SpotCheck(self._exchange, plain, self._exchange.sent + self._sent)
         self._decide(sample, claimed)
@@ -412,7 +458,7 @@ class Simulation:
         Call this only if no node lies, because lies can make samples with the same leader differ.
         The samples 0, 1, 2, 4, 8 and so on are compared with the plain simulation.
         """
-        nodes, samples = self.config.nodes, self.signed.shape[1]
+        nodes, samples = self.config.nodes, self._samples
         alike = {node: [0] * nodes for node in self.attack.faulty}
         counts = []
         for first in range(min(nodes, samples)):

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from poqi_core.messages.events import Received, RoundEnded
 from poqi_core.messages.message_types import Message, NodePrediction, SignedPrediction
-from poqi_core.node.state import NodeState, initial
+from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Send
 from poqi_core.properties import Property
 from poqi_core.runs.possible_events import ExecutedStep, Execution
@@ -134,7 +134,7 @@ class MissingMessageTests:
         run, earlier = self._run, [index for index in self._own[node] if index < place]
         if earlier:
             return self._steps[earlier[-1]].after
-        return initial(run.config, node, run.start_view, run.start_sample, run.start_rewards)
+        return run.initial_state(node)
 
     def _changes(self, event: Received, node: int, place: int) -> bool:
         self._trials.spend(0.25)

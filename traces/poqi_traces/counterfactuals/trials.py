@@ -92,11 +92,11 @@ class Trials:
         return replace(plan, deliveries=tuple(one.delivery for one in found.executed_steps))
 
     def _guided(self, plan: Run, stand_ins: Mapping[int, Sequence[Sample]]) -> PoqiRun | None:
-        start = PoqiRun(plan, [self._entry])
+        start = PoqiRun.for_trying(plan, self._entry)
         return ReplayWithStandIns(plan, start, self.spend, stand_ins).play(sys.maxsize)
 
     def _exactly(self, plan: Run) -> PoqiRun | None:
-        ongoing = PoqiRun(plan, [self._entry])
+        ongoing = PoqiRun.for_trying(plan, self._entry)
         for delivery in plan.deliveries:
             self.spend()
             if not ongoing.take(delivery):

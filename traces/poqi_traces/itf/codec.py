@@ -91,13 +91,18 @@ def written(meta: Json, states: Iterable[tuple[object, ...]], loop: int | None =
     return "{\n" + ",\n".join(f'"{name}": {part}' for name, part in parts.items()) + "\n}\n"
 
 
+def has_too_many_containers(text: str) -> bool:
+    """Return whether JSON text may have more than :data:`MOST_CONTAINERS` lists and objects."""
+    return text.count("[") + text.count("{") > MOST_CONTAINERS
+
+
 def parse(text: str) -> Json:
     """Parse JSON text.
 
     Raises:
         TraceError: the text is not valid JSON, or too large or too deep for a trace.
     """
-    if text.count("[") + text.count("{") > MOST_CONTAINERS:
+    if has_too_many_containers(text):
         raise TraceError("it has too many lists and objects for a trace")
     try:
         value: Json = json.loads(text, object_pairs_hook=_object, parse_int=_whole_number)

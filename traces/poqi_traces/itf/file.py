@@ -15,6 +15,7 @@ from typing import BinaryIO, NamedTuple, TypeVar
 from poqi_common.output import MARK
 from poqi_core.config import Config
 from poqi_core.messages.prediction import Label
+from poqi_core.node.state import NodeState, awaited_sample
 from poqi_core.properties import IN_TRACES
 from poqi_core.readings import PROFILES, ReadingError, Readings, with_changes
 from poqi_core.runs.faults_and_networks import (
@@ -24,10 +25,20 @@ from poqi_core.runs.faults_and_networks import (
     check_network,
     parse_partition,
 )
-from poqi_core.runs.run import Loop, Names, Run
+from poqi_core.runs.run import Excerpt, Loop, Names, Run
 from poqi_core.version import too_new_error
 from poqi_traces.custom.trace import OWN, OwnTrace, own_from_text
-from poqi_traces.itf.codec import Json, as_line, decode, encode, outline, parse, unexpected, written
+from poqi_traces.itf.codec import (
+    Json,
+    as_line,
+    decode,
+    encode,
+    has_too_many_containers,
+    outline,
+    parse,
+    unexpected,
+    written,
+)
 from poqi_traces.itf.migrations import (
     NOT_READINGS,
     OLDEST,
@@ -54,6 +65,9 @@ Real states are at least this large, so a run that would fit is never rejected.
 MOST_NODES = 1_000
 """The maximum number of nodes in a trace file."""
 
+_MOST_SAMPLES = 2**31
+"""The most samples of an evaluation from which a trace file can have an excerpt."""
+
 _ADR = "https://apalache-mc.org/docs/adr/015adr-trace.html"
 _HEADER = "#meta.poqi"
 _LATER_READINGS = {"outcome": "vote", "conflict_rule": "threshold", "name_sample": "no"}
@@ -61,6 +75,13 @@ _LATER_READINGS = {"outcome": "vote", "conflict_rule": "threshold", "name_sample
 that 0.2.0 can replay the run.  So a file that lacks one means the default, whatever its profile."""
 _LONGEST_SETTING = 100
 """The maximum combined length of an unknown setting's name and value, in characters."""
+
+
+class ExcerptSamples(NamedTuple):
+    """The first sample of a run that is cut out of an evaluation, and the one that is judged."""
+
+    first: int
+    judged: int
 
 
 class Header(NamedTuple):
@@ -91,6 +112,7 @@ class Header(NamedTuple):
     names: Names | None = None
     promise: str | None = None
     loop: Loop | None = None
+    excerpt: ExcerptSamples | None = None
 
 
 def is_too_large(run: Run) -> bool:
@@ -104,10 +126,11 @@ def write(trace: Trace) -> str:
 
     Raises:
         TraceError: the run has a nonzero start sample or custom start rewards, which the format
-            cannot express.
+            can express only for an excerpt.
     """
     header = _header_of(trace)
-    if _run_without_deliveries(header)[0] != replace(trace.run, deliveries=()):
+    stored = _with_start(_run_without_deliveries(header)[0], header, trace.snapshots[0].nodes)
+    if stored != replace(trace.run, deliveries=()):
         raise TraceError("a trace file cannot hold a run that begins in the middle")
     fields = json.loads(json.dumps(encode(Header, header)), object_hook=_with_json_number)
     for name, default in Header._field_defaults.items():
@@ -120,6 +143,12 @@ def write(trace: Trace) -> str:
         "poqi": fields,
     }
     return written(meta, trace.snapshots)
+
+
+def write_readable(trace: Trace) -> str | None:
+    """Return what :func:`write` does; None if :func:`read` would refuse that for its size."""
+    text = write(trace)
+    return None if len(text) > LARGEST_FILE or has_too_many_containers(text) else text
 
 
 def _with_json_number(value: dict[str, Json]) -> Json:
@@ -170,6 +199,7 @@ def _header_of(trace: Trace) -> Header:
         truth=run.truth,
         names=run.names,
         loop=run.loop,
+        excerpt=run.excerpt and ExcerptSamples(run.start_sample, run.excerpt.sample),
         promise=None if trace.own_property is None else as_line(trace.own_property.meaning),
     )
 
@@ -260,8 +290,30 @@ def from_text(text: str) -> Trace:
     own = None
     if header.violated is not None and header.promise is not None:
         own = stored_property(header.violated.property, header.promise)
-    run = replace(run, deliveries=deliveries)
+    run = replace(_with_start(run, header, snapshots[0].nodes), deliveries=deliveries)
     return Trace(run, header.violated, origin, snapshots, unknown, own)
+
+
+def _with_start(run: Run, header: Header, states: Mapping[int, NodeState]) -> Run:
+    """Let the nodes of an excerpt begin in ``states``; any other run stays as it is.
+
+    Raises:
+        TraceError: an evaluation cannot have begun the excerpt so.
+    """
+    if header.excerpt is None:
+        return run
+    first, judged = header.excerpt
+    if not 0 <= first <= judged < first + len(run.predicted) <= _MOST_SAMPLES:
+        raise TraceError(f"{_HEADER}.excerpt: the judged sample must be one of the predictions")
+    if (*states,) != run.running:
+        raise TraceError("states[0].nodes: there must be a state for each honest node")
+    for node, state in states.items():
+        if state.node != node or awaited_sample(state) != first or min(state.rewards) < 0:
+            raise TraceError(
+                f"states[0].nodes[{node}]: it must be the state of node {node}, which waits for "
+                f"sample {first} and knows no negative reward"
+            )
+    return replace(run, start_sample=first, excerpt=Excerpt(judged, (*states.values(),)))
 
 
 def _check(snapshot: Snapshot, first: Snapshot, nodes: int, place: str) -> None:

@@ -1,6 +1,6 @@
 """Upgrade trace files from older formats to the current one.
 
-The rest of this package knows only the current format.  Releases write the formats 2, 5 and 6.
+The rest of this package knows only the current format.  Releases write the formats 2 and 5 to 7.
 
 A run that was recorded with an option that no longer exists cannot be replayed, but it can be
 shown.  It is shown with the thresholds that its nodes used, such as the size of a quorum, even if
@@ -170,7 +170,7 @@ def _quorums(trace: Trace) -> Iterator[int]:
             yield senders.bit_count()
 
 
-SCHEMA = 6
+SCHEMA = 7
 """The number of the current format."""
 
 OLDEST = 2
@@ -181,6 +181,8 @@ _Object = dict[str, Json]
 
 def schema_for(trace: Trace) -> int:
     """Return the oldest format that says what ``trace`` means, so that older releases read it."""
+    if trace.run.excerpt is not None:
+        return 7
     if trace.run.network == PARTIALLY_SYNCHRONOUS:
         return 6
     is_validity = trace.breach is not None and trace.breach.property == "validity"
@@ -189,8 +191,9 @@ def schema_for(trace: Trace) -> int:
 
 def upgraded(document: _Object, schema: int) -> _Object:
     """Convert ``document``, a trace file of format ``schema``, to the current format."""
-    for version in range(schema, SCHEMA):
-        document = _STEPS[version](document)
+    for version, upgrade in _STEPS.items():  # Format 7 only adds a field.
+        if version >= schema:
+            document = upgrade(document)
     return document
 
 

@@ -54,7 +54,7 @@ class Plans:
         }
         self._lies = [index for index, one in enumerate(run.deliveries) if is_lie(run, one)]
         # These settings name nodes or samples, and so tie the run to its numbers.
-        ties = run.start_sample, run.start_rewards, run.partition, run.truth, run.names
+        ties = run.start_sample, run.start_rewards, run.excerpt, run.partition, run.truth, run.names
         self._may_rename = freedom.lies and not any(ties)
 
     # Whole samples, views and ballots

@@ -54,6 +54,8 @@ def cause_in_words(trace: Trace, cause: Cause, effect: str, *, is_brief: bool = 
         lead = "No faulty node is needed: the" if faults else "The"
         condition = _if_honest(run.faulty, cause.honest_run)
         sentences.append(f"{lead} run also violates {trace.violation.property} {condition}.")
+    if run.excerpt is not None and run.faulty and not cause.faulty:
+        sentences.append("That holds for this start, to which earlier lies may have led.")
     return sentences[0] if is_brief else " ".join(sentences)
 
 

@@ -12,8 +12,11 @@ from poqi_core.messages.prediction import Label
 from poqi_core.runs.run import Run
 from poqi_traces.text.words import letter
 
-_NAMEABLE = re.compile(r"\b(?:[Nn]ode (\d+)|([Ss]ample) (\d+)|(?:(?<=decided )label )?([A-Z]))\b")
-"""A node, a sample, or the letter of a label."""
+_NAMEABLE = re.compile(
+    r"\b(?:[Nn]ode (\d+)|([Ss]ample) (\d+))\b"
+    r"|(?:(?<=decided )label )?(\b[A-Z]\b|(?<!commits )(?<!prepares )\(\d+\))"
+)
+"""A node, a sample, or a label: its letter, or a number in parentheses that is no quorum."""
 
 _LONGEST, _IN_A_TITLE = 60, 20
 """The number of characters of a name that are shown: in a sentence, and in a drawing."""
@@ -28,7 +31,7 @@ def _known(run: Run) -> dict[str, dict[str, str]]:
         return {}
     names = {
         "node": {str(node): name for node, name in enumerate(run.names.models)},
-        "sample": {str(sample): name for sample, name in enumerate(run.names.samples)},
+        "sample": {str(at): name for at, name in enumerate(run.names.samples, run.start_sample)},
         "label": {letter(label): name for label, name in run.names.classes},
     }
     return {kind: {key: _short(own[key]) for key in own} for kind, own in names.items()}
@@ -67,6 +70,7 @@ def legend(run: Run) -> dict[str, str]:
     return {
         headings[kind]: ", ".join(f"{key} = {name}" for key, name in names.items())
         for kind, names in _known(run).items()
+        if run.excerpt is None or any(key != name for key, name in names.items())
     }
 
 

@@ -31,7 +31,7 @@ from poqi_traces.text.steps import (
     summary,
 )
 from poqi_traces.text.titles import headline
-from poqi_traces.text.words import letter, node_names, pattern, time_in_words
+from poqi_traces.text.words import letter, node_names, pattern, rewards_in_words, time_in_words
 from poqi_traces.trace import Trace
 
 _NUMBER = re.compile(r"-?\d+")
@@ -108,12 +108,30 @@ def run_settings(trace: Trace) -> dict[str, str]:
         )
         + f"   (one letter per node, from node 0; {_signs(run)})",
         **legend(run),
+        "start": _start(run),
         "network": f"{_network(run)}, from view {run.start_view}{_bounds(trace)}",
         "readings": _readings(trace),
         COMMAND: trace.origin.command,
         "recorded by": trace.origin.version and f"poqi {trace.origin.version}",
     }
     return {key: value for key, value in known.items() if value}
+
+
+def _start(run: Run) -> str:
+    """Say where the first states of an excerpt come from, and how they differ."""
+    if run.excerpt is None:
+        return ""
+    alike: dict[str, list[int]] = {}
+    for state in run.excerpt.states:
+        parts = [f"view {state.view}", f"rewards {rewards_in_words(state.rewards)}"]
+        parts += [f"open conflict sample {conflict.sample}" for conflict in state.conflicts]
+        alike.setdefault(", ".join(parts), []).append(state.node)
+    states = "; ".join(f"{node_names(nodes)}: {state}" for state, nodes in alike.items())
+    return in_own_names(
+        f"taken from the evaluation, before sample {run.start_sample} ({states}); properties "
+        f"judge only sample {run.excerpt.sample}",
+        run,
+    )
 
 
 def _signs(run: Run) -> str:

@@ -6,7 +6,9 @@ lists, such as ``nodes 0, 1 and 3``, are truncated.
 """
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
+from decimal import Context
+from fractions import Fraction
 
 from poqi_common.words import briefly, joined
 from poqi_core.messages.message_limits import LARGEST_LABEL
@@ -97,6 +99,17 @@ def _label(item: str) -> Label | None:
     if item.startswith("("):
         return int(item[1:-1]) + (ZERO if item[1] in "+-" else 0)
     return ord(item) - ord("A")
+
+
+def reward_in_words(reward: Fraction) -> str:
+    """Return a reward as a decimal number, with at most two decimals unless it is below 1."""
+    digits = max(2, len(str(int(reward))) + 2 * (reward >= 1))
+    return f"{Context(prec=digits).divide(reward.numerator, reward.denominator):f}"
+
+
+def rewards_in_words(rewards: Sequence[Fraction]) -> str:
+    """Return the rewards of the first nodes, such as ``3 0.5 1``."""
+    return " ".join(briefly([*map(reward_in_words, rewards)]))
 
 
 def answer_in_words(answer: LabelOrBatch) -> str:

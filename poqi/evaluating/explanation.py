@@ -1,0 +1,250 @@
+"""The text of ``poqi evaluate --explain``: why one sample ended as it did, on one screen.
+
+Each part of the text has several forms, from the fullest to the briefest, and gets the fullest
+with which all fit.  Sentences are written with letters for labels, as those of a trace are,
+and get the run's names at the end.
+"""
+
+import textwrap
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain, product
+
+from poqi.evaluating.sample_phases import (
+    describe_phases,
+    describe_rules,
+    name_nodes,
+    nodes_by_text,
+    stuck_states,
+)
+from poqi.evaluating.sample_run import EvaluatedSample
+from poqi_common.core_edits import describe_edits, edited_rules
+from poqi_common.terminal import columns, printable, table
+from poqi_core.messages.prediction import ABSTAINS, Label
+from poqi_runner.simulation.excerpt import SampleInput
+from poqi_traces import Origin, Trace
+from poqi_traces.text.explanation import explanation
+from poqi_traces.text.names import class_name, in_own_names
+from poqi_traces.text.run import describe_steps
+from poqi_traces.text.words import answer_in_words, letter
+
+_WIDTH, _HEIGHT = 80, 23
+"""The size of the text.  The last line of a screen is left for the prompt."""
+
+_HEADING = 8
+"""The width of the column with the headings of the parts."""
+
+_MODEL_WIDTHS = (24, 16, 10)
+"""How many characters of a model's name the table shows, at most and if it must be narrower."""
+
+_CUT = " ..."
+"""The end of a part whose last lines are left out."""
+
+_Forms = list[list[str]]
+"""The lines of a part in each of its forms; the briefest is the last."""
+
+
+def format_explanation(sample: EvaluatedSample, footer: Sequence[str] = ()) -> str:
+    """Explain the sample; the lines of ``footer`` follow, and count towards the screen."""
+    screen = _Screen(sample)
+    number, first = sample.number, sample.run.start_sample
+    phases = [screen.part(heading, lines) for heading, lines in describe_phases(sample)]
+    earlier = [
+        f"For sample {one}, {'; '.join([_labels(sample, given), *_lies(sample, given)])}."
+        for one, given in zip(range(first, number), sample.found.inputs, strict=False)
+    ]
+    parts = [
+        screen.shortened(screen.head(), least=2),
+        [*screen.tables(), *screen.lists()],
+        [*screen.shortened(screen.part("Before", earlier)), []],
+        [*phases[:-1], *screen.shortened(phases[-1])],
+        screen.shortened(screen.part("Rule", describe_rules(sample))),
+        screen.shortened(screen.part("Why", [_why(sample)])),
+        [screen.part("Note", [sample.caveat])],
+    ]
+    head, nodes, *rest = chosen = [*_fit(parts, _HEIGHT - len(footer)), [*footer]]
+    gap = [""] * (sum(map(len, chosen)) + 2 <= _HEIGHT)
+    return "\n".join(chain(head, gap, nodes, gap, *rest))
+
+
+def _fit(parts: list[_Forms], height: int) -> Sequence[list[str]]:
+    """Choose a form of each part: whole sentences if possible, and else cut the longest parts."""
+    whole = (
+        [form for form in forms if not any(line.endswith(_CUT) for line in form)] for forms in parts
+    )
+    for chosen in product(*whole):
+        if sum(map(len, chosen)) <= height:
+            return chosen
+    while sum(len(forms[0]) for forms in parts) > height and any(forms[1:] for forms in parts):
+        max((forms for forms in parts if forms[1:]), key=lambda forms: len(forms[0])).pop(0)
+    return [forms[0] for forms in parts]
+
+
+def explanation_as_json(sample: EvaluatedSample) -> dict[str, object]:
+    """Return the facts of the explanation, with the numbers of the classes."""
+    run, (_, breach) = sample.run, sample.ending
+    assert run.names is not None
+    place = sample.number - run.start_sample
+    labels, told = sample.found.inputs[place]
+    return {
+        "sample": sample.number,
+        "name": run.names.samples[place],
+        "violated": breach and breach.property,
+        "labels": labels,
+        "told": {liar: {node: own[node] for node in run.honest} for liar, own in told.items()},
+        "decided": sample.decisions,
+        "text": format_explanation(sample),
+    }
+
+
+def _headline(sample: EvaluatedSample) -> str:
+    _, breach = sample.ending
+    decided = sorted({label for labels in sample.decisions.values() for label in labels})
+    name = f"Sample {sample.number}"
+    if breach is not None and breach.property == "agreement":
+        return f"{name} violates agreement: honest nodes end with different results."
+    if breach is not None and breach.property == "integrity":
+        return f"{name} violates integrity: an honest node decides it more than once."
+    if waiting := [node for node in sample.run.honest if _result(sample, node) == "undecided"]:
+        if breach is None:
+            return f"{name} was given up by the simulation, though nodes could still go on."
+        some = f"{len(waiting)} of {len(sample.run.honest)} honest nodes"
+        who = some if decided else "all honest nodes"
+        why = "a deadlock" if stuck_states(sample) else "a conflict"
+        return f"{name} violates termination: {why} leaves {who} undecided."
+    if not decided:
+        return f"{name} has no label, and all honest nodes agree on that."
+    return f"{name} is decided: every honest node has {letter(decided[0])}."
+
+
+def _settings(sample: EvaluatedSample) -> str:
+    config, rules = sample.run.config, sample.rules
+    changes = f" with {', '.join(rules.changes)}" if rules.changes else ""
+    parts = [f"Profile {rules.profile}{changes}", f"f = {config.faults}"]
+    parts += [] if config.has_broadcast else [f"quorum {config.quorum} of {config.nodes}"]
+    parts += [f"attack {rules.attack}"] if rules.attack else []
+    edits = edited_rules(config.readings.agree_on)
+    return ", ".join(parts) + (f"; {describe_edits(edits)}." if edits else ".")
+
+
+def _result(sample: EvaluatedSample, node: int) -> str:
+    if node not in sample.decisions:
+        return "(liar)"
+    if labels := sample.decisions[node]:
+        return ", then ".join(map(letter, labels))
+    records = (step.record for step in reversed(sample.steps) if step.delivery.node == node)
+    is_agreed = any(sample.number in record.undecided for record in records)
+    return "no label" if is_agreed else "undecided"
+
+
+def _labels(sample: EvaluatedSample, given: SampleInput) -> str:
+    alike = _by_size((node, answer_in_words(given.labels[node])) for node in sample.run.honest)
+    return ", ".join(f"{name_nodes(nodes, 'has', 'have')} {label}" for label, nodes in alike)
+
+
+def _lies(sample: EvaluatedSample, given: SampleInput) -> Iterator[str]:
+    def claims(told: Sequence[Label]) -> str:
+        alike = _by_size((node, answer_in_words(told[node])) for node in sample.run.honest)
+        if len(alike) == 1:
+            return f"{alike[0][0]} to all"
+        return ", ".join(f"{label} to {name_nodes(nodes)}" for label, nodes in alike)
+
+    for what, liars in _by_size((liar, claims(told)) for liar, told in given.told.items()):
+        yield f"{name_nodes(liars, 'tells', 'tell')} {what}"
+
+
+def _by_size(texts: Iterable[tuple[int, str]]) -> list[tuple[str, list[int]]]:
+    return sorted(nodes_by_text(texts).items(), key=lambda pair: -len(pair[1]))
+
+
+def _why(sample: EvaluatedSample) -> str:
+    """Say what a trace says of the reasons for its violation."""
+    ongoing, breach = sample.ending
+    # These sentences need only the last state.
+    trace = Trace(sample.run, breach, Origin("", "", "", ""), (ongoing.snapshot(),))
+    steps = ongoing.executed_steps
+    return explanation(trace, steps, describe_steps(trace, steps)) if breach else ""
+
+
+class _Screen:
+    """The layout of the parts."""
+
+    def __init__(self, sample: EvaluatedSample) -> None:
+        self._sample, self._run = sample, sample.run
+        self._given = sample.found.inputs[sample.number - sample.run.start_sample]
+        self._width = min(_WIDTH, max(columns(), 40))
+
+    def part(self, heading: str, sentences: Iterable[str]) -> list[str]:
+        """Return the lines of some sentences, each on its own, beside ``heading``."""
+        named = (in_own_names(sentence, self._run) for sentence in sentences)
+        return self._wrapped(heading, named)
+
+    def head(self) -> list[str]:
+        """Return the lines with the outcome, the true label and the settings."""
+        sample = self._sample
+        truth = f"The true label is {_shortened(sample.truth, 20)}. " if sample.truth else ""
+        return self._wrapped(
+            "", [in_own_names(_headline(sample), self._run), truth + _settings(sample)]
+        )
+
+    def _wrapped(self, heading: str, sentences: Iterable[str]) -> list[str]:
+        indent = _HEADING if heading else 0
+        lines = [
+            line
+            for sentence in sentences
+            for line in textwrap.wrap(
+                printable(sentence), self._width - indent, break_on_hyphens=False
+            )
+        ]
+        return [f"{'' if at else heading:<{indent}}{line}" for at, line in enumerate(lines)]
+
+    def shortened(self, lines: list[str], least: int = 1) -> _Forms:
+        """Return ``lines``, and then ever fewer of them."""
+        cut = (
+            [*lines[: count - 1], lines[count - 1][: self._width - len(_CUT)] + _CUT]
+            for count in range(len(lines) - 1, least - 1, -1)
+        )
+        return [lines, *cut]
+
+    def tables(self) -> _Forms:
+        """Return the table of all nodes; none if it is too wide."""
+        run, (labels, told) = self._run, self._given
+        assert run.names is not None
+
+        def name(label: Label) -> str:
+            return "no answer" if label == ABSTAINS else class_name(run, label)
+
+        for most in _MODEL_WIDTHS:
+            rows = [
+                ["node", "model", "predicts", *(f"told by {liar}" for liar in told), "decision"]
+            ]
+            for node, model in enumerate(run.names.models):
+                heard = (name(own[node]) if node in run.honest else "" for own in told.values())
+                result = in_own_names(_result(self._sample, node), run)
+                rows.append(
+                    [str(node), _shortened(model, most), name(labels[node]), *heard, result]
+                )
+            lines = table(rows).split("\n")
+            if max(map(len, lines)) <= self._width:
+                return [lines]
+        return []
+
+    def lists(self) -> _Forms:
+        """Return what the table says, with the nodes in groups."""
+        sample, given = self._sample, self._given
+        results = _by_size((node, _result(sample, node)) for node in self._run.honest)
+        parts = [
+            self.part("Labels", [_labels(sample, given)]),
+            self.part("Lies", ["; ".join(_lies(sample, given))]),
+            self.part("Result", ["; ".join(f"{name_nodes(who)}: {what}" for what, who in results)]),
+        ]
+        forms = [[*chain(*parts)]]
+        for most in (4, 3, 2, 1):
+            lines = [line for part in parts for line in self.shortened(part, most)[-1]]
+            forms += [lines] if lines != forms[-1] else []
+        return forms
+
+
+def _shortened(name: str, most: int) -> str:
+    """Leave out the middle of a long name, since names often differ only at one end."""
+    tail = (most - 3) // 2
+    return name if len(name) <= most else f"{name[: most - 3 - tail]}...{name[-tail:]}"

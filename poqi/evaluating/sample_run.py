@@ -1,0 +1,298 @@
+"""One sample of an evaluation as a run of the protocol: what it violates, and its trace."""
+
+from collections.abc import Callable, Hashable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property, partial
+from typing import NamedTuple
+
+import poqi_traces
+from poqi_common.errors import CommandError
+from poqi_common.words import counted, first_of
+from poqi_core.messages.events import Sample
+from poqi_core.messages.prediction import ABSTAINS, Label, label_or_batch_of, labels_of
+from poqi_core.properties import property_named
+from poqi_core.runs.possible_events import ExecutedStep
+from poqi_core.runs.run import Names, Run
+from poqi_runner.agreement.vote import create_simulation, vote_on
+from poqi_runner.kinds.classes.evaluation import needs_no_messages
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.simulation.excerpt import SampleRun, cut_from_count, cut_from_simulation
+from poqi_runner.voting.crowd import is_crowd
+from poqi_runner.voting.decisions import UNDECIDED
+from poqi_runner.voting.edited_vote import MOST_NODES
+from poqi_runner.voting.rules import Rules
+from poqi_traces import Breach, Trace
+from poqi_traces.itf.file import LARGEST_FILE, is_too_large, write_readable
+from poqi_traces.poqi_run import PoqiRun
+from poqi_traces.shrinking.renaming import labels_in
+
+_SAFETY = ("agreement", "integrity")
+"""The properties that decisions about one sample can violate; the first that does is named."""
+
+_INSTEAD = "--save-labels FILE writes the result of each sample"
+
+_RENUMBERED = (
+    "The evaluation numbers so many classes anew for each sample.  Here the labels of the other "
+    "samples are therefore named like those with the same number in this one."
+)
+
+
+class CountedTie(NamedTuple):
+    """A tie that the count has broken with scores, which nodes do not sign.
+
+    Attributes:
+        label: the label of the evaluation.
+        scores: label -> the sum of the models' scores, for the labels with most votes.
+    """
+
+    label: Label
+    scores: dict[Label, float]
+
+
+@dataclass(frozen=True)
+class EvaluatedSample:
+    """The run of one sample in an evaluation.
+
+    Attributes:
+        number: the position of the sample, from 0.
+        truth: the name of its true label; None if it has none.
+        caveat: a sentence on what the run shows only in part; usually empty.
+    """
+
+    number: int
+    found: SampleRun
+    rules: Rules
+    truth: str | None
+    tie: CountedTie | None = None
+    caveat: str = ""
+
+    @property
+    def run(self) -> Run:
+        """The whole run, which can go on after a violation."""
+        return self.found.run
+
+    @cached_property
+    def steps(self) -> Sequence[ExecutedStep]:
+        """The steps of :attr:`run`."""
+        return _replayed(self.run).executed_steps
+
+    @cached_property
+    def decisions(self) -> dict[int, list[Label]]:
+        """Honest node -> the labels that it has decided for the sample in the evaluation."""
+        if self.tie is not None:
+            return {node: [self.tie.label] for node in self.run.honest}
+        return _decisions(self.steps, self.run, self.number)
+
+    @cached_property
+    def ending(self) -> tuple[PoqiRun, Breach | None]:
+        """The run up to its first violation, at which a trace must end, and that violation."""
+        whole = _replayed(self.run)
+        for entry in map(property_named, _SAFETY):
+            if whole.violation(entry) is not None:
+                ongoing = PoqiRun(self.run, [entry])
+                for delivery in self.run.deliveries:
+                    before = ongoing.records[delivery.node]
+                    has_result = ongoing.perform(delivery).record != before
+                    if has_result and (violation := ongoing.violation(entry)):
+                        return ongoing, Breach(entry.name, *violation)
+        whole.properties = [property_named("termination")]
+        return whole, next((Breach(name, *how) for name, how in whole.violations().items()), None)
+
+    def record(self, command: str) -> Trace:
+        """Return the run as a trace; ``command`` is stored in it.
+
+        Raises:
+            CommandError: no trace file can hold the run.
+        """
+        if self.decisions != _decisions(self.steps, self.run, self.number):
+            raise CommandError(
+                "no run of the protocol has this label, as nodes sign no scores; leave out --trace"
+            )
+        ongoing, breach = self.ending
+        run = replace(self.run, deliveries=self.run.deliveries[: ongoing.length])
+        if breach is not None and breach.property in _SAFETY:
+            run = _without_later_samples(run, self.number)
+        if is_too_large(run):
+            raise self._too_large()
+        name = breach and breach.property
+        return poqi_traces.record(
+            run, name, profile=self.rules.profile, scope=self.caveat, command=command
+        )
+
+    def as_file(self, command: str) -> str:
+        """Return the text of the trace file.
+
+        Raises:
+            CommandError: no trace file can hold the run.
+        """
+        text = write_readable(self.record(command))
+        if text is None:
+            raise self._too_large()
+        return text
+
+    def _too_large(self) -> CommandError:
+        size = f"{counted(len(self.steps), 'step')} of {counted(len(self.run.honest), 'node')}"
+        return CommandError(
+            f"this run has {size}, too many for a trace file of at most "
+            f"{LARGEST_FILE // 2**20} MiB; leave out --trace, or evaluate fewer models"
+        )
+
+
+def _replayed(run: Run) -> PoqiRun:
+    ongoing = PoqiRun(run, [])
+    for delivery in run.deliveries:
+        ongoing.perform(delivery)
+    return ongoing
+
+
+def _decisions(steps: Sequence[ExecutedStep], run: Run, sample: int) -> dict[int, list[Label]]:
+    histories = {step.delivery.node: step.record.history for step in steps}
+    return {
+        node: [entry.label for entry in histories.get(node, ()) if entry.sample == sample]
+        for node in run.honest
+    }
+
+
+def _without_later_samples(run: Run, sample: int) -> Run:
+    """Drop the samples after ``sample`` that no node begins."""
+    begun = (one.event.index for one in run.deliveries if isinstance(one.event, Sample))
+    count = max(sample, *begun) + 1 - run.start_sample
+    names = run.names and run.names._replace(samples=run.names.samples[:count])
+    return replace(run, predicted=run.predicted[:count], names=names)
+
+
+def find_sample(reading: LoadedAnswers, wanted: str) -> int:
+    """Return the position of the sample that has the name ``wanted``, or else that number.
+
+    Raises:
+        CommandError: there is no such sample, or several have that name.
+    """
+    names = [*map(str, reading.answers.samples)]
+    found = [sample for sample, name in enumerate(names) if name == wanted]
+    if len(found) > 1:
+        raise CommandError(
+            f"--explain: {len(found):,} samples are called {wanted!r}; name one by its number: "
+            + first_of([*map(str, found)], 5)
+        )
+    if found:
+        return found[0]
+    digits = wanted.replace(",", "")  # Reports group the digits.
+    if digits.isdecimal() and len(digits) < 20 and int(digits) < reading.samples:
+        return int(digits)
+    named = f", or a name, from {names[0]!r} to {names[-1]!r}" if names else ""
+    raise CommandError(
+        f"--explain: there is no sample {wanted!r}; give a number from 0 to "
+        f"{reading.samples - 1}{named}"
+    )
+
+
+def check_that_protocol_runs(reading: LoadedAnswers, rules: Rules) -> None:
+    """Check that nodes decide these answers, or that a count stands in for them.
+
+    Raises:
+        CommandError: they do not, so there is no run to explain.
+    """
+    answers, nodes = reading.answers, len(reading.sources)
+    if not reading.has_classes:
+        why = f"these answers are {reading.kind}"
+    elif rules.known is not None or rules.weights is not None:
+        why = f"{'--weights' if rules.known is None else '--known'} counts votes without one"
+    elif rules.faults is None and answers.may_be_crowd and is_crowd(answers.votes):
+        why = "the votes of a crowd are counted without one"
+    elif nodes > MOST_NODES and needs_no_messages(rules, nodes):
+        why = f"the votes of more than {MOST_NODES} models are counted without one"
+    else:
+        return
+    raise CommandError(f"--explain needs a run of the protocol on classes, but {why}; {_INSTEAD}")
+
+
+def evaluate_sample(
+    reading: LoadedAnswers,
+    rules: Rules,
+    sample: int,
+    classes: Sequence[Hashable] = (),
+    progress: Callable[[int], object] = lambda done: None,
+) -> EvaluatedSample:
+    """Evaluate the samples up to ``sample``, and return its run.
+
+    ``classes`` names the classes if ``reading`` does not.  ``progress`` gets the finished samples.
+
+    Raises:
+        ValueError: the rules do not fit the models.
+    """
+    nodes, tie, caveat = len(reading.sources), None, ""
+    rules.check(nodes)
+    if needs_no_messages(rules, nodes):
+        label = int(vote_on(reading.answers, rules).labels[sample])
+        found = cut_from_count(rules.config(nodes), reading.answers.labels, sample)
+        tie = _tie_of_count(reading, sample, label, found.inputs[0].labels)
+    else:
+        found, caveat = _simulated(reading, rules, sample, progress)
+    known = reading.answers.classes or classes
+
+    def class_name(label: Label) -> str:
+        return str(known[label]) if label < len(known) else f"class {label}"
+
+    samples = range(found.run.start_sample, found.run.start_sample + len(found.inputs))
+    names = Names(
+        tuple(reading.names),
+        tuple(
+            str(reading.answers.samples[one] if reading.answers.samples else one) for one in samples
+        ),
+        tuple((one, class_name(one)) for one in sorted({*_labels_in(found)} - {ABSTAINS})),
+    )
+    true = ABSTAINS if reading.truth is None else int(reading.truth.values[sample])
+    found = found._replace(run=replace(found.run, names=names))
+    return EvaluatedSample(
+        sample, found, rules, None if true < 0 else class_name(true), tie, caveat
+    )
+
+
+def _simulated(
+    reading: LoadedAnswers, rules: Rules, sample: int, progress: Callable[[int], object]
+) -> tuple[SampleRun, str]:
+    """Return the run of a sample in a simulation, and a caveat."""
+    scores = reading.scores()
+    cut = partial(cut_from_simulation, partial(create_simulation, scores, rules), sample)
+    if (kept := scores.kept) is None:
+        return cut(None, progress), ""
+    found = cut(lambda number: kept[number].tolist(), progress)
+    if len(found.inputs) == 1 and rules.readings.stop_after_decision == "yes":
+        return found, ""
+    # If a message counts towards another sample, so does the index that the simulation sends.
+    exact = cut(lambda number: kept[sample].tolist(), progress)
+    own, theirs = (
+        _decisions(_replayed(one.run).executed_steps, one.run, sample) for one in (found, exact)
+    )
+    return (found, "") if own == theirs else (exact, _RENUMBERED)
+
+
+def _tie_of_count(
+    reading: LoadedAnswers, sample: int, label: Label, votes: Sequence[Label]
+) -> CountedTie | None:
+    """Return how scores have broken the tie that ``label`` has won; None if they have not."""
+    if reading.answers.scores is None or label == UNDECIDED:
+        return None
+    sums = reading.answers.scores(slice(sample, sample + 1)).astype(float).sum(axis=0)[0]
+    rivals = (
+        one for one in sorted({*votes} - {ABSTAINS}) if votes.count(one) == votes.count(label)
+    )
+    scores = {one: float(sums[one]) for one in rivals}
+    return CountedTie(label, scores) if len({*scores.values()}) > 1 else None
+
+
+def _labels_in(found: SampleRun) -> Iterator[Label]:
+    """Yield the labels that the inputs and the first states of a run have."""
+    for labels, told in found.inputs:
+        yield from labels
+        for liar, claims in told.items():
+            yield from (label for node, label in enumerate(claims) if node != liar)
+    for state in map(found.run.initial_state, found.run.honest):
+        yield from (
+            () if state.prediction is None else labels_of(label_or_batch_of(state.prediction))
+        )
+        yield from (
+            one for conflict in state.conflicts for one in conflict.labels if one is not None
+        )
+        yield from (*state.log.decided, *(tally.label for tally in state.log.commits))
+        yield from (label for kept in state.early for label in labels_in(kept))

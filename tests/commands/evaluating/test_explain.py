@@ -1,0 +1,345 @@
+"""``poqi evaluate --explain``: one sample on one screen, and its run as a trace."""
+
+import json
+import random
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from itertools import cycle
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import poqi_traces
+from poqi.evaluating.explanation import format_explanation
+from poqi.evaluating.sample_run import EvaluatedSample, evaluate_sample
+from poqi.explorer.excerpt import ExcerptScenario
+from poqi.main import main
+from poqi_core.history import Entry, Record
+from poqi_core.properties import property_named
+from poqi_core.readings import PROFILES, with_changes
+from poqi_core.runs.possible_events import DepartureError
+from poqi_runner.kinds.classes import kind
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.load import read
+from poqi_runner.reading.request import ReadRequest
+from poqi_runner.simulation.attacks import ATTACKS
+from poqi_runner.voting.rules import Rules
+from poqi_traces.itf.file import from_text
+from tests.soaking import scaled, seed_range
+
+_CHANGES = (
+    {"timeout": "vote"},
+    {"name_sample": "yes"},
+    {"conflict_rule": "group"},
+    {"conflict_after": "2"},
+    {"collect": "round"},
+)
+
+
+def _draw(seed: int, profile: str) -> tuple[LoadedAnswers, Rules]:
+    """Draw a table of noisy votes or scores, liars, their attack, and a network."""
+    draw, numbers = random.Random(seed), np.random.default_rng(seed)
+    nodes, samples = draw.choice(scaled(ci=(4, 5), soak=(4, 5, 7))), 12
+    classes, noise = draw.choice((2, 3, 30, 300)), draw.choice((0.2, 0.5))
+    true = numbers.integers(classes, size=samples)
+    is_wrong = numbers.random((nodes, samples)) < noise
+    votes = (true + is_wrong * numbers.integers(1, 3, size=is_wrong.shape)) % classes
+    if classes < 300 and draw.random() < 0.5:
+        scores = np.eye(classes)[votes] + numbers.random((*votes.shape, classes)) / 2
+        votes = scores / scores.sum(axis=-1, keepdims=True)
+    reading = read({f"model{node}": own for node, own in enumerate(votes)}, ReadRequest())
+    faulty = tuple(sorted(draw.sample(range(nodes), draw.choice((0, 1, 1, 1, 2)))))
+    readings = PROFILES[profile]
+    if draw.random() < 0.3:
+        changes = draw.choice(_CHANGES) if readings.agree_on == "label" else {"outcome": "vote"}
+        readings = with_changes(readings, changes)
+    return reading, Rules(
+        faulty=faulty,
+        attack=draw.choice([*ATTACKS]) if faulty else None,
+        profile=profile,
+        seed=seed,
+        changed_readings=readings,
+        network="rounds" if profile == "synchronous" else draw.choice(("rounds", "asynchronous")),
+    )
+
+
+def _compare_with_evaluation(
+    sample: EvaluatedSample, decided: dict[int, list[int]], decided_by: str
+) -> str:
+    """Compare the explained sample and its trace with the evaluation; return what it violates."""
+    number = sample.number
+    assert sample.decisions == decided
+    lines = format_explanation(sample, ["To see each step:", "  poqi show t"]).split("\n")
+    assert len(lines) < 24
+    assert max(map(len, lines)) <= 80
+    if sample.tie is not None:
+        return "tie"
+    trace = sample.record("")
+    assert trace.run.network == ("rounds" if trace.run.config.has_broadcast else "asynchronous")
+    poqi_traces.replay(trace)
+    replayed = {
+        node: [label for one, label in record.history if one == number]
+        for node, record in trace.snapshots[-1].records.items()
+    }
+    violated = trace.breach.property if trace.breach else ""
+    if violated in ("agreement", "integrity"):  # A trace ends with its violation.
+        assert all(labels == decided[node][: len(labels)] for node, labels in replayed.items())
+    else:
+        assert replayed == decided
+    if trace.breach:
+        assert f"sample {number} " in trace.breach.conjunct
+        assert f"violates {violated}" in lines[0]
+    if any(labels[1:] for labels in decided.values()):
+        assert violated in ("agreement", "integrity")
+    elif decided_by == "disagreement":
+        assert violated == "agreement"
+    elif decided_by != "undecided":
+        assert not violated
+        with pytest.raises(DepartureError, match=r"not violated|not stuck"):
+            poqi_traces.replay(trace, property="termination")
+    elif not trace.run.config.uses_evidence:
+        assert violated == "termination"
+    return violated
+
+
+def _compare_drawn_samples(seed: int, profile: str) -> Iterator[str]:
+    """Compare one sample for each way in which samples have ended; yield what they violate."""
+    reading, rules = _draw(seed, profile)
+    vote = kind.compare(reading, rules).result
+    histories = dict(vote.histories)
+    for number in {rule: number for number, rule in enumerate(vote.decided_by)}.values():
+        decided = {
+            node: [label for one, label in history if one == number]
+            for node, history in histories.items()
+        }
+        sample = evaluate_sample(reading, rules, number)
+        yield _compare_with_evaluation(sample, decided, vote.decided_by[number])
+
+
+def test_the_trace_of_a_drawn_sample_is_its_run_in_the_evaluation() -> None:
+    seen = set()
+    for seed, profile in zip(seed_range(ci=5, soak=500), cycle(PROFILES)):
+        seen.update(_compare_drawn_samples(seed, profile))
+    assert seen >= {"", "termination"}
+
+
+@pytest.mark.slow  # Simulates 24 evaluations.
+def test_more_drawn_samples_have_every_violation() -> None:
+    seen = set()
+    for seed, profile in zip(range(10, 34), cycle(("paper", "experiments", "literal", "hardened"))):
+        seen.update(_compare_drawn_samples(seed, profile))
+    assert seen >= {"", "termination", "agreement"}
+
+
+def _table(folder: Path, rows: Sequence[str]) -> list[str]:
+    """Write a table with a letter for each model's vote, and return the words to evaluate it."""
+    head = ",".join(["id", *(f"m{node}" for node in range(len(rows[0])))])
+    names = {"a": "ant", "b": "bee", "c": "cow", "d": "dog"}
+    lines = [f"img{at}," + ",".join(map(names.__getitem__, row)) for at, row in enumerate(rows)]
+    (folder / "votes.csv").write_text("\n".join([head, *lines]) + "\n")
+    return ["evaluate", "--outputs", str(folder / "votes.csv"), "--kind", "votes"]
+
+
+def _words(capsys: pytest.CaptureFixture[str], *words: str, status: int = 0) -> str:
+    """Run a command, and return what it prints, without line breaks and padding."""
+    assert main([*words]) == status
+    shown = capsys.readouterr()
+    return " ".join((shown.err if status == 2 else shown.out).split())
+
+
+def test_a_conflict_is_explained_by_name_and_by_number(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    evaluate = [*_table(tmp_path, ["aaaa", "bbbb", "abcd", "cccc"]), "--profile", "paper"]
+    text = _words(capsys, *evaluate, "--explain", "img2")
+    assert text == _words(capsys, *evaluate, "--explain", "2")
+    assert text.startswith("Sample img2 is decided: every honest node has cow.")
+    assert "node model predicts decision 0 m0 ant cow 1 m1 bee cow 2 m2 cow cow" in text
+    assert "2: primary 2 proposes cow; nodes 0, 1, 3 object; rejected 3: primary 3" in text
+    # Nodes 0 and 1 have earned 1, all were halved, and node 2 has earned 1 with the next sample.
+    assert "The most honest is node 2 (reward 1.5), with cow." in text
+
+
+def test_a_tie_names_the_rewards_that_break_it(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    evaluate = _table(tmp_path, ["accc", "aabb"])
+    text = _words(capsys, *evaluate, "--explain", "img1")
+    assert "every honest node has bee" in text
+    assert "leader 1 proposes 4 signed predictions; all accept" in text
+    assert "rewards break the tie: 3 for ant and 4 for bee" in text
+
+
+def test_a_tie_that_scores_break_has_no_trace_with_another_label(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    for node, scores in enumerate([(0.6, 0.4), (0.6, 0.4), (0.1, 0.9), (0.1, 0.9)]):
+        np.save(tmp_path / f"net{node}.npy", [scores, (0.9, 0.1), (0.2, 0.8)])
+    words = ["evaluate", "--outputs", str(tmp_path), "--profile", "hardened", "--explain", "0"]
+    text = _words(capsys, *words)
+    assert "every honest node has class 1" in text
+    assert "scores: 1.4 for class 0 and 2.6 for class 1" in text
+    assert "would instead decide class 0" in text
+    path = tmp_path / "out.itf.json"
+    assert "nodes sign no scores" in _words(capsys, *words, "--trace", str(path), status=2)
+    assert not path.exists()
+
+
+@pytest.fixture(scope="module")
+def deadlock(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Save the trace of a late sample that is stuck after a liar's proposals."""
+    path = tmp_path_factory.mktemp("traces") / "deadlock.itf.json"
+    words = ["evaluate", "--samples", "40", "--faulty-nodes", "6", "--explain", "35"]
+    assert main([*words, "--trace", str(path)]) == 0
+    return path
+
+
+def test_a_deadlock_says_who_waits_for_what(capsys: pytest.CaptureFixture[str]) -> None:
+    words = ["evaluate", "--samples", "40", "--faulty-nodes", "6", "--explain", "35"]
+    text = _words(capsys, *words)
+    assert text.startswith("Sample 35 violates termination: a deadlock leaves all honest nodes")
+    assert "predicts told by 6 decision 0 resnet20 bird automobile undecided" in text
+    assert "42: primary 0 proposes bird; nodes 4, 5 object; deadlock" in text
+    assert "Node 0: waiting for predictions (has 4 of 5)." in text
+    facts = json.loads(_words(capsys, *words, "--json"))
+    assert (facts["sample"], facts["violated"]) == (35, "termination")
+    assert facts["labels"] == [2, 2, 2, 2, 3, 3, 2]
+    assert facts["told"] == {"6": {"0": 1, "1": 7, "2": 7, "3": 1, "4": 3, "5": 3}}
+
+
+def test_the_commands_for_traces_take_an_excerpt(
+    deadlock: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    capsys.readouterr()
+    shown = _words(capsys, "show", str(deadlock))
+    assert "taken from the evaluation, before sample 35" in shown
+    assert "sample 35 is undecided at nodes 0, 1, 2, 3, 4, 5" in shown
+    assert "takes the same 56 steps" in _words(capsys, "trace", "replay", str(deadlock))
+    assert "proposed two different labels" in _words(capsys, "blame", str(deadlock))
+    _words(capsys, "trace", "shrink", str(deadlock), "-o", str(tmp_path / "short.itf.json"))
+    whole, short = poqi_traces.read(deadlock), poqi_traces.read(tmp_path / "short.itf.json")
+    assert short.steps < whole.steps
+    assert short.run.excerpt == whole.run.excerpt
+    poqi_traces.replay(short)
+
+
+def test_the_explorer_offers_the_recorded_steps_and_other_lies(deadlock: Path) -> None:
+    trace = poqi_traces.read(deadlock)
+    scenario = ExcerptScenario(trace.run, "paper")
+    run = scenario.before_steps.fork()
+    for number, delivery in enumerate(trace.run.deliveries):
+        if number % 8 == 6:
+            assert delivery in [*run.next_steps()]
+        run.perform(delivery)
+    assert "termination" in run.violated()
+    pages = scenario.pages()
+    assert "termination is violated" in pages.html((trace.steps,))
+    # The liar could still end the deadlock.
+    assert any(
+        step.event not in [one.event for one in trace.run.deliveries] for step in run.next_steps()
+    )
+    assert json.loads(pages.file((trace.steps, 0)))["#meta"]["poqi"]["excerpt"] == [
+        {"first": 35, "judged": 35}
+    ]
+
+
+def test_only_an_excerpt_has_the_new_format(deadlock: Path) -> None:
+    assert json.loads(deadlock.read_text())["#meta"]["poqi"]["schema"] == 7
+    run = replace(poqi_traces.read(deadlock).run, excerpt=None, start_sample=0, deliveries=())
+    header = json.loads(poqi_traces.write(poqi_traces.record(run, None)))["#meta"]["poqi"]
+    assert (header["schema"], "excerpt" in header) == (5, False)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "error"),
+    [
+        ('"judged": 35', '"judged": 36', "the judged sample must be one of the predictions"),
+        ('"sample": {"#bigint": "35"}', '"sample": {"#bigint": "34"}', "waits for sample 35"),
+        ('"rewards": ["7"', '"rewards": ["-7"', "no negative reward"),
+    ],
+)
+def test_a_start_that_no_evaluation_has_is_refused(
+    deadlock: Path, old: str, new: str, error: str
+) -> None:
+    with pytest.raises(poqi_traces.TraceError, match=error):
+        from_text(deadlock.read_text().replace(old, new, 1))
+
+
+def test_a_replay_notices_an_edited_start(deadlock: Path) -> None:
+    trace = from_text(deadlock.read_text().replace('"rewards": ["7"', '"rewards": ["8"', 1))
+    with pytest.raises(DepartureError, match="rewards"):
+        poqi_traces.replay(trace)
+
+
+def test_properties_do_not_judge_the_samples_before_a_run(deadlock: Path) -> None:
+    run = replace(poqi_traces.read(deadlock).run, excerpt=None)
+    records = {node: Record(history=(Entry(35, 2),)) for node in run.honest}
+    for name in ("termination", "same-label"):
+        assert property_named(name).violation(records, run.predicted_by_sample) is None
+
+
+@pytest.mark.parametrize(
+    ("options", "error"),
+    [
+        ("--explain img9", "no sample 'img9'; give a number from 0 to 1, or a name, from 'img0'"),
+        ("--explain 2", "no sample '2'"),
+        ("--trace -", "name it with --explain"),
+        ("--explain 0 --trace - --json", "two outputs go to the same file"),
+        ("--explain 0 --weights 1,2,1,1", "--weights counts votes without one; --save-labels"),
+    ],
+)
+def test_what_cannot_be_explained_is_refused(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], options: str, error: str
+) -> None:
+    assert error in _words(capsys, *_table(tmp_path, ["aaab", "bbbb"]), *options.split(), status=2)
+
+
+def test_numbers_have_no_run(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (tmp_path / "prices.csv").write_text("a,b,c,d\n1.5,1.6,1.4,1.5\n2.5,2.1,2.2,2.3\n")
+    words = ["evaluate", "--outputs", str(tmp_path / "prices.csv"), "--kind", "numbers"]
+    error = _words(capsys, *words, "--explain", "0", status=2)
+    assert "these answers are numbers; --save-labels FILE" in error
+
+
+def test_labels_are_saved_beside_an_explanation(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    saved = tmp_path / "agreed.csv"
+    words = [*_table(tmp_path, ["aaab", "bbbb"]), "--explain", "0", "--save-labels", str(saved)]
+    text = _words(capsys, *words)
+    assert text.startswith("Sample img0 is decided")
+    assert "2 samples" not in text
+    assert len(saved.read_text().splitlines()) == 3
+
+
+def test_many_models_with_long_names_fit_on_the_screen() -> None:
+    votes = np.random.default_rng(0).integers(12, size=(16, 1))
+    models = {
+        f"{node} {'model' * 20}": [f"{'class' * 20}{own[0]}"] for node, own in enumerate(votes)
+    }
+    reading = read(models, ReadRequest())
+    sample = evaluate_sample(reading, Rules((3, 5, 8), attack="random", profile="paper"), 0)
+    lines = format_explanation(sample).split("\n")
+    assert len(lines) < 24
+    assert max(map(len, lines)) <= 80
+    assert {"Labels", "Lies", "Result", "Views", "Rule"} <= {line[:8].strip() for line in lines}
+
+
+@pytest.mark.parametrize(("profile", "is_hinted"), [("paper", True), ("hardened", False)])
+def test_the_hint_at_hardened_comes_before_a_long_simulation(
+    tmp_path: Path,
+    capsys: pytest.CaptureFixture[str],
+    monkeypatch: pytest.MonkeyPatch,
+    profile: str,
+    is_hinted: bool,
+) -> None:
+    def stop(*_: object) -> None:
+        raise ValueError("the vote begins")
+
+    monkeypatch.setattr(kind, "compare", stop)
+    np.save(tmp_path / "scores.npy", np.tile([(0.9, 0.1), (0.2, 0.8)], (30, 250, 1)))
+    main(["evaluate", "--outputs", str(tmp_path / "scores.npy"), "--profile", profile])
+    error = " ".join(capsys.readouterr().err.split())
+    hint = "30 models for 500 samples can take minutes; --profile hardened counts"
+    assert (hint in error.partition("the vote begins")[0]) == is_hinted
