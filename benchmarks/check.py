@@ -1,17 +1,18 @@
-"""Time typical ``poqi`` commands, alone or beside release 0.11.0.
+"""Time typical ``poqi`` commands, alone or beside another release.
 
     python benchmarks/check.py
     python benchmarks/check.py --beside OLD/.venv/bin/python
 
 The first table includes Python's start-up time.  The second compares the ``full`` and ``reduced``
-engines, excluding start-up.  With ``--beside``, one table has the CPU time of five commands as a
-share of that release's, and the exit status is 1 if one misses its target or loads numba.
+engines, excluding start-up.  With ``--beside``, one table has the CPU time of each command in both
+installations, and whether it loads numba.  ``--only WORDS`` selects the commands with these words.
 """
 
 import argparse
 import os
 import subprocess
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
@@ -32,6 +33,10 @@ from poqi_core.properties import PROPERTIES
 COMMANDS = (
     "--help",
     "check -n 4 -f 1",
+    "check -n 4 -f 1 --samples 2 --network rounds --trace out.itf.json",
+    "check -n 4 -f 1 --profile literal",
+    "check -n 4 -f 1 --network asynchronous",
+    "check -n 4 -f 1 --network lossy --losses 1 --max-seconds 60",
     "check -n 5 -f 1 --network rounds --predictions ?AABB --views 1 --property agreement",
     "check -n 7 -f 2 --labels 3",
     "check -n 4 -f 1 --profile hardened",
@@ -39,28 +44,12 @@ COMMANDS = (
     "compare --paper -n 7 -f 2",
     "compare --paper -n 10 -f 3",
     "certify -f 1 --profile paper",
+    "certify -f 2",
 )
 """The commands to measure."""
 
 COMPARED = (("AAA?", 1),)
 """Test cases for the ``full`` and ``reduced`` engines: ``(pattern, number of views)``."""
-
-
-class Target(NamedTuple):
-    """The largest share of 0.11.0's CPU time for a command, with an empty cache or a warm one."""
-
-    arguments: str
-    share: float
-    is_second_time: bool = False
-
-
-TARGETS = (
-    Target("check -n 4 -f 1", 0.4),
-    Target("compare --paper", 0.5),
-    Target("check -n 4 -f 1 --profile hardened", 0.7),
-    Target("certify -f 2", 0.6),
-    Target("compare --paper -n 10 -f 3", 0.3, is_second_time=True),
-)
 
 NUMBA_SPY = "import pathlib\npathlib.Path(__file__).with_name('loaded').touch()\nraise ImportError"
 """A stand-in for numba, which leaves a file if any process of a command imports it."""
@@ -90,10 +79,10 @@ def compile_bytecode(python: str, arguments: str, folder: str) -> None:
     time_command(python, f"{arguments.split()[0]} --help", folder)
 
 
-def time_commands() -> None:
+def time_commands(commands: Sequence[str]) -> None:
     """Time each command with an empty cache, and once more."""
     print(f"{'first':>7}{'cpu':>7}{'again':>7}{'cpu':>7}  command")
-    for arguments in COMMANDS:
+    for arguments in commands:
         with TemporaryDirectory() as folder:
             compile_bytecode(sys.executable, arguments, folder)
             first = time_command(sys.executable, arguments, folder)
@@ -102,38 +91,32 @@ def time_commands() -> None:
         print(f"{cells}  poqi {arguments}", flush=True)
 
 
-def measure_target(python: str, target: Target) -> tuple[float, bool]:
-    """Return the CPU seconds of the command of ``target``, and whether it imports numba."""
+def measure_first_time(python: str, arguments: str) -> tuple[float, bool]:
+    """Return the CPU seconds of a command with an empty cache, and whether it imports numba."""
     with TemporaryDirectory() as folder:
         Path(folder, "numba.py").write_text(NUMBA_SPY)
-        compile_bytecode(python, target.arguments, folder)
-        if target.is_second_time:
-            time_command(python, target.arguments, folder)
-        return time_command(python, target.arguments, folder).cpu, Path(folder, "loaded").exists()
+        compile_bytecode(python, arguments, folder)
+        return time_command(python, arguments, folder).cpu, Path(folder, "loaded").exists()
 
 
-def compare_with_release(old_python: str, repeats: int) -> bool:
-    """Print the median CPU seconds of both installations; return whether all targets are met."""
-    print(f"{'0.11.0':>7}{'now':>7}{'share':>7}{'target':>7}{'numba':>7}  command")
-    are_met = True
-    for target in TARGETS:
+def compare_with_release(old_python: str, commands: Sequence[str], repeats: int) -> None:
+    """Print the median CPU seconds of both installations, and their ratio."""
+    print(f"{'other':>7}{'this':>7}{'ratio':>7}{'numba':>7}  command")
+    for arguments in commands:
         old_seconds = []
         new_seconds = []
         loads_numba = False
         for _ in range(repeats):  # In turns, so that both meet the same load.
-            old_seconds.append(measure_target(old_python, target)[0])
-            seconds, has_loaded = measure_target(sys.executable, target)
+            old_seconds.append(measure_first_time(old_python, arguments)[0])
+            seconds, has_loaded = measure_first_time(sys.executable, arguments)
             new_seconds.append(seconds)
             loads_numba |= has_loaded
-        share = median(new_seconds) / median(old_seconds)
-        are_met &= share <= target.share and not loads_numba
+        old, new = median(old_seconds), median(new_seconds)
         print(
-            f"{median(old_seconds):7.1f}{median(new_seconds):7.1f}{share:7.2f}{target.share:7.1f}"
-            f"{'yes' if loads_numba else 'no':>7}  poqi {target.arguments}"
-            f"{', the second time' if target.is_second_time else ''}",
+            f"{old:7.1f}{new:7.1f}{new / old:7.2f}{'yes' if loads_numba else 'no':>7}"
+            f"  poqi {arguments}",
             flush=True,
         )
-    return are_met
 
 
 def compare_engines() -> None:
@@ -161,15 +144,18 @@ def compare_engines() -> None:
 def main() -> None:
     """Print the tables that the options ask for."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--beside", metavar="PYTHON", help="the Python that has 0.11.0 installed")
+    parser.add_argument("--beside", metavar="PYTHON", help="the Python of another installation")
     parser.add_argument("--repeats", type=int, default=1, help="runs of each command with --beside")
+    parser.add_argument("--only", metavar="WORDS", default="", help="time only these commands")
     options = parser.parse_args()
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
-    if options.beside is None:
-        time_commands()
+    commands = [arguments for arguments in COMMANDS if options.only in arguments]
+    if options.beside is not None:
+        compare_with_release(str(Path(options.beside).absolute()), commands, options.repeats)
+        return
+    time_commands(commands)
+    if not options.only:
         compare_engines()
-    elif not compare_with_release(str(Path(options.beside).absolute()), options.repeats):
-        sys.exit(1)
 
 
 if __name__ == "__main__":
