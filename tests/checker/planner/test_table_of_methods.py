@@ -8,7 +8,7 @@ from poqi_checker.budget import Resource
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.planner import methods, searches
 from poqi_checker.poqi_protocol.planner.methods import METHODS, MethodRow, ask
-from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, SearchSize
 from poqi_checker.question import TooManyInstancesError
 from poqi_core.readings import HARDENED, LITERAL, SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import SILENCE
@@ -59,7 +59,8 @@ def passes(monkeypatch) -> list:
 
     def sweep(question, instances, limits, report, methods):
         passes.append((len(instances), {*methods.values()}))
-        return SimpleNamespace(answer=lambda: found(question, results=(holding("agreement"),)))
+        swept = found(question, results=(holding("agreement"),))
+        return SimpleNamespace(answer=lambda: swept, measure_views=lambda _: SearchSize())
 
     monkeypatch.setattr(searches, "InstanceSweep", sweep)
     monkeypatch.setattr(searches, "compares_labels", lambda config: False)

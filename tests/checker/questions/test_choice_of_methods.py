@@ -320,6 +320,7 @@ def test_runs_that_have_followed_a_refuted_duty_are_not_played_again(monkeypatch
         return ForbiddenStep(config, initial(config, 0), (), "waits", is_confirmed=False)
 
     monkeypatch.setattr(termination, "missed_duty", step)
+    monkeypatch.setattr("poqi_checker.poqi_protocol.results.tested_in_ci.RUNS", ())
     (result,) = answer(asked("termination"), LIMITS).results
     assert (result.verdict, result.obstacles) == (Verdict.UNDETERMINED, ())
     assert result.reason == f"{proof.NOT_COVERED}; no violation in 1 random run"

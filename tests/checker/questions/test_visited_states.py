@@ -63,3 +63,11 @@ def test_the_states_of_one_node_are_those_that_it_met_also_from_the_cache(monkey
             CheckMethod.ONE_NODE,
             len(met),
         )
+
+
+def test_the_states_within_a_view_count_once_for_all_cases_and_in_every_check() -> None:
+    question = asked("view-consistency", byzantine=(), labels=2)
+    first, again = answer(question, FIRST), answer(question, FIRST)
+    assert first.shared_states == again.shared_states > 0
+    apart = [replace(question, predictions=case.predicted) for case in question.instances()]
+    assert first.shared_states < sum(answer(one, FIRST).shared_states for one in apart)

@@ -22,7 +22,7 @@ from poqi_checker.poqi_protocol.compositional.view import ExploredViews
 from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
-from poqi_checker.poqi_protocol.results.verdicts import Finding, SearchResult, Status
+from poqi_checker.poqi_protocol.results.verdicts import Finding, SearchResult, Status, Views
 from poqi_core.config import Config
 from poqi_core.history import FACETS_OF_VIEWS, Record
 from poqi_core.messages.prediction import Label
@@ -141,21 +141,27 @@ class ComposedEngine:
         always = [entry for entry in properties if not entry.when_stuck]
         found = _Findings(properties, network, instance.losses)
         instance = replace(instance, losses=0)
+        take_used = self.explored_views.take_used
+        take_used()  # These were used for other instances.
         search = OneSampleSearch(self.explored_views, instance)
-        complete = True
+        complete, views = True, dict[str, Views]()
         try:
             with bounded_by(budget):
                 if always:
                     self._check_one_sample(instance, always, found, search, budget)
+                    views |= dict.fromkeys((one.name for one in always), take_used())
                 for entry in properties:
                     if entry.when_stuck:
                         found.could_fail.add(entry.name)
+                        take_used()
                         self._check_ends(instance, entry, found)
+                        views[entry.name] = take_used()
         except ExhaustedError:
             complete = False
         shares = {one.name: found.ends if one.when_stuck else search.states for one in properties}
         states, transitions = search.states + found.ends, search.transitions + found.ends
-        return found.result(states, transitions, complete=complete)._replace(shares=shares)
+        result = found.result(states, transitions, complete=complete)
+        return result._replace(shares=shares, views=views)
 
     def _check_one_sample(
         self,
@@ -199,7 +205,6 @@ class ComposedEngine:
         state between two views.
         """
         silent = ExpandedRun(instance, ()).to_the_end()
-        visit()
         if violates(silent, entry):
             yield silent
         for stages in self._undecided.blocked(instance, visit):

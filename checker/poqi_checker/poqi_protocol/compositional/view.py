@@ -9,7 +9,7 @@ rules reduce the number of states:
 - Messages of faulty nodes can always arrive, so they are not part of the state.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Hashable, Iterator, Mapping
 from copy import copy
 from enum import Enum
 from typing import NamedTuple, TypeAlias
@@ -194,6 +194,8 @@ class ExploredView:
             for group_index, role in enumerate(roles)
         ]
         self._explored: dict[State, _Explored] = {}
+        self.search: Hashable = participants
+        """Equal for the views that share one search."""
         self._begin()
 
     def restarted_with(self, participants: Participants) -> "ExploredView":
@@ -217,10 +219,10 @@ class ExploredView:
             else ()
             for role, (group, count) in zip(self._roles, groups, strict=True)
         )
-        first, self._first_moves = self._take_gaining_moves(self.start, ())
-        if first not in self._explored:
-            self._explored[first] = self._explore(first)
-        self.results, self._came_from, self.visited = self._explored[first]
+        self.first, self._first_moves = self._take_gaining_moves(self.start, ())
+        if self.first not in self._explored:
+            self._explored[self.first] = self._explore(self.first)
+        self.results, self._came_from, self.visited = self._explored[self.first]
 
     def leave(self, group_index: int, node_state: int) -> Leave | None:
         """Return how a node in ``node_state`` has left the view; None if it has not.
@@ -421,6 +423,12 @@ class ExploredViews:
         self._roles: dict[tuple[Label, bool, bool], Role] = {}
         self._known: dict[Participants, ExploredView] = {}
         self._by_nodes: dict[Participants, ExploredView] = {}
+        self._used: dict[Hashable, SearchSize] = {}
+
+    def take_used(self) -> dict[Hashable, SearchSize]:
+        """Return the size of each search whose view was asked for since the last call."""
+        used, self._used = self._used, {}
+        return used
 
     def of(self, participants: Participants) -> ExploredView:
         """Return the view with these ``participants``, exploring it if it is not cached."""
@@ -440,7 +448,9 @@ class ExploredViews:
             alike = participants._replace(primary=leader, groups=tuple(groups))
             other = self._by_nodes.get(alike)
             known = self._new(participants) if other is None else other.restarted_with(participants)
+            known.search = alike, known.first
             self._known[participants] = self._by_nodes[alike] = known
+        self._used[known.search] = known.visited
         return known
 
     def _new(self, participants: Participants) -> ExploredView:

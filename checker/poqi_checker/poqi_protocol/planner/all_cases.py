@@ -67,7 +67,7 @@ def by_one_node(answer: PartialAnswer, question: Question) -> None:
     with answer.working_on("testing the rules"):
         visited = finishes_samples_once((replace(unanimous, adversary_labels=labels), nodes))
         if visited is not None:
-            answer.count_argument(visited)
+            answer.count_shared(visited)
             result = _holding(INTEGRITY, CheckMethod.ONE_NODE, visited)
             occurs = _liars_can_follow(question) and _occurs(question, [unanimous], INTEGRITY)
             _take(answer, result, occurs or _occurs_in_a_random_run(question, INTEGRITY))
@@ -118,7 +118,7 @@ def _with_liars(instance: Instance) -> Instance:
 def _settle_one_sample(answer: PartialAnswer, question: Question) -> None:
     instances = [question.instance((row,)) for row in question.sorted_patterns()]
     holding, visited = holding_in_any_order(list(map(_with_liars, instances)), question.properties)
-    answer.count_argument(visited)
+    answer.count_shared(visited)
     for entry in holding:
         applying = [case for case in instances if entry.premise(case.predicted_by_honest)]
         findings = dict.fromkeys(instances, Status.VACUOUS) | dict.fromkeys(applying, Status.HOLDS)
@@ -141,7 +141,7 @@ def _settle_order(answer: PartialAnswer, question: Question) -> None:
     bounds = replace(_with_liars(unanimous), adversary_labels=labels)
     if (of_nodes := decides_in_order((bounds, tuple(range(question.nodes))))) is not None:
         visited = SearchSize.total([*searches, of_nodes])
-        answer.count_argument(visited)
+        answer.count_shared(visited)
         result = _holding(_TOTAL_ORDER, CheckMethod.SINGLE_VIEWS, visited)
         _take(answer, result, _occurs(question, [unanimous], _TOTAL_ORDER))
 

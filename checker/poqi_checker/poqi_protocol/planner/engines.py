@@ -106,6 +106,7 @@ def answer_instance(asked: InstanceQuestion, evidence_engine: EvidenceEngine) ->
         min((part.covered for part in parts if part.covered is not None), default=0),
         budget.work.done,
         {one.name: sum(part.states_of(one.name) for part in parts) for one in asked.properties},
+        {name: views for part in parts for name, views in part.views.items()},
     )
 
 

@@ -14,7 +14,7 @@ import time
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import replace
-from itertools import groupby
+from itertools import groupby, product
 from math import inf
 from operator import attrgetter
 
@@ -30,6 +30,7 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     InstanceResult,
     PropertyResult,
     QuestionResult,
+    SearchSize,
     Status,
     violated,
 )
@@ -232,7 +233,15 @@ class InstanceSweep:
         )
 
     def _states_of(self, entry: Property) -> int:
-        return sum(result.shares.get(entry.name, 0) for result in self._results.values())
+        own = sum(result.shares.get(entry.name, 0) for result in self._results.values())
+        return own + self.measure_views([entry]).states
+
+    def measure_views(self, properties: Sequence[Property]) -> SearchSize:
+        """Return the size of the searches within single views that ``properties`` have needed."""
+        views: dict[Hashable, SearchSize] = {}
+        for result, entry in product(self._results.values(), properties):
+            views |= result.views.get(entry.name, {})
+        return SearchSize.total(views.values())
 
     def _judge(self, entry: Property) -> PropertyResult:
         name = entry.name

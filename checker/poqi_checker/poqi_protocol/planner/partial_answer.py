@@ -76,7 +76,7 @@ class PartialAnswer:
         """The properties that have had enough random runs for a ``holds``."""
         self._unsearched: list[QuestionResult] = []
         """The answers for the properties that no search covers."""
-        self._of_arguments = SearchSize()
+        self._shared = SearchSize()
 
     # The verdicts
 
@@ -158,9 +158,9 @@ class PartialAnswer:
         if swept.exhausted not in _NO_LIMIT:
             self._stop(swept.exhausted)
 
-    def count_argument(self, visited: SearchSize) -> None:
-        """Count the search of an argument for all cases; a limit on states is about the others."""
-        self._of_arguments = SearchSize.total([self._of_arguments, visited])
+    def count_shared(self, visited: SearchSize) -> None:
+        """Count a search that all cases share; a limit on states is about the others."""
+        self._shared = SearchSize.total([self._shared, visited])
 
     def note_cases(self, cases: int) -> None:
         """Remember how many cases an argument has covered, which can be more than were asked."""
@@ -245,9 +245,9 @@ class PartialAnswer:
         return replace(
             found,
             results=results,
-            states=found.states + self._of_arguments.states,
-            transitions=found.transitions + self._of_arguments.transitions,
-            states_of_arguments=self._of_arguments.states,
+            states=found.states + self._shared.states,
+            transitions=found.transitions + self._shared.transitions,
+            shared_states=self._shared.states,
             seconds=self.seconds,
         )
 

@@ -96,6 +96,7 @@ def sweep(answer: PartialAnswer, question: Question, first: CheckMethod | None) 
     instances = tuple(question.instances())
     search = InstanceSweep(question, instances, answer.limits_left(), answer.teller, methods)
     swept = search.answer()
+    answer.count_shared(search.measure_views(question.properties))
     answer.close(question.properties)
     answer.take_sweep(replace(swept, results=noting_abstentions(question, swept.results)))
     return None

@@ -1,6 +1,6 @@
 """Combine search results into verdicts: holds, violated or undetermined."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 from typing import NamedTuple, TypeAlias
@@ -92,6 +92,10 @@ class SearchSize(NamedTuple):
     def total(parts: Iterable["SearchSize"]) -> "SearchSize":
         """Return the sums over several searches."""
         return SearchSize(*map(sum, zip(*parts, strict=True)))
+
+
+Views: TypeAlias = Mapping[Hashable, SearchSize]
+"""The searches within single views.  Instances share them, so a key tells which are the same."""
 
 
 class Obstacle(NamedTuple):
@@ -202,8 +206,8 @@ class QuestionResult:
         relies_on_ci: True if further random runs were left to PoQI's test suite.
         premises_left_to_ci: True if a ``holds`` rests on tests of the shipped rules that were left
             to PoQI's test suite.
-        states_of_arguments: those of the ``states`` that an argument for all instances at once has
-            visited.  A limit on states does not count them.
+        shared_states: those of the ``states`` that all instances share: the states within single
+            views, and of one node alone.  A limit on states does not count them.
     """
 
     results: tuple[PropertyResult, ...]
@@ -219,7 +223,7 @@ class QuestionResult:
     missed_duty: ForbiddenStep | None = None
     relies_on_ci: bool = False
     premises_left_to_ci: bool = False
-    states_of_arguments: int = 0
+    shared_states: int = 0
 
     @property
     def methods(self) -> set[CheckMethod | None]:
@@ -234,7 +238,7 @@ class QuestionResult:
     @property
     def is_at_once(self) -> bool:
         """True if all properties were settled without a search of single instances."""
-        return self.states == self.states_of_arguments and self.exhausted is None
+        return self.states == self.shared_states and self.exhausted is None
 
     @property
     def verdict(self) -> Verdict:
@@ -271,6 +275,7 @@ class SearchResult(NamedTuple):
         covered: if the search ended early, the length below which all runs were checked; None if it
             finished.
         shares: the states of each property, if it has not had all ``states``.
+        views: the further searches that each property has needed.
     """
 
     findings: Mapping[str, Finding]
@@ -278,6 +283,7 @@ class SearchResult(NamedTuple):
     transitions: int = 0
     covered: int | None = None
     shares: Mapping[str, int] | None = None
+    views: Mapping[str, Views] = {}
 
     def states_of(self, name: str) -> int:
         """Return the states that were visited for the property ``name``."""
@@ -299,6 +305,7 @@ class InstanceResult:
             searches finished, the value is 0 and should be ignored.
         work: the counted work, without that for results that are cached between instances.
         shares: the states that were visited for each property, by name.
+        views: the further searches that each property has needed.
     """
 
     instance: Instance
@@ -310,6 +317,7 @@ class InstanceResult:
     covered: int
     work: int
     shares: Mapping[str, int] = field(default_factory=dict)
+    views: Mapping[str, Views] = field(default_factory=dict)
 
     @property
     def finished(self) -> bool:
