@@ -13,7 +13,7 @@ from poqi.arguments.nodes import list_members, list_nodes, split_items
 from poqi.arguments.readings import GivenReadings, list_readings
 from poqi.checking.paper_question import SAMPLES
 from poqi.checking.plain_check import PlainReport
-from poqi.checking.report import VerdictReport
+from poqi.checking.report import TableReport
 from poqi.checking.requests import (
     CheckRequest,
     QuestionRequest,
@@ -24,13 +24,14 @@ from poqi.checking.requests import (
 from poqi.checking.search import search
 from poqi.checking.simulation import try_random_runs
 from poqi.checking.spelling import spell_command
+from poqi.checking.verdict_table import format_table
 from poqi_checker.verdict import Verdict, in_one_line
 from poqi_common.fileio import write_file
 from poqi_common.png import png
+from poqi_common.terminal import table
 from poqi_core.properties import Property
 from poqi_core.readings import profile_named
 from poqi_traces import OwnTrace, Trace
-from poqi_traces.text.run import PLAIN
 
 GivenProperties: TypeAlias = str | Property | Iterable[str | Property]
 """One property or several, each by its name or as an object."""
@@ -118,7 +119,7 @@ class CheckResult:
     """Result of :func:`poqi.check` or :func:`poqi.simulate`: verdicts and counterexamples.
 
     It is true only if every property holds, also in ``four_properties``.  ``print`` shows the
-    verdicts with their scope.
+    table of the command.
 
     Attributes:
         verdicts: property name -> ``holds``, ``violated`` or ``undetermined``.
@@ -127,14 +128,15 @@ class CheckResult:
         scope: which runs were searched, in one sentence.
         notes: how the search was adapted to the user's edits of the protocol's code, if any.
         scope_table: the scope as a table.
-        descriptions: property name -> its verdict as the command words it; also for those of the
-            paper's properties that were not checked.
+        descriptions: property name -> its verdict in words, with the bounds that decide it; also
+            for those of the paper's properties that were not checked.
         seed: the seed of the runs of :func:`poqi.simulate`; None after a search.
         four_properties: if the question had only ``nodes``, ``faults``, ``profile`` and
             ``readings``, the result for the paper's four properties with two samples; else None.
         heading: beside ``four_properties``, the line that says what ``verdicts`` are about.
         not_checked: those of ``four_properties`` whose question is too large.  They are
             ``undetermined`` there, but do not count for the truth of this result.
+        text: what ``print`` shows.
     """
 
     verdicts: Mapping[str, str]
@@ -148,6 +150,7 @@ class CheckResult:
     four_properties: "CheckResult | None" = None
     heading: str = ""
     not_checked: tuple[str, ...] = ()
+    text: str = ""
 
     def __setstate__(self, stored: dict[str, object]) -> None:
         vars(self).update(stored)
@@ -205,26 +208,19 @@ class CheckResult:
                 yield name, verdict, stored
 
     def __str__(self) -> str:
-        parts = [self] if self.four_properties is None else [self.four_properties, self]
-        return "\n\n".join(part._as_text() for part in parts)
-
-    def _as_text(self) -> str:
-        """Return the verdicts, notes and scope of this result, without ``four_properties``."""
-        # A result that an earlier release has pickled has only the verdicts.
-        words = self.descriptions or {
-            name: f"{verdict} (vacuously)" if name in self.vacuous else verdict
-            for name, verdict in self.verdicts.items()
-        }
-        if self.four_properties is not None:
-            words = {name: text for name, text in words.items() if name in self.verdicts}
-        width = max(map(len, ["property", *words]))
-        rows = [self.heading or f"{'property':<{width}}  verdict"]
-        for name, verdict in words.items():
-            rows += PLAIN.wrapped(f"{name:<{width}}  ", " " * (width + 2), verdict)
-        notes = [line for note in self.notes for line in PLAIN.wrapped("", "", f"Note: {note}.")]
-        # A result that an earlier release has pickled has only the sentence.
-        scope = [self.scope_table] if self.scope_table else PLAIN.wrapped("", "", self.scope)
-        return "\n".join([*rows, *notes, *scope])
+        if self.text:
+            return self.text
+        # A result that an earlier release has pickled has only its verdicts and its scope.
+        words = self.descriptions or {name: text for name, _, text in self._list_verdicts()}
+        rows = table([(name, words[name]) for name in self.verdicts])
+        notes = [f"note: {note}" for note in self.notes]
+        lines = [
+            "" if self.four_properties is None else str(self.four_properties),
+            self.heading,
+            rows,
+            *notes,
+        ]
+        return "\n".join(filter(None, [*lines, self.scope_table or self.scope]))
 
     def _repr_html_(self) -> str:
         picture = "" if self.counterexample is None else self.counterexample._repr_html_()
@@ -276,7 +272,7 @@ def check(
         readings: changes to the protocol's rules, such as ``{"name_sample": "yes"}``.
         network: how messages arrive, such as ``asynchronous`` if they can take any time, or
             ``rounds`` if all messages of a round arrive before the next one begins.  The default is
-            ``asynchronous``, and ``rounds`` for the profile ``synchronous``.
+            ``asynchronous``, and ``rounds`` for the profile ``synchronous`` or the fault ``crash``.
         predictions: the label that each node predicts, such as ``?AAB``: one letter per node, ``?``
             for a faulty node, and commas between samples.  By default every pattern is searched.
         labels: the number of labels, without ``predictions``; 2 by default.
@@ -285,7 +281,8 @@ def check(
             the signatures of other nodes.
         losses: how many messages the network ``lossy`` may lose.
         partition: nodes that are cut off from others for some rounds: ``0,1/2,3@rounds=2-4``.
-        samples: the number of samples; by default one, or as many as ``predictions`` has.
+        samples: the number of samples; by default one, or as many as ``predictions`` has.  If the
+            default passes a property that two samples are known to violate, there is a warning.
         views: the maximum number of views (attempts to vote) per sample.  The default is enough
             views for the nodes to reject every primary.
         ballots: the number of ballots per sample, for ``hardened``.
@@ -363,7 +360,7 @@ def simulate(
     first_run: int = 0,
     profile: str = "paper",
     readings: GivenReadings = (),
-    network: str = "asynchronous",
+    network: str | None = None,
     predictions: str | Iterable[str] | None = None,
     labels: int | None = None,
     faulty_nodes: str | Iterable[int] | None = None,
@@ -432,7 +429,7 @@ def _join_patterns(given: str | Iterable[str] | None) -> str | None:
     return None if given is None else ",".join(split_items(given))
 
 
-def _build_result(report: VerdictReport, command: str) -> CheckResult:
+def _build_result(report: TableReport, command: str) -> CheckResult:
     """Return what Python shows of a report; its traces name the ``command`` that asks the same."""
     counterexamples = {}
     for name, trace in report.collect_counterexamples().items():
@@ -449,13 +446,13 @@ def _build_result(report: VerdictReport, command: str) -> CheckResult:
         notes=tuple(report.notes),
         scope_table=report.tabulate_scope(),
         descriptions=report.describe_verdicts(),
+        text=format_table(report.build_table()),
     )
 
 
 def _build_plain_result(report: PlainReport, command: str) -> CheckResult:
     return replace(
-        _build_result(report.usual, command),
-        descriptions=report.four.describe_verdicts() | report.describe_usual_verdicts(),
+        _build_result(report, command),
         four_properties=replace(_build_result(report.four, command), heading=report.four_heading),
         heading=report.usual_heading,
         not_checked=tuple(report.unchecked),

@@ -10,8 +10,9 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import nullcontext, redirect_stdout
 from functools import partial
 from pathlib import Path
+from typing import TypeVar
 
-from poqi.checking.custom_report import CustomReport, CustomSimulationReport
+from poqi.checking.custom_report import CustomReport, CustomSimulationReport, MembershipReport
 from poqi.checking.loading import Own, load_protocol, this_command
 from poqi.checking.members import build_membership_change
 from poqi.checking.requests import (
@@ -20,6 +21,7 @@ from poqi.checking.requests import (
     CustomSimulationRequest,
     SearchSettings,
 )
+from poqi.checking.spelling import spell_nodes
 from poqi_checker.actors.saving.user_files import noting_files
 from poqi_checker.actors.search.engines import advice_on_speed
 from poqi_checker.budget import Budget
@@ -33,6 +35,8 @@ from poqi_common.progress import StepProgress, progress_times
 from poqi_common.resources import affordable_mebibytes, cores, occupied_kibibytes
 from poqi_common.terminal import fitted
 from poqi_traces import OwnTrace, ToldRun, write_own
+
+_Report = TypeVar("_Report", bound=CustomReport)
 
 _PRINTED_AFTER = 1.0
 """Seconds between finding a violation and printing it, if the search is still running."""
@@ -98,10 +102,10 @@ def check_protocol(request: CustomCheckRequest) -> CustomReport:
 
     with nullcontext() if request.save is None else noting_files():
         protocol = load_protocol(request.file)
-        return _search(check, request.file, request.search, request.trace)
+        return _search(CustomReport, check, request.file, request.search, request.trace)
 
 
-def check_members(request: CheckRequest) -> CustomReport:
+def check_members(request: CheckRequest) -> MembershipReport:
     """Search for violations after a membership change.
 
     Raises:
@@ -110,7 +114,10 @@ def check_members(request: CheckRequest) -> CustomReport:
     change = build_membership_change(request)
     names = [entry if isinstance(entry, str) else entry.name for entry in request.properties]
     check = partial(check_changes, change.list_cases(), names)
-    return _search(check, change.name, request.search, request.trace)
+    report = _search(MembershipReport, check, change.name, request.search, request.trace)
+    members = spell_nodes(change.members)
+    report.protocol += f", N={change.nodes}, f={change.faults}, new members {members}"
+    return report
 
 
 def _spare_overhead() -> None:
@@ -126,11 +133,12 @@ def _spare_overhead() -> None:
 
 
 def _search(
+    kind: type[_Report],
     check: Callable[[str, Budget], Findings],
     name: str,
     settings: SearchSettings,
     trace_file: Path | None,
-) -> CustomReport:
+) -> _Report:
     """Search for violations within the limits of the ``settings``, and show the progress.
 
     ``check(engine, budget)`` runs the search.  ``name`` is the file of the protocol.
@@ -168,7 +176,7 @@ def _search(
         except (ModelError, EngineError) as error:
             raise CommandError(f"{name}: {error}") from None
     seconds = time.monotonic() - began
-    return CustomReport(name, findings, seconds, advice_on_speed(settings.engine, seconds))
+    return kind(name, findings, seconds, advice_on_speed(settings.engine, seconds))
 
 
 def simulate_protocol(request: CustomSimulationRequest) -> CustomSimulationReport:

@@ -8,17 +8,18 @@ from pathlib import Path
 from poqi.checking.loading import run_as_json, this_command
 from poqi.checking.report import (
     CheckReport,
-    VerdictReport,
-    align_verdicts,
+    TableReport,
     describe_effort,
     list_effort,
 )
 from poqi.checking.scope_table import scope_table
+from poqi.checking.verdict_table import Row, VerdictTable
 from poqi.checking.verdicts import PropertyVerdict
 from poqi_checker.budget import STOP_REASONS, Resource
 from poqi_checker.model import Findings, ModelResult
 from poqi_checker.verdict import Verdict
-from poqi_common.terminal import fitted
+from poqi_common.output import STANDARD_STREAM
+from poqi_common.terminal import fitted, table
 from poqi_common.words import counted
 from poqi_traces import OwnTrace
 
@@ -52,7 +53,7 @@ class CustomVerdict(PropertyVerdict):
         }
 
 
-class CustomReport(VerdictReport):
+class CustomReport(CheckReport):
     """The ``findings`` of a search of the protocol in ``file``, which took so many ``seconds``."""
 
     def __init__(
@@ -60,8 +61,8 @@ class CustomReport(VerdictReport):
     ) -> None:
         self.findings = findings
         self.seconds = seconds
-        self.notes = (*findings.notes, *further_notes)
-        self.verdicts = [
+        self.notes: Sequence[str] = (*findings.notes, *further_notes)
+        self.verdicts: Sequence[PropertyVerdict] = [
             CustomVerdict(
                 name=result.name, verdict=result.verdict, is_vacuous=result.vacuous, result=result
             )
@@ -122,13 +123,18 @@ class CustomReport(VerdictReport):
         cases = f"{findings.finished} of {counted(findings.instances, 'case')}"
         return f"{cases} finished when {reason}"
 
-    def as_text(self, *, is_verbose: bool) -> str:
+    def as_text(self, trace_file: Path | None = None, *, is_verbose: bool) -> str:
         """Return the first counterexample, the verdicts, the coverage and the scope."""
-        lines = align_verdicts(self.describe_verdicts())
+        lines = table([(entry.name, entry.describe()) for entry in self.verdicts]).splitlines()
         notes = [f"note: {note}" for note in self.notes]
         lines += dict.fromkeys([*notes, *self.findings.coverage_as_text])
         lines += ["", describe_effort(self.findings, self.seconds)]
         lines.append(self.tabulate_scope() or self.describe_scope())
+        if (trace := self.counterexample) is not None and trace_file not in (None, STANDARD_STREAM):
+            run = f"the counterexample to {trace.violated}"
+            if trace.reached is not None:
+                run = f"the run that reaches {trace.reached}"
+            lines.append(f"{run} is in {trace_file}; poqi show {trace_file}")
         return _put_run_first(next(iter(self.collect_counterexamples().values()), None), lines)
 
     def list_fields(self, trace_file: Path | None) -> dict[str, object]:
@@ -153,6 +159,39 @@ class CustomReport(VerdictReport):
             "unreached": None if unreached is None else [lines._asdict() for lines in unreached],
             "unwatched": [lines._asdict() for lines in coverage.unwatched],
         }
+
+
+class MembershipReport(CustomReport, TableReport):
+    """The search of a change of PoQI's members, which is written as a custom protocol."""
+
+    protocol = "hardened"
+
+    def build_table(self, *, is_verbose: bool = False) -> VerdictTable:
+        """Return the table; all properties share one search, and so its states."""
+        findings = self.findings
+        method = f"search, {counted(findings.states, 'state')}"
+        stop = "" if findings.exhausted is None else STOP_REASONS[findings.exhausted]
+        rows = [
+            Row(
+                result.name,
+                "vacuous" if result.vacuous else result.verdict.value,
+                [method] if result.run is None else [method, counted(result.length, "step")],
+                result.reason or (stop if result.verdict is Verdict.UNDETERMINED else ""),
+            )
+            for result in findings.results
+        ]
+        notes = [f"note: {note}" for note in self.notes]
+        if is_verbose:
+            notes += [describe_effort(findings, self.seconds), *self.tabulate_scope().splitlines()]
+        scope = dict(findings.scope_rows)
+        return VerdictTable(self.protocol, scope["faults"], [(scope["bounds"], rows)], notes)
+
+    def as_text(self, trace_file: Path | None = None, *, is_verbose: bool) -> str:
+        """Return the first counterexample, and the table."""
+        text = TableReport.as_text(self, trace_file, is_verbose=is_verbose)
+        return (
+            text if self.counterexample is None else f"{fitted(str(self.counterexample))}\n\n{text}"
+        )
 
 
 @dataclass(frozen=True)
@@ -189,11 +228,7 @@ class CustomSimulationReport(CheckReport):
             return f"no violation in {drawn}, which proves nothing"
         return f"found in {drawn}, and shortened"
 
-    def describe_trace_file(self, file: Path) -> str | None:
-        """Say nothing of the file, since the text has shown its run."""
-        return None if self.counterexample is None else ""
-
-    def as_text(self, *, is_verbose: bool) -> str:
+    def as_text(self, trace_file: Path | None = None, *, is_verbose: bool) -> str:
         """Return the run, how often each handler had an effect, and the scope."""
         lines = [
             f"{times:>12,}  {name}" if times else f"{'never':>12}  {name}"

@@ -12,13 +12,15 @@ from poqi.checking.requests import PaperComparisonRequest
 from poqi.checking.scope import Scope
 from poqi.checking.scope_table import scope_table
 from poqi.checking.scope_text import (
-    LEFT_TO_CI,
+    describe_faults,
+    describe_premises,
     describe_proved_code,
+    describe_reductions,
     describe_scope,
     describe_search,
-    describe_tested_code,
-    list_premises,
+    describe_tests,
 )
+from poqi.checking.verdict_table import WIDTH
 from poqi.checking.verdicts import SearchVerdict, build_verdict
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -32,7 +34,7 @@ from poqi_common.errors import CommandError, Exit
 from poqi_common.interrupt import ctrl_c_ends_searches
 from poqi_common.parallel import in_background
 from poqi_common.terminal import fitted, table
-from poqi_common.words import counted, joined
+from poqi_common.words import joined
 from poqi_core.config import ConfigError
 from poqi_core.properties import OF_THE_PAPER, Property
 from poqi_core.readings import PROFILES
@@ -40,11 +42,11 @@ from poqi_core.version import format_fields
 from poqi_traces.text.run import short_summary
 
 _MEANINGS = {
-    "validity": "honest nodes receive what an honest node broadcasts",
-    "agreement": "honest nodes decide the same label for a sample",
-    "integrity": "an honest node decides a sample at most once",
-    "total-order": "honest nodes decide the same, in the same order",
-    "participation": "honest nodes act on what an honest node broadcasts",
+    "validity": "an honest node's broadcast arrives",
+    "agreement": "honest nodes decide the same label",
+    "integrity": "a node decides a sample at most once",
+    "total-order": "honest nodes decide in the same order",
+    "participation": "honest nodes act on an honest broadcast",
 }
 """The paper's properties and a stronger one, in words that fit both protocols."""
 
@@ -54,9 +56,7 @@ _MOST_NAMED = 7
 _MOST_EXPLAINED = 7
 """The most nodes with which a run is shrunk and explained; with more, that takes long."""
 
-_IF_NAMED = "If messages name their sample (--reading name_sample=yes)"
-
-_AUDIT = "how each verdict was reached"
+_IF_NAMED = "If messages carry a sample number (the reading name_sample=yes)"
 
 _VERBS = {
     (Verdict.HOLDS, False): ("holds", "hold"),
@@ -110,16 +110,14 @@ class PaperComparison:
         for heading, scope in self._columns.items():
             notes = failure_notes(scope.question, scope.answer)
             lines += [f"note ({heading}): {note}" for note in notes]
-        lines += ["", self._tabulate_scope(is_verbose)]
-        if not is_verbose:
-            lines += self._offer_more()
+        lines += ["", self._tabulate_scope() if is_verbose else self._describe_premises()]
         return fitted("\n".join(lines))
 
     def _tabulate_verdicts(self) -> list[str]:
         question = self.published.question
         title = (
-            f"The paper's four properties, with {counted(question.faults, 'liar')} among "
-            f"{counted(question.nodes, 'node')}, in the lock-step rounds that it assumes:"
+            f"The paper's four properties: N={question.nodes}, f={question.faults}, lock-step "
+            f"rounds; {SAMPLES} samples, {question.labels} labels"
         )
         rows = [["", *self._columns, ""]]
         rows.append(["--profile", self.published.profile, self.repaired.profile, ""])
@@ -128,9 +126,11 @@ class PaperComparison:
             name = published.name
             rows.append([_spell_out(name), published.summary, repaired.summary, _MEANINGS[name]])
         lines = table(rows).splitlines()
+        if max(map(len, lines)) > WIDTH:  # Longer verdicts leave no room for the meanings.
+            lines = table([row[:-1] for row in rows]).splitlines()
         if self.published.question.properties[-1].name not in OF_THE_PAPER:
             lines[-1:-1] = ["", "Stronger than validity, and not in the paper:"]
-        return [title, "", *lines]
+        return [title, describe_faults(question), "", *lines]
 
     def _explain_verdicts(self) -> Iterator[str]:
         for heading, scope in self._columns.items():
@@ -142,7 +142,8 @@ class PaperComparison:
                     yield f"{name}: {_describe_violation(entry.result)}."
                     yield f"  {spell_violation(scope.profile, scope.question, entry.result)}"
                 elif entry.detail:
-                    yield f"{name}: {entry.describe()}."
+                    row = entry.as_row()
+                    yield f"{name}: {row.verdict}; {row.reason or row.details[0]}."
         follow_ups = group_follow_ups(
             follow_up
             for scope in self._columns.values()
@@ -170,34 +171,19 @@ class PaperComparison:
             sentences.append(f"{case}, {'; '.join(parts)}.")
         return " ".join(sentences)
 
-    def _tabulate_scope(self, is_verbose: bool) -> str:
-        """Say which runs are covered, and what limits a ``holds`` or how it was reached."""
-        labels = f"any predictions of {self.published.question.labels} labels"
-        rows = [("bounds", f"{SAMPLES} samples, {labels}, any lies, also with a third label")]
-        if not is_verbose:
-            return scope_table([*rows, *list_premises([self.repaired, self.published])])
+    def _tabulate_scope(self) -> str:
+        """Say how each verdict was reached."""
+        rows = []
         for heading, scope in self._columns.items():
             rows.append((heading, describe_search(scope, "every run, up to each violation")))
-            rows.append(("proved", describe_proved_code(scope)))
-            rows.append(("tested", describe_tested_code(scope)))
-        played = sum(scope.answer.random_runs for scope in self._columns.values())
-        tests = f"random events and {counted(played, 'random run')}"
-        if any(scope.answer.relies_on_ci for scope in self._columns.values()):
-            tests += f" ({LEFT_TO_CI})"
-        rows.append(("trusted", f"symmetry and other reductions, tested on {tests}"))
-        return scope_table(rows)
+            rows += [("proved", describe_proved_code(scope)), ("tested", describe_tests(scope))]
+        return scope_table([*rows, ("trusted", describe_reductions([*self._columns.values()]))])
 
-    def _offer_more(self) -> list[str]:
-        question = self.published.question
-        if not _select_for_named_samples(self.published):
-            return [f"--verbose adds {_AUDIT}."]
-        is_usual = (question.nodes, question.faults) == PaperComparisonRequest().size
-        size = "" if is_usual else f" -n {question.nodes} -f {question.faults}"
-        return [
-            f"To see {_AUDIT}, and which violations end if messages name their sample "
-            "(--reading name_sample=yes):",
-            f"  poqi compare --paper{size} --verbose",
-        ]
+    def _describe_premises(self) -> str:
+        """Say what a ``holds`` rests on, and what ``--verbose`` adds."""
+        more = ", and says which violations end if messages carry a sample number"
+        offer = f"--verbose has details{more if _select_for_named_samples(self.published) else ''}."
+        return " ".join([*describe_premises([self.repaired, self.published]), offer])
 
 
 def _spell_out(name: str) -> str:

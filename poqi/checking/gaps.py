@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator
 from typing import NamedTuple, TypedDict
 
 from poqi.checking.spelling import spell_nodes
+from poqi.checking.verdict_table import Row
 from poqi_checker.instance import MOST_LABELS, pattern_text
 from poqi_checker.poqi_protocol.planner.delivery import delivery_assumption
 from poqi_checker.poqi_protocol.results.deciding_bounds import (
@@ -17,6 +18,9 @@ from poqi_common.words import joined
 from poqi_core.properties import OF_THE_PAPER
 from poqi_core.readings import PROFILES
 from poqi_core.runs.faults_and_networks import BYZANTINE
+
+RELIABLE_LINKS = "assumed: reliable links"
+"""Why validity holds in a network that loses nothing."""
 
 
 class FollowUp(NamedTuple):
@@ -46,33 +50,32 @@ class JsonFollowUp(TypedDict):
 
 
 class Gap(NamedTuple):
-    """A property that was not checked, why, and the check that gives its verdict."""
+    """A property that was not searched: its line, the reason, and the check that asks for it."""
 
-    property: str
+    row: Row
     reason: str
     follow_up: FollowUp
 
     def as_json(self) -> dict[str, str]:
         """Return the fields of an entry of ``unchecked``."""
-        return {"property": self.property, "reason": self.reason, "command": self.follow_up.command}
+        return {"property": self.row.name, "reason": self.reason, "command": self.follow_up.command}
 
 
 def find_gaps(profile: str, question: Question) -> list[Gap]:
     """Return those of the paper's properties that the default properties of ``question`` omit."""
-    if any(entry.name == "validity" for entry in question.properties):
+    name = "validity"
+    if any(entry.name == name for entry in question.properties):
         return []
-    protocol = _spell_protocol(profile, question)
     if question.config.has_ballots:
-        reason = "in this protocol no node broadcasts its prediction"
-        protocol = [*_spell_size(question), "--profile", "synchronous"]
-    elif question.config.has_broadcast:
-        reason = "the paper assumes that every message arrives in the next round"
-    elif assumption := delivery_assumption(question):
+        reason = "no node broadcasts its prediction"
+        row = Row(name, "vacuous", reason=reason)
+    elif not question.config.has_broadcast and (assumption := delivery_assumption(question)):
         reason = f"it holds {assumption}"
+        row = Row(name, "holds", [RELIABLE_LINKS])
     else:
-        reason = "lost messages can violate it, and the paper assumes that none is lost"
-    options = (*protocol, *_spell_cases(question), "--network", "rounds")
-    return [Gap("validity", reason, FollowUp("validity", options))]
+        reason = "lost messages can violate it"
+        row = Row(name, "not checked", reason=reason)
+    return [Gap(row, reason, FollowUp(name, spell_question(profile, question)))]
 
 
 def find_follow_ups(profile: str, question: Question, result: PropertyResult) -> list[FollowUp]:
@@ -126,7 +129,7 @@ def spell_violation(profile: str, question: Question, result: PropertyResult) ->
     if result.predictions is None:
         return None
     options = [*_spell_protocol(profile, question), *_spell_network(question)]
-    options += ["--predictions", ",".join(result.predictions)]
+    options += ["--predictions", ",".join(result.predictions), *_spell_fault(question)]
     return f"{spell_check(options, result.name)} --first"
 
 
@@ -148,13 +151,14 @@ def _spell_network(question: Question) -> list[str]:
     )
 
 
-def _spell_size(question: Question) -> list[str]:
-    return ["-n", str(question.nodes), "-f", str(question.faults)]
+def _spell_fault(question: Question) -> list[str]:
+    return _spell_changes(("--fault", question.fault.name, BYZANTINE.name))
 
 
 def _spell_protocol(profile: str, question: Question) -> list[str]:
     """Return the options for the protocol of ``question``, and for its bounds."""
-    words = _spell_size(question) + _spell_changes(("--profile", profile, "paper"))
+    words = ["-n", str(question.nodes), "-f", str(question.faults)]
+    words += _spell_changes(("--profile", profile, "paper"))
     for name, value in question.readings.items():
         if value != PROFILES[profile].value(name):
             words += ["--reading", f"{name}={value}"]
@@ -172,7 +176,7 @@ def _spell_cases(
     """Return the options for the predictions and faults; by default, as ``question`` has them."""
     samples = samples or question.samples
     labels = labels or question.labels
-    fault = _spell_changes(("--fault", question.fault.name, BYZANTINE.name))
+    fault = _spell_fault(question)
     if question.predictions is not None:
         patterns = (question.predictions * samples)[:samples]
         return ["--predictions", ",".join(map(pattern_text, patterns)), *fault]

@@ -1,7 +1,8 @@
 """The report on one question about PoQI's protocol: its verdicts, its scope, and advice."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from functools import cached_property
 from pathlib import Path
 
 import poqi_traces
@@ -11,30 +12,41 @@ from poqi.checking.gaps import (
     find_follow_ups,
     find_place_in_paper,
     group_follow_ups,
+    spell_check,
     spell_follow_ups,
+    spell_question,
+    spell_violation,
 )
 from poqi.checking.loading import run_as_text, this_command
-from poqi.checking.report import (
-    AUDIT,
-    VerdictReport,
-    describe_effort,
-    list_effort,
-    wrap_verdicts,
-)
+from poqi.checking.report import TableReport, describe_effort, list_effort
 from poqi.checking.scope import Scope
-from poqi.checking.scope_table import scope_table
-from poqi.checking.scope_text import describe_scope, list_limits, tabulate_scope
+from poqi.checking.scope_text import (
+    describe_bounds,
+    describe_faults,
+    describe_premises,
+    describe_protocol,
+    describe_scope,
+    list_limits,
+    tabulate_scope,
+)
+from poqi.checking.verdict_table import VerdictTable
 from poqi.checking.verdicts import SearchVerdict, build_verdict
-from poqi_checker.budget import Resource
+from poqi_checker.budget import Limits, Resource
 from poqi_checker.poqi_protocol.planner.notes import failure_notes
+from poqi_checker.poqi_protocol.planner.second_sample import with_second_sample
+from poqi_checker.poqi_protocol.planner.shortest import shrink_runs
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
+from poqi_checker.question import properties_named
 from poqi_checker.verdict import Verdict
-from poqi_common.terminal import fitted
+from poqi_common.words import joined
+from poqi_core.properties import EVERY_PROPERTY
 from poqi_traces import Trace
+
+_USERS_LIMITS = Resource.SECONDS, Resource.STATES, Resource.CTRL_C
 
 
 @dataclass(frozen=True)
-class QuestionReport(VerdictReport):
+class QuestionReport(TableReport):
     """The checker's answer to one question.
 
     Attributes:
@@ -42,6 +54,7 @@ class QuestionReport(VerdictReport):
         notes: caveats about the verdicts.
         gaps: those of the paper's properties that were not checked.
         second_sample: what random runs with two samples have found; None if there were none.
+        limits: what is left for shrinking one of those runs.
     """
 
     scope: Scope
@@ -49,6 +62,7 @@ class QuestionReport(VerdictReport):
     notes: Sequence[str] = ()
     gaps: Sequence[Gap] = ()
     second_sample: QuestionResult | None = None
+    limits: Limits = field(default_factory=Limits)
 
     @property
     def is_interrupted(self) -> bool:
@@ -62,19 +76,40 @@ class QuestionReport(VerdictReport):
         return [follow_up for entry in self.verdicts for follow_up in entry.follow_ups]
 
     @property
+    def in_order(self) -> list[SearchVerdict]:
+        """The verdicts in the order of their lines: the paper's four come first."""
+        return sorted(self.verdicts, key=lambda entry: find_place_in_paper(entry.name))
+
+    @property
+    def first_violated(self) -> SearchVerdict | None:
+        """The first verdict whose line says ``violated``."""
+        return next((entry for entry in self.in_order if entry.leads_with_violation), None)
+
+    @property
+    def overturned(self) -> list[str]:
+        """The properties that hold for one sample, and are known to be violated with two."""
+        return [entry.name for entry in self.in_order if entry.fails_with_two_samples]
+
+    @cached_property
     def counterexample(self) -> Trace | None:
-        """The run of the first violated property."""
-        return next(iter(self.collect_counterexamples().values()), None)
+        """The run of :attr:`first_violated`."""
+        first = self.first_violated
+        if first is None or self.second_sample is None or not first.fails_with_two_samples:
+            return None if first is None else first.trace
+        larger = with_second_sample(self.scope.question, properties_named([first.name]))
+        results = tuple(one for one in self.second_sample.results if one.name == first.name)
+        found = replace(self.second_sample, results=results, exhausted=Resource.PROPERTIES)
+        found = shrink_runs(larger, found, replace(self.limits, shortest_work=0))
+        return build_report(Scope(self.scope.profile, larger, found)).counterexample
 
     def collect_counterexamples(self) -> dict[str, Trace]:
         """Return violated property -> its run."""
         return {entry.name: entry.trace for entry in self.verdicts if entry.trace is not None}
 
     def describe_verdicts(self) -> dict[str, str]:
-        """Return property -> the words on its line; the paper's four come first."""
-        words = {gap.property: f"not checked: {gap.reason}" for gap in self.gaps}
-        words |= super().describe_verdicts()
-        return {name: words[name] for name in sorted(words, key=find_place_in_paper)}
+        """Return property -> its verdict in words; the paper's four come first."""
+        words = {gap.row.name: f"not checked: {gap.reason}" for gap in self.gaps}
+        return words | {entry.name: entry.describe() for entry in self.in_order}
 
     def describe_scope(self) -> str:
         """Return the scope as a sentence."""
@@ -84,49 +119,57 @@ class QuestionReport(VerdictReport):
         """Return the whole scope as a table."""
         return tabulate_scope(self.scope)
 
-    def describe_audit(self) -> list[str]:
-        """Return the lines that ``--verbose`` prints in place of the short scope."""
-        answer = self.scope.answer
-        engines = sorted({result.engine for result in answer.results})
-        effort = describe_effort(
-            answer,
-            answer.seconds,
-            engines=() if self.scope.question.engine == "auto" else engines,
-            has_counts=engines != ["composed"],  # Its counts are not comparable.
+    def build_table(self, *, is_verbose: bool = False) -> VerdictTable:
+        """Return the table, with the commands for the properties that have no verdict."""
+        scope = self.scope
+        rows = [*(gap.row for gap in self.gaps), *(entry.as_row() for entry in self.in_order)]
+        return VerdictTable(
+            describe_protocol(scope),
+            describe_faults(scope.question),
+            [(describe_bounds(scope), rows)],
+            [*dict.fromkeys(f"note: {note}" for note in self.notes), *self.advise(is_verbose)],
+            [] if is_verbose else describe_premises([scope]),
         )
-        return [effort, self.tabulate_scope()]
 
-    def as_text(self, *, is_verbose: bool) -> str:
-        """Return the verdicts, advice and scope; for a single property, after its run."""
-        descriptions = self.describe_verdicts()
-        lines = list(wrap_verdicts(descriptions, max(map(len, descriptions))))
-        lines += dict.fromkeys(f"note: {note}" for note in self.notes)
-        lines += self._advise()
-        lines.append("")
-        if is_verbose:
-            lines += self.describe_audit()
-        else:
-            lines += [scope_table(list_limits(self.scope)), f"--verbose adds {AUDIT}."]
-        text = fitted("\n".join(lines))
-        trace = self.counterexample
+    def advise(self, is_verbose: bool) -> Iterator[str]:
+        """Yield the commands for missing verdicts; if verbose, all commands and the whole scope."""
+        profile, question, answer = self.scope.profile, self.scope.question, self.scope.answer
+        options = spell_question(profile, question)
+        # No command can name a user's own property.
+        shipped = {entry.name for entry in EVERY_PROPERTY}
+        entries = [entry for entry in self.in_order if entry.name in shipped]
+        follow_ups = [gap.follow_up for gap in self.gaps if gap.row.verdict == "not checked"]
+        for entry in entries:
+            if entry.stopped_by in _USERS_LIMITS:
+                follow_ups.append(FollowUp(entry.name, options, "without a limit"))
+            elif is_verbose or (entry.is_vacuous and not entry.fails_with_two_samples):
+                follow_ups += entry.follow_ups
+        yield from spell_follow_ups(group_follow_ups(follow_ups))
+        if too_large := [entry.name for entry in entries if entry.stopped_by is Resource.CASES]:
+            yield f"to try {joined(too_large)} in random runs:"
+            yield f"  {spell_check(options, *too_large, command='simulate')}"
+        if not is_verbose:
+            return
+        for entry in entries:
+            if command := spell_violation(profile, question, entry.result):
+                yield from [f"{entry.name}: {entry.describe()}", f"  {command}"]
+        engines = {result.engine for result in answer.results if question.engine != "auto"}
+        yield describe_effort(answer, answer.seconds, engines=sorted(engines))
+        yield from self.tabulate_scope().splitlines()
+
+    def as_text(self, trace_file: Path | None = None, *, is_verbose: bool) -> str:
+        """Return the table; for a single property, after its run."""
+        text = super().as_text(trace_file, is_verbose=is_verbose)
+        trace = self.verdicts[0].trace
         if trace is None or len(self.verdicts) > 1:
             return text
         without_scope = replace(trace, origin=trace.origin._replace(scope=""))
         return f"{run_as_text(without_scope)}\n{text}"
 
-    def _advise(self) -> Iterator[str]:
-        if follow_ups := [*(gap.follow_up for gap in self.gaps), *self.follow_ups]:
-            yield from ["", *spell_follow_ups(group_follow_ups(follow_ups))]
-        violated = list(self.collect_counterexamples())
-        if violated and len(self.verdicts) > 1:
-            yield from ["", f"add --property {violated[0]} to see the run"]
-
     def list_results(self, trace_file: Path | None) -> list[dict[str, object]]:
         """Return the JSON fields of each property."""
-        first = next(iter(self.collect_counterexamples()), None)
-        return [
-            entry.as_json(trace_file if entry.name == first else None) for entry in self.verdicts
-        ]
+        first = self.first_violated
+        return [entry.as_json(trace_file if entry is first else None) for entry in self.verdicts]
 
     def list_fields(self, trace_file: Path | None) -> dict[str, object]:
         """Return the JSON fields that follow the verdict."""

@@ -1,10 +1,11 @@
 """Warnings about a question whose answer will say little, or will take long."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from poqi_checker.question import Question
 from poqi_common.arguments import spell_argument
-from poqi_common.words import counted
+from poqi_common.errors import IN_COMMAND
+from poqi_common.words import counted, joined
 
 
 def find_warnings(question: Question, *, names_properties: bool) -> Iterator[str]:
@@ -36,6 +37,18 @@ def find_warnings(question: Question, *, names_properties: bool) -> Iterator[str
         yield from _warn_of_termination(question, names_properties)
 
 
+def warn_of_second_sample(names: Sequence[str], *, is_plain: bool) -> str:
+    """Return the warning that properties which hold for one sample are violated with two."""
+    fields, status = "verdicts of the result", "its status (holds, bool)"
+    if IN_COMMAND.get():
+        fields, status = 'verdicts in the JSON\'s "verdict" and "results"', "the exit status"
+    return (
+        f"with {spell_argument('samples', 2)}, {joined(names)} {'are' if names[1:] else 'is'} "
+        f"violated. Without it, the {fields} are about one sample"
+        + ("" if is_plain else f", and so is {status}")
+    )
+
+
 def _warn_of_termination(question: Question, names_properties: bool) -> Iterator[str]:
     checks_termination = any(entry.when_stuck for entry in question.properties)
     timely = spell_argument("network", "partially-synchronous")
@@ -50,6 +63,11 @@ def _warn_of_termination(question: Question, names_properties: bool) -> Iterator
             yield (
                 "termination is left out; the network partially-synchronous checks it, but takes "
                 f"neither {spell_argument('losses')} nor {spell_argument('partition')}"
+            )
+        elif question.fault.crashes:
+            yield (
+                "termination is left out; the network partially-synchronous checks it, with "
+                "Byzantine nodes, which can imitate every crash"
             )
         else:
             yield f"termination is left out; to check it, use {timely}"

@@ -4,26 +4,28 @@ A report holds data.  Each kind of check has a subclass, which puts that data in
 """
 
 import json
+import shlex
 import sys
-import textwrap
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar
 
+from poqi.checking.verdict_table import VerdictTable, format_table
 from poqi.checking.verdicts import PropertyVerdict
 from poqi_checker.budget import STOP_REASONS
 from poqi_checker.model import Findings
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.verdict import Verdict
 from poqi_common.errors import Exit
+from poqi_common.interrupt import ctrl_c_of_a_command
 from poqi_common.output import STANDARD_STREAM, print_answer, write_result
-from poqi_common.terminal import columns
+from poqi_common.terminal import fitted, print_message
 from poqi_common.words import counted
 from poqi_core.version import format_fields
 from poqi_traces import OwnTrace, Trace, write, write_own
 
-AUDIT = "how each verdict was reached, and the counts of cases"
+AUDIT = "how each verdict was reached, and further commands"
 """What ``--verbose`` adds to the first screen of a check."""
 
 
@@ -53,8 +55,8 @@ class CheckReport(ABC):
         """Return a sentence that says which runs were covered."""
 
     @abstractmethod
-    def as_text(self, *, is_verbose: bool) -> str:
-        """Return what the command prints."""
+    def as_text(self, trace_file: Path | None = None, *, is_verbose: bool) -> str:
+        """Return what the command prints; the counterexample is in ``trace_file``."""
 
     def list_fields(self, trace_file: Path | None) -> dict[str, object]:
         """Return the JSON fields that follow the verdict."""
@@ -65,22 +67,16 @@ class CheckReport(ABC):
         head = {**format_fields(self.schema, "schema"), "verdict": self.verdict.value}
         return head | self.list_fields(trace_file)
 
-    def describe_trace_file(self, file: Path) -> str | None:
-        """Say which run is in ``file``; None if no run was found."""
-        trace = self.counterexample
-        if trace is None:
-            return None
-        if isinstance(trace, Trace):
-            run = f"the counterexample to {trace.violation.property}"
-        elif trace.reached is None:
-            run = f"the counterexample to {trace.violated}"
-        else:
-            run = f"the run that reaches {trace.reached}"
-        return f"{run} is in {file}; poqi show {file}"
+    def explain_missing_trace(self) -> str:
+        """Say why there is no counterexample for ``--trace``."""
+        return "no counterexample was found"
 
 
-class VerdictReport(CheckReport):
-    """A report with one verdict for each property, which Python shows as a ``CheckResult``."""
+class TableReport(CheckReport):
+    """A report on PoQI's own protocol: a table in a command, and a ``CheckResult`` in Python."""
+
+    offers: ClassVar[tuple[str, ...]] = ("--verbose has details.",)
+    """What the command adds to a table that is not verbose."""
 
     verdicts: Sequence[PropertyVerdict]
     notes: Sequence[str]
@@ -104,49 +100,58 @@ class VerdictReport(CheckReport):
         """Return the whole scope as a table."""
 
     def describe_verdicts(self) -> dict[str, str]:
-        """Return property -> the words on its line, in the order of the lines."""
+        """Return property -> its verdict in words."""
         return {entry.name: entry.describe() for entry in self.verdicts}
+
+    @abstractmethod
+    def build_table(self, *, is_verbose: bool = False) -> VerdictTable:
+        """Return the bounds, the verdicts and what they rest on."""
+
+    def as_text(self, trace_file: Path | None = None, *, is_verbose: bool) -> str:
+        """Return the table, with the options and the command that tell more."""
+        table = self.build_table(is_verbose=is_verbose)
+        violated = [row.name for row in table.rows if row.verdict == Verdict.VIOLATED.value]
+        if violated and trace_file != STANDARD_STREAM:
+            table = table._replace(pointer=self.point_to_run(violated[0], trace_file))
+        if not is_verbose:
+            table = table._replace(premises=[*table.premises, *self.offers])
+        return fitted(format_table(table))
+
+    def point_to_run(self, name: str, file: Path | None) -> str:
+        """Say how to see the run that violates the property ``name``."""
+        if file is None:
+            return f"--trace FILE saves the counterexample to {name}."
+        return f"Counterexample to {name}: poqi show {shlex.quote(str(file))}"
 
 
 def print_report(
     report: CheckReport, trace_file: Path | None, *, as_json: bool, is_verbose: bool = False
 ) -> Exit:
-    """Print a report, write its counterexample to ``trace_file``, and return the exit status."""
-    if as_json:
-        print_answer(json.dumps(report.as_json(trace_file), indent=1), trace_file)
-    else:
-        print_answer(report.as_text(is_verbose=is_verbose), trace_file)
-    if trace_file is None:
-        return report.status
-    trace = report.counterexample
-    if trace is not None:
-        write_result(trace_file, write(trace) if isinstance(trace, Trace) else write_own(trace))
-        if trace_file == STANDARD_STREAM:
-            return report.status
-    hint = report.describe_trace_file(trace_file)
-    if hint is None and trace_file.is_file():
-        print(f"no counterexample was found; {trace_file} is from an earlier run", file=sys.stderr)
-    if hint and not as_json:
-        print_answer(hint, trace_file)
+    """Write the counterexample to ``trace_file``, print the report, and return the exit status."""
+    saved = None
+    with ctrl_c_of_a_command():  # The verdicts are known, so a first Ctrl-C must not lose them.
+        try:
+            saved = _save_counterexample(report, trace_file)
+        finally:  # Nor must a full disk.
+            if as_json:
+                print_answer(json.dumps(report.as_json(saved), indent=1), trace_file)
+            else:
+                print_answer(report.as_text(saved, is_verbose=is_verbose), trace_file)
     return report.status
 
 
-def align_verdicts(descriptions: Mapping[str, str]) -> list[str]:
-    """Return a line for each property, with the verdicts in a column."""
-    width = max(map(len, descriptions), default=0)
-    return [f"{name:<{width}}  {words}" for name, words in descriptions.items()]
-
-
-def wrap_verdicts(descriptions: Mapping[str, str], width: int) -> Iterator[str]:
-    """Yield the lines of the properties, wrapped so that only names begin at the left edge."""
-    for name, words in descriptions.items():
-        yield textwrap.fill(
-            f"{name:<{width}}  {words}",
-            columns(),
-            subsequent_indent=" " * min(width + 2, columns() // 2),
-            break_long_words=False,
-            break_on_hyphens=False,
-        )
+def _save_counterexample(report: CheckReport, file: Path | None) -> Path | None:
+    """Write the counterexample and return its file, or say why there is none."""
+    if file is None:
+        return None
+    if (trace := report.counterexample) is not None:
+        write_result(file, write(trace) if isinstance(trace, Trace) else write_own(trace))
+        return file
+    outcome = f"{file} is from an earlier run" if file.is_file() else f"{file} was not written"
+    if file == STANDARD_STREAM:
+        outcome = "no trace was written"
+    print_message(f"{report.explain_missing_trace()}; {outcome}", sys.stderr)
+    return None
 
 
 def describe_effort(
@@ -154,18 +159,14 @@ def describe_effort(
     seconds: float,
     *,
     engines: Sequence[str] = (),
-    has_counts: bool = True,
 ) -> str:
-    """Return a line with the size and duration of the search of any protocol.
-
-    It names the ``engines``, and with ``has_counts`` the states and transitions.
-    """
+    """Return a line with the size and duration of the search of any protocol, and its engines."""
     parts = []
     if isinstance(search, QuestionResult) and search.finished > 1 and search.is_at_once:
-        parts.append(f"all {search.instances:,} cases settled at once")
+        parts.append(f"{search.instances:,} initial configurations")
     elif search.instances > 1:
         parts.append(f"{search.finished} of {search.instances} cases searched")
-    if search.states and has_counts:
+    if search.states:
         parts += [counted(search.states, "state"), counted(search.transitions, "transition")]
     if engines:
         parts.append(f"engine {' and '.join(engines)}")

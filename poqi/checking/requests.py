@@ -7,7 +7,7 @@ names of the arguments of :func:`poqi.check`, which documents them.
 import math
 import secrets
 from collections.abc import Iterable
-from dataclasses import MISSING, dataclass, field, fields, replace
+from dataclasses import MISSING, dataclass, field, fields
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -104,7 +104,7 @@ class QuestionRequest:
                 nodes=self.nodes,
                 faults=self.faults,
                 readings=self.rules,
-                network=self.network or Question.network,
+                network=self.network or self._choose_network(),
                 engine=engine,
                 predictions=patterns,
                 byzantine=self.faulty_nodes,
@@ -122,6 +122,11 @@ class QuestionRequest:
             )
         except (QuestionError, ConfigError) as error:
             raise CommandError(str(error)) from error
+
+    def _choose_network(self) -> str:
+        """Return the default network; a crash, and the broadcast of synchronous, need rounds."""
+        needs_rounds = FAULTS[self.fault].crashes or self.rules.agree_on == "broadcast"
+        return "rounds" if needs_rounds else Question.network
 
     def _refuse_what_has_no_effect(self) -> None:
         agree_on = self.rules.agree_on
@@ -238,12 +243,8 @@ class CheckRequest:
         Raises:
             CommandError: the values contradict each other.
         """
-        asked = self.question
-        if asked.network is None and asked.rules.agree_on == "broadcast":
-            # The protocol runs in no other network without losses.
-            asked = replace(asked, network="rounds")
         is_distributed = self.ray is not None and self.search.engine == "auto"
-        return asked.build_question("fast" if is_distributed else self.search.engine)
+        return self.question.build_question("fast" if is_distributed else self.search.engine)
 
 
 @dataclass(frozen=True)
@@ -354,8 +355,6 @@ class SimulationRequest:
     trace: Path | None = None
 
     def __post_init__(self) -> None:
-        if self.question.network == Question.network:  # Only a check asks whether it was named.
-            vars(self)["question"] = replace(self.question, network=None)
         self.build_question()
 
     def build_question(self) -> Question:

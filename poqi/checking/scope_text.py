@@ -1,9 +1,9 @@
-"""A scope in words: a sentence for JSON and traces, a short table, and the whole table."""
+"""A scope in words: a sentence for JSON and traces, the lines of a check, and the whole table."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from poqi.checking.scope import Assumed, BallotBound, OnlyTested, Scope
+from poqi.checking.scope import Scope
 from poqi.checking.scope_table import scope_table
 from poqi_checker.budget import STOP_REASONS, Resource
 from poqi_checker.instance import pattern_text
@@ -19,37 +19,21 @@ from poqi_common.words import counted, joined
 from poqi_core.readings import PROFILES
 from poqi_traces.text.words import node_names
 
-_PREMISES: dict[Assumed | OnlyTested, str] = {
-    Assumed.PROOF_AT_THIS_SIZE: "that the code follows its proof with {nodes} nodes too",
-    Assumed.PARTIAL_SYNCHRONY: (
-        "for termination, that all nodes get the same inputs, that timers run, and that from "
-        "some point on honest messages arrive within a bound (partial synchrony)"
-    ),
-    Assumed.CHAIN_OF_LEMMAS: "that the prose argument which joins its proved lemmas is right",
-    OnlyTested.CODE_OUTSIDE_THE_PROOF: "the parts of the code that its proof leaves out",
-    OnlyTested.CODE_AT_THIS_SIZE: "the code with {nodes} nodes, as it is proved with fewer",
-    OnlyTested.REDUCTIONS: "that the rules allow the search's shortcuts, such as swapping labels",
-}
-"""The plain words of the short table.  The whole table says the same exactly, with the methods."""
-
 LEFT_TO_CI = "PoQI's test suite covers the rest"
 """What follows the tests that a check has made, if it has left some to CI."""
 
-_SEARCHED = {
-    CheckMethod.ASSUMED: "nothing, as the network's assumption settles it",
-    CheckMethod.VACUOUS: "nothing, as the protocol leaves nothing to break",
-    **dict.fromkeys(
-        (CheckMethod.PROOF, CheckMethod.DUTIES),
-        "the outcome of every set of predictions on which nodes can agree, on one node",
+_CASE_BY_CASE = CheckMethod.COMPOSED, CheckMethod.REDUCED, CheckMethod.FULL, CheckMethod.FAST
+"""The methods that go through the runs of each case."""
+
+_NETWORKS = {
+    "asynchronous": ("asynchronous network", " (the paper assumes synchrony)"),
+    "partially-synchronous": (
+        "partially synchronous network",
+        ", in which nodes keep early messages",
     ),
-    CheckMethod.BROADCAST: (
-        "exhaustively: all nodes' broadcast, by sample and author; then every outcome"
-    ),
-    CheckMethod.ONE_NODE: "one node alone",
-    CheckMethod.SINGLE_VIEWS: "single views, for any order of the primaries",
-    **dict.fromkeys((CheckMethod.RANDOM_RUN, CheckMethod.RUN_AFTER_SEARCH), "at random"),
+    "rounds": ("lock-step rounds", " (the synchrony that the paper assumes)"),
 }
-"""Method -> what it has searched; the other methods go through the runs of each case."""
+"""Network -> its name, and what the whole scope adds."""
 
 
 # The sentence
@@ -59,15 +43,12 @@ def describe_scope(scope: Scope) -> str:
     """Return a sentence that says which runs a search has covered."""
     parts = [f"Scope: {_describe_extent(scope.answer)} {describe_runs(scope)}"]
     if scope.answer.rests_on_proof:
-        parts.append(_describe_proof(scope))
+        parts += [
+            f"proved {describe_proved_code(scope)}",
+            f"only tested: {_describe_tested_code(scope)}",
+        ]
     parts += [words for _, words in _list_termination(scope)]
-    if scope.has_holds:
-        parts.append(
-            "what the search assumes of the rules, such as symmetry, was tested on random events"
-        )
-        if scope.answer.premises_left_to_ci:
-            parts[-1] += " by PoQI's test suite"
-    return f"{'; '.join(parts)}."
+    return f"{'; '.join([*parts, *_list_trusted(scope)])}."
 
 
 def describe_runs(scope: Scope) -> str:
@@ -81,7 +62,7 @@ def describe_runs(scope: Scope) -> str:
         predictions = f"predictions {predictions}"
     return (
         f"profile {_name_protocol(scope)}, N={question.nodes} with quorums for "
-        f"f={question.faults}, {network}, {predictions}, {_describe_faults(question)}, "
+        f"f={question.faults}, {network}, {predictions}, {describe_faults(question)}, "
         f"{counted(question.samples, 'sample')} from view 0, {_describe_length(scope, 'a sample')}"
     )
 
@@ -95,56 +76,65 @@ def _describe_extent(answer: QuestionResult) -> str:
     return "some runs of" if answer.methods == {CheckMethod.RANDOM_RUN} else "every run of"
 
 
-def _describe_proof(scope: Scope) -> str:
-    config = scope.question.config
-    how = "which is proved of a model for every N and f (Dolev and Strong, 1983)"
-    if config.has_ballots:
-        how = "which is proved of a model for every N and f (poqi prove)"
-    elif CheckMethod.BROADCAST in scope.answer.methods:
-        how = "which was searched with all nodes together, by sample and author"
-    agree = "honest nodes agree"
-    if scope.assumes_agreement:
-        agree = "it is assumed that honest nodes agree"
-    return (
-        f"{agree} on a set of predictions, {how}, and the search covers what follows from each "
-        f"set; proved of the code: {proved_of_the_code(config)}; only tested: "
-        f"{describe_tested_code(scope)}"
-    )
+# The lines of a check
 
 
-# The short table
+def describe_protocol(scope: Scope) -> str:
+    """Name the profile with its changes, N and f."""
+    return f"{_name_protocol(scope)}, N={scope.question.nodes}, f={scope.question.faults}"
+
+
+def describe_bounds(scope: Scope) -> str:
+    """Name the network, the samples, the views or ballots, and the labels."""
+    question = scope.question
+    length = _describe_length(scope, "each" if question.samples > 1 else "", is_short=True)
+    labels = f"predictions {_describe_predictions(scope)}"
+    if question.predictions is None:
+        labels = counted(question.labels, "label") + _describe_abstentions(scope)
+    network = _describe_network(question, is_short=True)
+    bounds = [labels] if question.config.has_broadcast else [length, labels]
+    return f"{network}; {', '.join([counted(question.samples, 'sample'), *bounds])}"
+
+
+def describe_premises(scopes: Sequence[Scope]) -> list[str]:
+    """Return the sentences on what the answers for one number of nodes assume, or only test."""
+    rows = zip(("Assumed", "Tested, not proved"), _list_premises(scopes), strict=True)
+    return [f"{title}: {text}." for title, (_, text) in rows if text]
 
 
 def list_limits(scope: Scope) -> list[tuple[str, str]]:
-    """Return the rows of the first screen: the runs, and what a ``holds`` rests on."""
-    return [*list_runs(scope), *list_premises([scope])]
+    """Return the JSON's ``limits``: the runs, and what a ``holds`` rests on."""
+    return [*list_runs(scope), *_list_premises([scope])]
 
 
 def merge_limits(scope: Scope, second: Scope | None) -> list[tuple[str, str]]:
-    """Return the rows of the first screen for two questions about one protocol.
-
-    Their headings name network and samples, so the rows do not.
-    """
+    """Return the ``limits`` of two questions about one protocol, without network and samples."""
     rows = _list_shared_rows(scope)
     if second is None:
-        return [*rows.items(), *list_premises([scope])]
+        return [*rows.items(), *_list_premises([scope])]
     for name, text in _list_shared_rows(second).items():
         if text != rows[name]:
             rows[name] += f"; with {counted(second.question.samples, 'sample')}, {text}"
-    return [*rows.items(), *list_premises([scope, second])]
+    return [*rows.items(), *_list_premises([scope, second])]
 
 
-def list_premises(scopes: Sequence[Scope]) -> list[tuple[str, str]]:
-    """Return the rows that say what the answers for one number of nodes assume, or only test."""
-    nodes = scopes[0].question.nodes
-    rows: dict[str, list[Assumed | OnlyTested]] = {
-        "assumed": [premise for scope in scopes for premise in scope.assumed],
-        "only tested": [premise for scope in scopes for premise in scope.only_tested],
-    }
-    return [
-        (name, "; ".join(_PREMISES[premise].format(nodes=nodes) for premise in dict.fromkeys(row)))
-        for name, row in rows.items()
-    ]
+def _list_premises(scopes: Sequence[Scope]) -> list[tuple[str, str]]:
+    """Return in short what a ``holds`` rests on; the whole table says the same exactly."""
+    assumed, tested = [], []
+    for scope in scopes:
+        if scope.assumes_agreement:
+            assumed.append(f"that the code follows its proof with {scope.question.nodes} nodes too")
+        if any(scope.timely_results):
+            assumed.append(
+                "for termination, partial synchrony, the same inputs at all nodes, running timers, "
+                "and the prose argument that joins its proved lemmas"
+            )
+        if scope.answer.rests_on_proof or CheckMethod.DUTIES in scope.answer.methods:
+            tested.append(only_tested_of_the_code(scope.question.config))
+        if scope.has_holds:
+            tested.append("the search's reductions")
+    rows = {"assumed": assumed, "only tested": tested}
+    return [(name, "; ".join(dict.fromkeys(row))) for name, row in rows.items()]
 
 
 def list_runs(scope: Scope) -> list[tuple[str, str]]:
@@ -162,8 +152,8 @@ def list_runs(scope: Scope) -> list[tuple[str, str]]:
 def _list_shared_rows(scope: Scope) -> dict[str, str]:
     question = scope.question
     return {
-        "protocol": f"{_name_protocol(scope)}, N={question.nodes}, f={question.faults}",
-        "faults": _describe_faults(question),
+        "protocol": describe_protocol(scope),
+        "faults": describe_faults(question),
         "predictions": _describe_predictions(scope),
         "bounds": _describe_length(scope, "per sample"),
     }
@@ -174,20 +164,27 @@ def _list_shared_rows(scope: Scope) -> dict[str, str]:
 
 def tabulate_scope(scope: Scope) -> str:
     """Return what :func:`describe_scope` says, as a table."""
-    trusted = []
-    if scope.assumes_agreement:
-        trusted.append(f"that the code keeps to the proof at N={scope.question.nodes} too")
-    if scope.has_holds:
-        trusted.append(
-            "symmetry and other reductions, whose conditions were tested on random events"
-        )
     rows = [
         ("searched", describe_search(scope)),
         ("proved", describe_proved_code(scope)),
-        ("tested", _describe_tests(scope)),
-        ("trusted", "; ".join(trusted)),
+        ("tested", describe_tests(scope)),
+        ("trusted", "; ".join(_list_trusted(scope))),
     ]
     return scope_table([*list_runs(scope), *rows, *_list_termination(scope)])
+
+
+def _list_trusted(scope: Scope) -> Iterator[str]:
+    if scope.assumes_agreement:
+        yield f"it is assumed that the code keeps to the proof at N={scope.question.nodes} too"
+    if scope.has_holds:
+        yield describe_reductions([scope])
+
+
+def describe_reductions(scopes: Sequence[Scope]) -> str:
+    """Say who has tested the conditions of the reductions."""
+    is_left = any(scope.answer.premises_left_to_ci for scope in scopes)
+    tester = " by PoQI's test suite" if is_left else ""
+    return f"symmetry and other reductions are tested on random events{tester}, not proved"
 
 
 def describe_search(scope: Scope, extent: str = "every run within these bounds") -> str:
@@ -206,8 +203,8 @@ def describe_search(scope: Scope, extent: str = "every run within these bounds")
 
 
 def _describe_method(answer: QuestionResult, result: PropertyResult, extent: str) -> str:
-    if result.method in _SEARCHED:
-        return _SEARCHED[result.method]
+    if result.method is not None and result.method not in _CASE_BY_CASE:
+        return result.method.value
     if result.verdict is Verdict.VIOLATED and answer.instances > 1:
         return "case by case, up to each violation"
     return f"exhaustively: {extent}"
@@ -226,18 +223,22 @@ def describe_proved_code(scope: Scope) -> str:
     return f"{proved}; so it is the broadcast of Dolev and Strong (1983)"
 
 
-def describe_tested_code(scope: Scope) -> str:
+def _describe_tested_code(scope: Scope) -> str:
     """Say what the conformance check has only tested; empty if nothing."""
     return only_tested_of_the_code(scope.question.config) if scope.answer.rests_on_proof else ""
 
 
-def _describe_tests(scope: Scope) -> str:
+def describe_tests(scope: Scope) -> str:
     """Say what was only tried on the code: beyond the conformance check, and in random runs."""
     answer = scope.answer
     is_left = answer.relies_on_ci or answer.premises_left_to_ci
     if not (scope.has_holds and (answer.random_runs or is_left)):
         return ""
-    parts = describe_tested_code(scope), _describe_random_runs(scope), LEFT_TO_CI if is_left else ""
+    parts = (
+        _describe_tested_code(scope),
+        _describe_random_runs(scope),
+        LEFT_TO_CI if is_left else "",
+    )
     return "; ".join(filter(None, parts))
 
 
@@ -290,29 +291,24 @@ def _name_protocol(scope: Scope) -> str:
     return ", ".join([scope.profile, *changes])
 
 
-def _describe_length(scope: Scope, each: str) -> str:
+def _describe_length(scope: Scope, each: str, *, is_short: bool = False) -> str:
     """Describe the bound on the views or ballots of a sample; ``each`` says "per sample"."""
     question = scope.question
     if not question.config.has_ballots:
         views = question.views_a_sample
-        conflict = " (up to a conflict)" if views == question.config.conflict_after else ""
-        return f"{counted(views, 'view')} {each}{conflict}"
-    bound = f"{counted(question.ballots_a_sample, 'ballot')} {each}"
-    return {
-        BallotBound.ALL: bound,
-        BallotBound.SEARCHED: f"{bound} in the search, and any number in the proof",
-        BallotBound.NONE: "any number of ballots",
-    }[scope.ballot_bound]
+        is_all = views == question.config.conflict_after and not is_short
+        return f"{counted(views, 'view')} {each}{' (up to a conflict)' if is_all else ''}".rstrip()
+    bound = f"{counted(question.ballots_a_sample, 'ballot')} {each}".rstrip()
+    if not scope.has_bound_on_ballots:
+        return "any number of ballots"
+    has_proof = scope.answer.rests_on_proof or scope.answer.forbidden_step is not None
+    return f"{bound} in the search, and any number in the proof" if has_proof else bound
 
 
-def _describe_network(question: Question) -> str:
-    match question.network:
-        case "asynchronous":
-            return "asynchronous network (the paper assumes synchrony)"
-        case "partially-synchronous":
-            return "partially synchronous network, in which nodes keep early messages"
-        case "rounds":
-            return "lock-step rounds (the synchrony that the paper assumes)"
+def _describe_network(question: Question, *, is_short: bool = False) -> str:
+    if question.network in _NETWORKS:
+        name, remark = _NETWORKS[question.network]
+        return name if is_short else name + remark
     partition = question.partition
     besides = "" if partition is None else f" besides the partition {partition.text()}"
     return f"lock-step rounds with at most {counted(question.losses, 'message')} lost{besides}"
@@ -349,37 +345,35 @@ def _describe_abstentions(scope: Scope) -> str:
     results = scope.examined_results
     without = [result.name for result in results if result.omits_abstentions]
     if not without:
-        return ", and abstentions"
+        return " and abstentions"
     some = "" if len(without) == len(results) else f" for {joined(without)}"
     return f" (no honest node abstains in the search{some})"
 
 
-def _describe_faults(question: Question) -> str:
+def describe_faults(question: Question) -> str:
+    """Say which nodes are faulty, and what they can do."""
     adjective = question.fault.adjective
     if question.sweeps_placements:
-        every = "random choices" if question.drawn else "every choice"
-        nodes = f"{every} of {counted(question.faults, f'{adjective} node')}"
+        which = "drawn from" if question.drawn else "any of"
+        nodes = f"{counted(question.faults, f'{adjective} node')}, {which} the {question.nodes}"
     elif question.placements == ((),):
         return "no faulty node"
     else:
         nodes = f"{node_names(question.placements[0])} {adjective}"
     if not question.fault.forges:
         return f"{nodes} ({question.fault.meaning})"
-    return f"{nodes}, any lies, with {_describe_lies(question)}"
+    return f"{nodes}; arbitrary messages over {_describe_lies(question)}"
 
 
 def _describe_lies(question: Question) -> str:
-    labels = question.adversary_labels
-    are_numbers = question.config.decides_numbers
-    if question.predictions is not None and labels is None:
-        predicted = {label for row in question.predictions for label in row if label is not None}
-        if len(predicted) <= max(predicted) or are_numbers:
-            # Liars can also use unpredicted labels, such as B between A and C.
-            labels = next(question.instances()).labels
-    if labels is None:
-        bound = f"{'two labels' if are_numbers else 'one label'} more than honest nodes use"
+    if question.adversary_labels is not None:
+        bound = _describe_lowest_labels(question.adversary_labels)
+    elif question.predictions is not None:
+        bound = counted(question.instance(question.predictions).labels, "label")
     else:
-        bound = _describe_lowest_labels(labels)
+        # In each case liars have one label more than honest nodes use, and two for numbers.
+        used = min(question.labels, (question.nodes - question.faulty_count) * question.samples)
+        bound = f"{used + (2 if question.config.decides_numbers else 1)} labels at most"
     if question.adversary_evidence is not None:
         bound += f" and {counted(question.adversary_evidence, 'set')} of predictions"
     return bound

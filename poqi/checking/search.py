@@ -6,12 +6,16 @@ from contextlib import ExitStack
 from dataclasses import replace
 
 from poqi.checking.gaps import find_gaps
-from poqi.checking.paper_question import network_of_the_paper
-from poqi.checking.plain_check import PlainReport, check_four_properties
-from poqi.checking.question_report import build_report
-from poqi.checking.question_warnings import find_warnings
-from poqi.checking.report import VerdictReport
-from poqi.checking.requests import CheckRequest, CustomCheckRequest
+from poqi.checking.paper_question import (
+    find_splitting_predictions,
+    network_of_the_paper,
+    prefer_split_runs,
+)
+from poqi.checking.plain_check import check_four_properties
+from poqi.checking.question_report import QuestionReport, build_report
+from poqi.checking.question_warnings import find_warnings, warn_of_second_sample
+from poqi.checking.report import TableReport
+from poqi.checking.requests import CheckRequest
 from poqi.checking.scope import Scope
 from poqi_checker.answer import answer
 from poqi_checker.instance import QuestionError
@@ -24,39 +28,38 @@ from poqi_common.output import FileKind, check_writable
 
 
 def search(
-    request: CheckRequest | CustomCheckRequest,
+    request: CheckRequest,
     warn: Callable[[str], None],
     *,
     keeps_runs: bool = False,
-) -> VerdictReport | PlainReport:
-    """Search the runs of the protocol that a request names.
+) -> TableReport:
+    """Search the runs of PoQI's protocol, or of a change of its members.
 
     Args:
         request: what to check.
-        warn: called with each warning about the question, before the search.
+        warn: called with each warning about the question, and about a pass that misleads.
         keeps_runs: True if the caller wants short counterexamples even without a trace file.
 
     Raises:
         CommandError: the question cannot be answered, or the trace file cannot be written.
     """
-    # Lazy imports, so that a check of PoQI's own protocol starts faster.
-    if isinstance(request, CustomCheckRequest):
-        from poqi.checking.custom import check_protocol
-
-        return check_protocol(request)
     if request.members is not None:
+        # A lazy import, so that other checks start faster.
         from poqi.checking.custom import check_members
 
         return check_members(request)
     try:
-        return _answer_question(request, warn, keeps_runs)
+        report = _answer_question(request, warn, keeps_runs)
     except QuestionError as error:
         raise CommandError(str(error)) from error
+    if report.overturned:
+        warn(warn_of_second_sample(report.overturned, is_plain=request.is_plain))
+    return report
 
 
 def _answer_question(
     request: CheckRequest, warn: Callable[[str], None], keeps_runs: bool
-) -> VerdictReport | PlainReport:
+) -> QuestionReport:
     started = time.monotonic()
     question = request.build_question()
     profile = request.question.profile
@@ -64,6 +67,9 @@ def _answer_question(
     shows_runs = keeps_runs or request.trace is not None or len(question.properties) == 1
     limits = replace(request.search.build_limits(question.nodes), shows_runs=shows_runs)
     limits = replace(limits, stops_without_proof=request.stops_without_proof)
+    has_split = find_splitting_predictions(question) is not None
+    if has_split:  # That run is shown even if another is shorter.
+        limits = replace(limits, shortest_work=0)
     check_writable(request.trace, FileKind.TRACE)
     for warning in find_warnings(question, names_properties=names_properties):
         warn(warning)
@@ -77,12 +83,15 @@ def _answer_question(
         stack.enter_context(ctrl_c_of_a_command())
         progress = stack.enter_context(SearchProgress())
         answered = answer(question, limits.since(started), progress.report)
+        if has_split:
+            answered = prefer_split_runs(question, answered, limits.since(started), progress.report)
         second_sample = None
+        left = limits.since(started)
         if _leaves_second_sample_open(request, question):
-            left = limits.since(started)
             second_sample = try_second_sample(question, answered, left, progress.report)
         gaps = () if names_properties else find_gaps(profile, question)
         report = build_report(Scope(profile, question, answered), gaps, second_sample)
+        report = replace(report, limits=left)
         if not request.is_plain:
             return report
         return check_four_properties(report, limits.since(started), progress.report)

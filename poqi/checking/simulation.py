@@ -1,16 +1,25 @@
 """Random runs of PoQI's protocol, for ``poqi simulate`` and :func:`poqi.simulate`."""
 
+import shlex
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
 import poqi_traces
+from poqi.checking.gaps import find_place_in_paper
 from poqi.checking.loading import this_command
-from poqi.checking.report import VerdictReport, align_verdicts
+from poqi.checking.report import TableReport
 from poqi.checking.requests import SimulationRequest
 from poqi.checking.scope import Scope
 from poqi.checking.scope_table import scope_table
-from poqi.checking.scope_text import describe_runs, list_runs
+from poqi.checking.scope_text import (
+    describe_bounds,
+    describe_faults,
+    describe_protocol,
+    describe_runs,
+    list_runs,
+)
+from poqi.checking.verdict_table import Row, VerdictTable
 from poqi.checking.verdicts import PropertyVerdict
 from poqi_checker.instance import QuestionError, pattern_text
 from poqi_checker.poqi_protocol.adversary.simulation import (
@@ -22,7 +31,7 @@ from poqi_checker.random_runs import Series
 from poqi_common.errors import CommandError
 from poqi_common.output import FileKind, check_writable
 from poqi_common.progress import StepProgress
-from poqi_common.terminal import fitted
+from poqi_common.words import counted
 from poqi_core.runs.run import Run
 from poqi_traces import Trace
 from poqi_traces.itf.file import is_too_large
@@ -48,6 +57,16 @@ class SimulationVerdict(PropertyVerdict):
             return "undetermined: its premise never occurred"
         return "undetermined: no violation was found"
 
+    def as_row(self) -> Row:
+        """Return its line."""
+        result, runs = self.result, counted(self.runs, "random run")
+        if result.run is None:
+            reason = self.describe().partition(": ")[2]
+            return Row(self.name, self.verdict.value, [runs], reason)
+        details = [f"{result.violated:,} of {runs}", f"first in run {result.number}"]
+        details += [counted(len(result.run.deliveries), "step")]
+        return Row(self.name, self.verdict.value, details)
+
     def as_json(self, trace_file: Path | None) -> dict[str, object]:
         """Return the fields of an entry of ``results``."""
         run = self.result.run
@@ -64,10 +83,12 @@ class SimulationVerdict(PropertyVerdict):
         }
 
 
-class SimulationReport(VerdictReport):
+class SimulationReport(TableReport):
     """What a ``series`` of random runs within a ``scope`` has found."""
 
     schema = 1
+    offers = ()
+    verdicts: list[SimulationVerdict]
 
     def __init__(self, scope: Scope, series: Series, simulated: Simulated) -> None:
         self.scope = scope
@@ -81,11 +102,14 @@ class SimulationReport(VerdictReport):
             for result in simulated.results
         ]
         self._violated = [result for result in simulated.results if result.run is not None]
+        self._first = min(
+            self._violated, key=lambda result: find_place_in_paper(result.name), default=None
+        )
 
     @cached_property
     def counterexample(self) -> Trace | None:
         """The run of the first violated property, unless it is too long for a trace file."""
-        return self._record(self._violated[0]) if self._violated else None
+        return None if self._first is None else self._record(self._first)
 
     def collect_counterexamples(self) -> dict[str, Trace]:
         """Return violated property -> its run, without those too long for a trace file."""
@@ -119,33 +143,42 @@ class SimulationReport(VerdictReport):
         searched = f"{self._name_runs()}, at random; finding nothing in them proves nothing"
         return scope_table([*list_runs(self.scope), ("searched", searched)])
 
-    def describe_trace_file(self, file: Path) -> str | None:
-        """Say which run is in ``file``, or how to repeat one that is too long for it."""
-        if not self._violated:
-            return None
-        first = self._violated[0]
-        run = f"run {first.number}, which violates {first.name},"
-        if self.counterexample is not None:
-            return f"{run} is in {file}; poqi trace shrink {file} | poqi show -"
-        repeat = f"--seed {self.series.seed} --first-run {first.number} --runs 1"
-        return f"{run} is too long for a trace file; {repeat} repeats it"
+    def explain_missing_trace(self) -> str:
+        """Say that no run was found, or how to repeat one that is too long for a file."""
+        if (first := self._first) is None:
+            return super().explain_missing_trace()
+        return (
+            f"run {first.number}, which violates {first.name}, is too long for a trace file; "
+            f"--seed {self.series.seed} --first-run {first.number} --runs 1 repeats it"
+        )
 
-    def as_text(self, *, is_verbose: bool) -> str:
-        """Return the verdicts, the counts and the scope."""
-        simulated = self.simulated
+    def point_to_run(self, name: str, file: Path | None) -> str:
+        """Return the command that shrinks and shows the saved run."""
+        if file is None:
+            return ""
+        return f"Counterexample to {name}: poqi trace shrink {shlex.quote(str(file))} | poqi show -"
+
+    def build_table(self, *, is_verbose: bool = False) -> VerdictTable:
+        """Return the table, with the seed and the counts."""
+        scope, simulated = self.scope, self.simulated
         speed = simulated.runs / max(simulated.seconds, 0.001)
         effort = (
-            f"seed {self.series.seed}: {simulated.runs:,} runs, {simulated.steps:,} steps; "
+            f"{self._name_runs()}: {simulated.steps:,} steps; "
             f"{simulated.decided:,} samples decided by every honest node; "
             f"{simulated.seconds:.1f} s, {speed:,.1f} runs/s"
         )
-        lines = [*align_verdicts(self.describe_verdicts()), "", effort, self.tabulate_scope()]
-        return fitted("\n".join(lines))
+        entries = sorted(self.verdicts, key=lambda entry: find_place_in_paper(entry.name))
+        return VerdictTable(
+            describe_protocol(scope),
+            describe_faults(scope.question),
+            [(describe_bounds(scope), [entry.as_row() for entry in entries])],
+            [effort],
+            ["Finding nothing in random runs proves nothing."],
+        )
 
     def list_fields(self, trace_file: Path | None) -> dict[str, object]:
         """Return the JSON fields that follow the verdict."""
-        is_written = trace_file is not None and self.counterexample is not None
-        files = {self._violated[0].name: trace_file} if is_written else {}
+        files = {} if self._first is None else {self._first.name: trace_file}
         return {
             "seed": self.series.seed,
             "first_run": self.series.first,

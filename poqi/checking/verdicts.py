@@ -5,9 +5,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from poqi.checking.gaps import FollowUp
+from poqi.checking.gaps import RELIABLE_LINKS, FollowUp
+from poqi.checking.verdict_table import Row
 from poqi_checker.budget import STOP_REASONS, Resource
-from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.words import counted
@@ -41,6 +42,8 @@ class SearchVerdict(PropertyVerdict):
         result: the checker's result, with its bounds, its reason and its run.
         fault: what the faulty nodes of that run do.
         obstacle: why the verdict is undetermined; None if it is not.
+        stopped_by: the limit that alone has left it undetermined; None if there is none.
+        is_unchecked: True if its question is too large, and so it counts for no exit status.
         tells_steps: False if the command that shows the run would show a shorter one.
         trace: the run, once it is recorded.
         follow_ups: the checks with more samples or labels, if these limit the verdict.
@@ -50,6 +53,8 @@ class SearchVerdict(PropertyVerdict):
     result: PropertyResult
     fault: Fault
     obstacle: str | None = None
+    stopped_by: Resource | None = None
+    is_unchecked: bool = False
     tells_steps: bool = True
     trace: Trace | None = None
     follow_ups: Sequence[FollowUp] = ()
@@ -58,6 +63,8 @@ class SearchVerdict(PropertyVerdict):
     @property
     def summary(self) -> str:
         """The verdict with its bounds, such as ``holds for one sample``; it fits a table."""
+        if self.is_unchecked:
+            return "not checked"
         if self._steps is None:
             return self.result.summary
         return f"violated in {counted(self._steps, 'step')}"
@@ -65,8 +72,8 @@ class SearchVerdict(PropertyVerdict):
     @property
     def detail(self) -> str:
         """What follows the summary on a whole line, such as the case of a violation."""
-        if self.is_vacuous:
-            return f": {self.result.reason}"
+        if self.is_vacuous or self.is_unchecked:
+            return f": {self.obstacle or self.result.reason}"
         if self.verdict is Verdict.VIOLATED:
             return self._describe_run()
         reason = self.obstacle or self.result.reason
@@ -90,10 +97,39 @@ class SearchVerdict(PropertyVerdict):
 
     def describe(self) -> str:
         """Return the summary and the detail."""
-        words = self.summary + self.detail
+        lead = "violated in a random run with two samples; " if self.fails_with_two_samples else ""
+        return lead + self.summary + self.detail
+
+    @property
+    def leads_with_violation(self) -> bool:
+        """True if its line says ``violated``, within the bounds or with a second sample."""
+        return self.verdict is Verdict.VIOLATED or self.fails_with_two_samples
+
+    def as_row(self) -> Row:
+        """Return its line: the verdict, the method, and the states that the method has visited."""
+        result = self.result
+        word = "vacuous" if self.is_vacuous else self.verdict.value
+        states = [counted(result.states, "state")] if result.states else []
         if self.fails_with_two_samples:
-            words += ", but violated in a random run with two samples"
-        return words
+            lead = f"with 2 samples (random run); {word} with 1"
+            return Row(self.name, Verdict.VIOLATED.value, [lead, *states])
+        if self.is_unchecked:
+            return Row(self.name, self.summary, reason=self.obstacle or "")
+        if result.method is CheckMethod.ASSUMED:
+            return Row(self.name, word, [RELIABLE_LINKS])
+        method = ", ".join([result.method_name, *states])
+        # Why a property is vacuous says more than the name of a method that has searched nothing.
+        details = [method] if result.method_name and (states or not self.is_vacuous) else []
+        if self._steps is not None:
+            details.append(counted(self._steps, "step"))
+        if result.predictions is not None:
+            details.append(f"predictions {','.join(result.predictions)}")
+        reason = self.obstacle or result.reason or ""
+        if self.is_vacuous:
+            reason = reason.partition("; ")[0]
+        elif result and result.method is CheckMethod.DUTIES:
+            reason = "assumed: partial synchrony"
+        return Row(self.name, word, details, reason)
 
     def as_json(self, trace_file: Path | None) -> dict[str, object]:
         """Return the fields of an entry of ``results``."""
@@ -109,6 +145,8 @@ class SearchVerdict(PropertyVerdict):
             "command": self.follow_ups[0].command if is_untested else None,
             "violated_with_two_samples": self.fails_with_two_samples,
             "engine": result.engine,
+            "method": result.method_name or None,
+            "states": result.states,
             "steps": result.steps,
             "shortest": None if self.trace is None else result.shortest,
             "predictions": result.predictions and ",".join(result.predictions),
@@ -123,6 +161,7 @@ def build_verdict(
 ) -> SearchVerdict:
     """Return the verdict for one ``result`` of the checker's ``answer``."""
     is_open = result.verdict is Verdict.UNDETERMINED
+    has_other_reason = result.reason is not None or result.beyond or answer.forbidden_step
     return SearchVerdict(
         name=result.name,
         verdict=result.verdict,
@@ -130,14 +169,8 @@ def build_verdict(
         result=result,
         fault=question.fault,
         obstacle=_explain_undetermined(answer, result) if is_open else None,
+        stopped_by=answer.exhausted if is_open and not has_other_reason else None,
     )
-
-
-def is_stopped_by(limit: Resource, answer: QuestionResult, result: PropertyResult) -> bool:
-    """Return whether ``result`` is undetermined for no other reason than ``limit``."""
-    has_other_reason = result.reason is not None or result.beyond or answer.forbidden_step
-    is_open = result.verdict is Verdict.UNDETERMINED
-    return is_open and answer.exhausted is limit and not has_other_reason
 
 
 def _explain_undetermined(answer: QuestionResult, result: PropertyResult) -> str:

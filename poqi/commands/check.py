@@ -1,21 +1,24 @@
 """Search all runs within bounds for one that violates a property.
 
 Examples:
+  poqi check -n 4 -f 1 --samples 2 --network rounds --trace out.itf.json
+  poqi check -n 4 -f 1 --samples 2 --profile hardened
   poqi check -n 4 -f 1
-  poqi check --profile paper -n 5 -f 1 --property agreement --trace out.itf.json
 
+A sample is one input that the nodes classify, like a request in PBFT.  A view is one primary's
+attempt to get a sample decided.  Any F of the N nodes are faulty, as --fault says.
 With only -n, -f, --profile and --reading, the paper's four properties come first, for two samples.
 Exit status: 0 holds, 1 violated, 2 wrong options, 3 undetermined.
 """
 
 import argparse
-import sys
 
-from poqi.checking.report import AUDIT, print_report
+from poqi.checking.report import AUDIT, CheckReport, print_report
+from poqi.checking.requests import CheckRequest
 from poqi.checking.search import search
 from poqi.options.common import add_verbose_option
 from poqi.options.search import add_search_options, read_check
-from poqi_common.terminal import fitted
+from poqi_common.terminal import print_warnings
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -28,9 +31,11 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Search for violations, and print which properties hold."""
     request = read_check(arguments)
-    report = search(request, _print_warning)
+    report: CheckReport
+    if isinstance(request, CheckRequest):
+        report = search(request, lambda warning: print_warnings("check", [warning]))
+    else:
+        from poqi.checking.custom import check_protocol  # Lazy, so that other checks start faster.
+
+        report = check_protocol(request)
     return print_report(report, request.trace, as_json=arguments.json, is_verbose=arguments.verbose)
-
-
-def _print_warning(warning: str) -> None:
-    print(fitted(f"poqi check: {warning}"), file=sys.stderr)

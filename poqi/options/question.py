@@ -15,44 +15,32 @@ _SPELLINGS = {"faulty": "-f", "byzantine": "--faulty-nodes"}
 """Name of an argument -> its option, where that is spelled differently."""
 
 
-class _NamedNetwork(argparse.Action):
-    """Store ``--network``, and note in ``names_network`` that the user has chosen it."""
-
-    def __call__(
-        self,
-        parser: argparse.ArgumentParser,
-        namespace: argparse.Namespace,
-        values: object,
-        option_string: str | None = None,
-    ) -> None:
-        namespace.network = values
-        namespace.names_network = True
-
-
 def add_question_options(parser: argparse.ArgumentParser) -> None:
     """Declare the options that select the runs to search and the properties to check."""
     add_protocol_options(parser)
-    parser.add_argument(
-        "--property",
-        action="append",
-        metavar="NAME",
-        help="properties to check, such as agreement,integrity (default: the usual)",
-    )
     add_instance_options(parser, NETWORKS)
     parser.add_argument(
         "--labels",
         type=int,
         metavar="K",
-        help=f"number of labels, without --predictions (default: {Question.labels})",
+        help=f"labels that honest nodes predict (default: {Question.labels})",
     )
-    faults = parser.add_argument_group("faults")
-    faults.add_argument(
+    parser.add_argument(
         "--fault",
         choices=list(FAULTS),
         default=Question.fault.name,
         metavar="NAME",
-        help=f"what faulty nodes do: {', '.join(FAULTS)} (default: {Question.fault.name})",
+        help="what faulty nodes do: byzantine (default: send any message that they can sign), "
+        "crash (stop at any point), silence (send nothing), none",
     )
+    usual = ", ".join(entry.name for entry in Question(4, 1).properties)
+    parser.add_argument(
+        "--property",
+        action="append",
+        metavar="NAME",
+        help=f"one or more, with commas (default for paper: {usual})",
+    )
+    faults = parser.add_argument_group("lossy network")
     faults.add_argument(
         "--losses",
         type=int,
@@ -81,32 +69,41 @@ def add_protocol_options(parser: argparse.ArgumentParser) -> None:
 
 
 def add_instance_options(parser: argparse.ArgumentParser, networks: Collection[str]) -> None:
-    """Declare the options for predictions, faulty nodes, the network, and limits."""
+    """Declare the options for predictions, faulty nodes, the network, and bounds."""
     parser.add_argument(
+        "--samples",
+        type=int,
+        metavar="K",
+        help=f"inputs that are decided in turn (default: {Question.samples}); total order needs 2",
+    )
+    parser.add_argument(
+        "--views",
+        type=int,
+        metavar="K",
+        help="most primaries that try one sample (default: all, up to a conflict)",
+    )
+    parser.add_argument(
+        "--network",
+        choices=list(networks),
+        metavar="NAME",
+        help=f"how messages arrive: {', '.join(networks)} (default: {Question.network}, or rounds "
+        "if profile or fault need them)",
+    )
+    cases = parser.add_argument_group("single cases")
+    cases.add_argument(
         "--predictions",
         metavar="PATTERN",
         help="label for each node, ? if it is faulty: '?AAB'; commas between samples",
     )
-    parser.add_argument(
+    cases.add_argument(
         "--faulty-nodes",
         "--byzantine",
         dest="byzantine",
         metavar="LIST",
         help="which nodes are faulty: such as 0,2, or none (default: all choices)",
     )
-    parser.add_argument(
-        "--network",
-        action=_NamedNetwork,
-        choices=list(networks),
-        default=Question.network,
-        metavar="NAME",
-        help=f"how messages arrive: {', '.join(networks)} (default: {Question.network})",
-    )
-    parser.set_defaults(names_network=False)
-    bounds = parser.add_argument_group("limits")
+    bounds = parser.add_argument_group("further bounds")
     for name, what in (
-        ("samples", f"number of samples (default: {Question.samples})"),
-        ("views", "maximum number of views per sample (default: until a conflict)"),
         ("ballots", "ballots per sample, with --profile hardened (default: F+1 or more)"),
         ("adversary-labels", "number of labels that faulty nodes send"),
         ("adversary-evidence", "sets of predictions that faulty nodes propose (default: all)"),
@@ -140,7 +137,7 @@ def read_question(arguments: argparse.Namespace, command: str) -> QuestionReques
         properties=tuple(arguments.property or ()),
         profile=arguments.profile,
         readings=tuple(arguments.reading),
-        network=arguments.network if arguments.names_network else None,
+        network=arguments.network,
         predictions=arguments.predictions,
         labels=arguments.labels,
         faulty_nodes=list_nodes("faulty_nodes", arguments.byzantine),
@@ -178,5 +175,5 @@ def find_other_options(
     alone = argparse.ArgumentParser()
     configure(alone)
     for option, usual in vars(alone.parse_args([])).items():
-        if option not in (*allowed, "names_network") and getattr(arguments, option) != usual:
+        if option not in allowed and getattr(arguments, option) != usual:
             yield _SPELLINGS.get(option, f"--{option.replace('_', '-')}")

@@ -29,9 +29,12 @@ def add_search_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("file", metavar="FILE.py", nargs="?", help=argparse.SUPPRESS)
     add_question_options(parser)
     add_output_options(parser)
-    parser.add_argument("--members", metavar="NODES", help="new list of members, such as 0,1,2,new")
-    parser.add_argument("--stolen", metavar="NODES", help=argparse.SUPPRESS)
     parser.add_argument(STOP_WITHOUT_PROOF, action="store_true", help=argparse.SUPPRESS)
+    change = parser.add_argument_group("membership change")
+    change.add_argument("--members", metavar="NODES", help="new list of members, such as 0,1,2,new")
+    change.add_argument(
+        "--stolen", metavar="NODES", help="honest members whose old keys are stolen afterwards"
+    )
     search = parser.add_argument_group("search")
     search.add_argument(
         "--first",

@@ -53,9 +53,8 @@ def test_a_result_without_descriptions_shows_its_verdicts() -> None:
     result = pickle.loads(pickle.dumps(RESULT))
     assert repr(result) == "<CheckResult holds: termination; vacuous: order>"
     assert str(result).splitlines() == [
-        "property     verdict",
         "termination  holds",
-        "order        holds (vacuously)",
+        "order        vacuous",
         "Scope: all.",
     ]
 

@@ -122,7 +122,8 @@ def test_a_check_has_the_verdicts_and_warnings_of_its_command(
     assert result.verdicts == {row["property"]: row["verdict"] for row in report["results"]}
     assert result.scope == report["scope"]
     assert bool(result) == (status == 0)
-    assert "".join(f"poqi {command}: {one} " for one in said).split() == err.split()
+    warned = "".join(f"poqi {command}: warning: {one} " for one in said)
+    assert warned.split() == err.partition("no counterexample was found")[0].split()
     assert file.exists() == (result.counterexample is not None)
     if file.exists():
         result.counterexample.save(tmp_path / "mine.json")

@@ -45,7 +45,7 @@ def test_it_needs_no_proof_and_claims_none(question, monkeypatch) -> None:
     (result,) = scope.answer.results
     assert (bool(result), result.summary, result.bounds) == (True, "vacuous", "")
     assert result.needs_samples == (result.name in ("integrity", "same-label"))
-    assert describe_search(scope).startswith("nothing")
+    assert "nothing was proved or searched" in describe_search(scope)
     assert not dict(list_limits(scope))["only tested"]
 
 
@@ -70,7 +70,7 @@ def test_the_scope_of_a_proof_leaves_it_out() -> None:
     answered = answer(question)
     proved = replace(answered.results[0], name="agreement", method=CheckMethod.PROOF)
     scope = Scope("hardened", question, replace(answered, results=(*answered.results, proved)))
-    assert describe_search(scope).startswith("the outcome of every set")
+    assert describe_search(scope) == CheckMethod.PROOF.value
 
 
 @pytest.mark.parametrize("question", VACUOUS.values(), ids=VACUOUS)

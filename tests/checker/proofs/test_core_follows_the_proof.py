@@ -442,4 +442,4 @@ def test_above_ten_nodes_the_scope_draws_no_conclusion() -> None:
 
     assert "; so it is the broadcast of Dolev and Strong" in scope(7)
     assert "; so " not in scope(11)
-    assert "trusted that the code keeps to the proof at N=11 too" in scope(11)
+    assert "trusted it is assumed that the code keeps to the proof at N=11 too" in scope(11)

@@ -162,7 +162,10 @@ def test_an_invalid_character_is_reported_with_its_place(text: str, place: int) 
             "pattern ?AAB marks [0] as faulty, but --faulty-nodes names [1]",
         ),
         ("-n 20 --labels 3 --samples 2", "more than 100,000 combinations of predictions"),
-        ("--fault crash", "--fault crash finds the same violations as --fault none"),
+        (
+            "--fault crash --network asynchronous",
+            "--fault crash finds the same violations as --fault none",
+        ),
         ("--fault none --byzantine 0", "no node is faulty"),
         ("--fault silence --adversary-labels 2", "leave them out with --fault silence"),
         ("--fault silence --adversary-evidence 2", "leave them out with --fault silence"),

@@ -5,13 +5,17 @@ import re
 import runpy
 import shlex
 import sys
+from dataclasses import replace
 from itertools import product
+from random import Random
 
 import pytest
 
+from poqi.help import arguments_of
 from poqi.main import main
+from poqi.options.question import read_question
 from poqi_checker.actors.search import engines
-from tests.soaking import in_soak
+from tests.soaking import in_soak, seed_range
 
 OPTIONS = r"--(?!max-seconds)[a-z-]+ [^\s,;)]+(?: --[a-z-]+ [^\s,;)]+)*"
 ADVICE = re.compile(rf"(?:add|with|or|use) ({OPTIONS})")
@@ -69,6 +73,64 @@ def test_the_advice_for_every_network_and_fault(protocol, capsys) -> None:
     others = "", "--fault crash", "--fault none", "--byzantine none", "--engine composed"
     questions = map(" ".join, product([protocol], networks, others))
     assert [text for question in questions for text in refused_advice(question, capsys)] == []
+
+
+CHOICES = (
+    ("-n 2 -f 0", "-n 3 -f 1", "-n 3 -f 1 --faulty-nodes 2", "-n 3 -f 1 --predictions AB?"),
+    (
+        *("--views 1", "--profile literal --views 2", "--reading quorum=majority --views 1"),
+        *("--profile hardened --max-seconds 0.01", "--profile synchronous --max-seconds 0.01"),
+    ),
+    ("", "", "--network rounds", "--network lossy --losses 1", "--network lossy --partition 0/1,2"),
+    ("", "", "--fault crash", "--fault silence", "--adversary-labels 2"),
+    ("", "", "--property agreement,integrity", "--property total-order,termination"),
+    ("--labels 2", "--samples 1", "--labels 1", "--first"),
+    ("", "--verbose"),
+)
+"""The options from which questions are drawn; all are small, or get no time."""
+
+
+def question_of(words: list[str]):
+    return read_question(arguments_of(words[0], words[1:]), words[0]).build_question(is_drawn=True)
+
+
+def follow_advice(seed: int, capsys) -> int:
+    """Run each command that a drawn question suggests, and return their number."""
+    random = Random(seed)
+    words = ["check", *" ".join(map(random.choice, CHOICES)).split()]
+    if main([*words, "--workers", "1", "--max-states", "200"]) == MISUSE:
+        capsys.readouterr()
+        return 0
+    out, err = capsys.readouterr()
+    asked = question_of(words)
+    is_plain = "\nlock-step rounds; 2 samples" in out or "network; 2 samples" in out
+    commands = re.findall(r"^(.*)\n  poqi (.*)", out, re.M)
+    for purpose, command in commands:
+        advised = question_of(shlex.split(command))
+        changed = ["properties", "adds_termination"]
+        changed += ["samples", "predictions"] if "with two samples" in purpose else []
+        changed += ["labels"] if " labels:" in purpose else []
+        changed += ["predictions", "byzantine", "labels"] if ": violated" in purpose else []
+        changed += ["samples", "network"] if is_plain else []
+        assert replace(asked, **{name: getattr(advised, name) for name in changed}) == advised
+    options = ADVICE.findall(err.replace(". ", ", "))
+    suggested = [shlex.split(command) for _, command in commands]
+    for command in [*suggested, *([*words, *more.split()] for more in options)]:
+        status = main([*command, "--workers", "1", "--max-seconds", "0.01"])
+        assert status != MISUSE, (words, command, capsys.readouterr().err)
+    capsys.readouterr()
+    return len(commands)
+
+
+@pytest.mark.slow
+def test_what_drawn_questions_suggest_runs_and_keeps_the_rest_of_the_question(capsys) -> None:
+    assert sum(follow_advice(seed, capsys) for seed in seed_range(ci=40, soak=400)) > 20
+
+
+def test_the_command_for_validity_keeps_a_lossy_network(capsys) -> None:
+    question = "check -n 2 -f 0 --predictions AA --network lossy --losses 1"
+    main([*question.split(), "--workers", "1"])
+    assert f"\n  poqi {question} --property validity\n" in capsys.readouterr().out
 
 
 IDLE = """

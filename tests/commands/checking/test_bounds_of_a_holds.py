@@ -98,6 +98,12 @@ def test_a_second_sample_breaks_the_published_agreement() -> None:
     assert runs.random_runs < second_sample.MOST_RUNS
 
 
+@pytest.mark.parametrize("name", ["decided-validity", "unanimity"])
+def test_a_second_sample_is_tried_for_other_properties_too(name) -> None:
+    question = replace(AGREEMENT, properties=properties_named([name]))
+    assert try_second_sample(question, answer_all(question), Limits()).verdict is Verdict.VIOLATED
+
+
 def test_the_runs_are_counted_and_end_at_the_users_limit(monkeypatch) -> None:
     monkeypatch.setattr(second_sample, "MOST_RUNS", 3)
     safe = replace(AGREEMENT, nodes=2, faults=0, readings=Readings(quorum="majority"))
@@ -108,7 +114,7 @@ def test_the_runs_are_counted_and_end_at_the_users_limit(monkeypatch) -> None:
 
 
 def test_no_runs_follow_a_violation_another_property_ctrl_c_or_the_shipped_proof() -> None:
-    other = replace(AGREEMENT, properties=properties_named(["unanimity"]))
+    other = replace(AGREEMENT, properties=properties_named(["integrity"]))
     proved = replace(AGREEMENT, readings=HARDENED)
     for question, answered in (
         (AGREEMENT, answer_all(AGREEMENT, Verdict.VIOLATED)),
@@ -141,5 +147,5 @@ def test_the_runs_follow_the_default_and_change_no_verdict(options, is_tried, mo
     rows = json.loads(capsys.readouterr().out)["results"]
     assert {row["verdict"] for row in rows} == {"holds"}
     flagged = [row["property"] for row in rows if row["violated_with_two_samples"]]
-    worded = [row["property"] for row in rows if "but violated in a random" in row["description"]]
+    worded = [row["property"] for row in rows if row["description"].startswith("violated in a")]
     assert flagged == worded == ["agreement"] * is_tried

@@ -53,19 +53,20 @@ def test_five_nodes_can_be_split_by_a_faulty_primary(capsys: Capture) -> None:
     assert main([*command.split(), "--verbose"]) == 1
     out, err = capsys.readouterr()
     assert err == ""
-    assert "agreement  violated in 20 steps, predictions ?AABB, node 0 Byzantine\n" in out
-    assert out.partition("\nScope\n")[2].splitlines() == [
+    assert re.search(r"\nagreement  violated  [a-z ]+, [\d,]+ states?, 20 steps", out)
+    assert "agreement: violated in 20 steps, predictions ?AABB, node 0 Byzantine\n" in out
+    assert out.partition("\nScope\n")[2].splitlines()[:-1] == [
         "  protocol    paper, N=5, f=1",
         "  network     asynchronous network (the paper assumes synchrony)",
-        "  faults      node 0 Byzantine, any lies, with one label more than honest nodes use",
+        "  faults      node 0 Byzantine; arbitrary messages over 3 labels",
         "  predictions ?AABB",
         "  bounds      1 sample, 1 view per sample",
         "  searched    exhaustively: every run within these bounds",
     ]
     assert ask(capsys, command.removeprefix("check "), 1)["scope"] == (
         "Scope: every run of profile paper, N=5 with quorums for f=1, asynchronous network (the "
-        "paper assumes synchrony), predictions ?AABB, node 0 Byzantine, any lies, with one "
-        "label more than honest nodes use, 1 sample from view 0, 1 view a sample."
+        "paper assumes synchrony), predictions ?AABB, node 0 Byzantine; arbitrary messages "
+        "over 3 labels, 1 sample from view 0, 1 view a sample."
     )
 
 
@@ -128,13 +129,13 @@ def test_the_output_says_if_a_run_may_not_be_a_shortest_one(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """With almost no work for shorter runs, the checker cannot tell whether there is one."""
-    command = "check -n 6 -f 1 --views 1 --predictions ?AAABB --property termination --workers 1"
+    command = "check -n 6 -f 1 --views 1 --predictions ?AAABB --property termination --workers 1 -v"
     assert main(command.split()) == 1
     assert "not necessarily" not in capsys.readouterr().out
     monkeypatch.setattr(requests, "work_for_shortest", lambda nodes: 1)
     assert main([*command.split(), "--property", "agreement"]) == 1
     out = " ".join(capsys.readouterr().out.split())
-    assert re.search(r"agreement violated in \d+ steps \(not necessarily a shortest run\)", out)
+    assert re.search(r"agreement: violated in \d+ steps \(not necessarily a shortest run\)", out)
 
 
 def test_violated_comes_before_undetermined(capsys: Capture) -> None:
@@ -165,7 +166,7 @@ def test_ctrl_c_ends_with_what_is_known(monkeypatch: pytest.MonkeyPatch, capsys:
         ("-n 3 -f 1 --profile hardened --property unanimity", "4 nodes are needed to tolerate 1"),
         ("-n 4 -f 1 --profile hardened --ballots 2", "termination is left out, as no protocol can"),
         ("-n 4 -f 1 --profile hardened --network rounds", "use --network partially-synchronous"),
-        ("-n 4 -f 1 --property agreement", ""),
+        ("-n 4 -f 1 --property agreement --samples 1", ""),
     ],
 )
 def test_a_question_whose_answer_says_little_gets_a_warning(
@@ -180,8 +181,8 @@ def test_a_question_whose_answer_says_little_gets_a_warning(
 def test_the_scope_says_which_labels_the_adversary_has(capsys: Capture) -> None:
     """With the pattern ``?AC``, faulty nodes can also use B, which no honest node predicts."""
     question = "-n 3 -f 1 --views 1 --property integrity --predictions"
-    assert "one label more than honest nodes use" in ask(capsys, f"{question} ?AB", 0)["scope"]
-    assert "the 4 lowest labels" in ask(capsys, f"{question} ?AC", 0)["scope"]
+    assert "over 3 labels" in ask(capsys, f"{question} ?AB", 0)["scope"]
+    assert "over 4 labels" in ask(capsys, f"{question} ?AC", 0)["scope"]
 
 
 @pytest.mark.parametrize(

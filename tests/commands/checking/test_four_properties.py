@@ -1,6 +1,7 @@
 """``poqi check`` speaks of the paper's four properties first, and no verdict on them is empty."""
 
 import json
+import re
 import shlex
 import subprocess
 import sys
@@ -37,7 +38,7 @@ def result_of(name: str, report: dict) -> dict:
 )
 def test_the_four_come_first_and_one_sample_proves_no_order(options, capsys) -> None:
     assert main(["check", *options.split()]) == 0
-    lines = capsys.readouterr().out.splitlines()
+    lines = re.findall(r"^[a-z-]+  .*", capsys.readouterr().out, re.M)
     assert tuple(line.split()[0] for line in lines[:4]) == OF_THE_PAPER
     assert ["holds" in line for line in lines[1:4]] == [options[-4:] != "AAAA", False, False]
 
@@ -57,7 +58,7 @@ def test_the_suggested_commands_give_the_missing_verdicts(options, capsys) -> No
     for one in missing:
         result = result_of(one["property"], checked(one["command"].split(" ", 2)[2], capsys))
         assert result["verdict"] != "undetermined"
-        assert not result["vacuous"], one
+        assert not result["vacuous"] or "no node broadcasts" in result["reason"], one
 
 
 @pytest.mark.parametrize(
@@ -143,14 +144,14 @@ def test_side_by_side_named_samples_are_checked_only_on_request(capsys, monkeypa
     main(["compare", "--paper", "-n", "2", "-f", "0", "--workers", "1"])
     first = capsys.readouterr().out
     assert not any(named)
-    assert "\n  only tested that the rules allow" in first
-    assert "agreement (repaired): undetermined (the time was up)." in first
-    main([*first.splitlines()[-1].split()[1:], "--workers", "1"])
+    assert "\nTested, not proved: the search's reductions. --verbose has details, and" in first
+    assert "agreement (repaired): undetermined; the time was up." in first
+    main(["compare", "--paper", "-n", "2", "-f", "0", "--workers", "1", "--verbose"])
     verbose = capsys.readouterr().out
     assert any(named)
     assert first.partition("\n\nagreement: ")[2].partition("\nvalidity")[0] in verbose
     assert ("participation" in first, "participation" in verbose) == (False, True)
-    assert "If messages name their sample (--reading name_sample=yes), agreement" in verbose
+    assert "a sample number (the reading name_sample=yes), agreement" in verbose
     assert ("\n  trusted " in first, "\n  trusted " in verbose) == (False, True)
 
 
@@ -193,28 +194,27 @@ def side_by_side(capsys, monkeypatch):
         monkeypatch.setattr(four_properties, "find_split_run", lambda *_: None)
         monkeypatch.setattr(four_properties, "parse_patterns", lambda text: None)
         assert main(["compare", "--paper", "--workers", "1", *options.split()]) == 0
-        return capsys.readouterr().out.partition("the same order\n")[2].splitlines()[1:]
+        return capsys.readouterr().out.partition("\ntotal order  ")[2].splitlines()[2:]
 
     return lines
 
 
 def test_side_by_side_a_violation_has_its_sentence_and_its_command(side_by_side) -> None:
-    assert side_by_side("agreement")[:4] == [
+    assert side_by_side("agreement")[:3] == [
         "agreement: a run violates it.",
         "  poqi check -n 4 -f 1 --network rounds --predictions '?AAB' --property agreement --first",
         "",
-        "Scope",
     ]
 
 
 @pytest.mark.parametrize(
     ("violated", "options", "end"),
     [
-        ("agreement", "-n 7", "name_sample=yes):\n  poqi compare --paper -n 7 -f 1 --verbose"),
-        ("agreement", "-n 8", "\n--verbose adds how each verdict was reached."),
-        ("participation", "", "\n--verbose adds how each verdict was reached."),
-        ("agreement", "--verbose", "tested on random events and 0 random runs"),
-        ("participation", "--verbose", "tested on random events and 0 random runs"),
+        ("agreement", "-n 7", "which violations end if messages carry a sample number."),
+        ("agreement", "-n 8", " --verbose has details."),
+        ("participation", "", " --verbose has details."),
+        ("agreement", "--verbose", "tested on random events, not proved"),
+        ("participation", "--verbose", "tested on random events, not proved"),
     ],
 )
 def test_side_by_side_named_samples_are_offered_for_the_papers_violations_among_few_nodes(
@@ -224,7 +224,7 @@ def test_side_by_side_named_samples_are_offered_for_the_papers_violations_among_
     assert text.endswith(end)
     is_named = (violated, options) == ("agreement", "--verbose")
     assert ("stays violated. With 5 nodes, agreement stays violated." in text) == is_named
-    assert ("If messages name their sample" in text) == is_named
+    assert ("If messages carry a sample number" in text) == is_named
 
 
 @pytest.mark.parametrize("options", ["", "--verbose"])

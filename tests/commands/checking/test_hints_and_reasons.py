@@ -111,10 +111,10 @@ def test_a_low_level_model_is_checked_with_and_without_named_properties(tmp_path
 
 def test_a_verdict_for_one_sample_says_so_and_names_the_command_for_two(capsys) -> None:
     question = "poqi check -n 4 -f 1 --views 1"
-    options = "--predictions ?AAB --property agreement,total-order --workers 1"
+    options = "--predictions ?AAB --property agreement,total-order --workers 1 --verbose"
     assert main([*question.split()[1:], *options.split()]) == 0
     out = capsys.readouterr().out
-    assert "agreement    holds for one sample and 1 view\n" in out
+    assert "; 1 sample, 1 view, predictions ?AAB\n" in out
     assert (
         "for a verdict on agreement and total-order with two samples:\n"
         f"  {question} --predictions '?AAB,?AAB' --property agreement,total-order\n"

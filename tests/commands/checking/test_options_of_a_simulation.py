@@ -28,7 +28,7 @@ def test_the_options_set_the_series(options, series, vacuous, finding, monkeypat
     monkeypatch.setattr(requests, "cores", lambda: 6)
     assert main(f"simulate -n 4 -f 1 --seed 7 {options}".split()) == 3
     text, first = capsys.readouterr().out, series[-1]
-    assert text.startswith(f"agreement  undetermined: {finding}\n")
+    assert f"\nagreement  undetermined  3 random runs; {finding}\n" in text
     assert f"runs {first} to {first + 2} of seed 7" in text
     assert "2.0 s, 1.5 runs/s" in text
 

@@ -50,10 +50,9 @@ def checked(options: str, capsys) -> tuple[int, str]:
 
 
 def verdict_lines(text: str) -> list[tuple[str, str]]:
-    """Return ``(name, wording)`` for the lines above the advice and the scope."""
-    lines = text.partition("\nScope")[0].splitlines()
-    rows = [line.split(None, 1) for line in lines if "  " in line and not line.startswith(" ")]
-    return [(name, wording) for name, wording in rows]
+    """Return ``(name, wording)`` for the lines of the properties."""
+    rows = re.findall(r"^([a-z-]+)  +(\S.*)", text, re.M)
+    return [(name, " ".join(wording.split())) for name, wording in rows]
 
 
 @pytest.mark.parametrize(
@@ -88,20 +87,21 @@ def test_only_hardened_is_asked_without_rounds(profile: str) -> None:
 def test_the_four_lead_with_the_verdicts_of_their_own_question(capsys) -> None:
     status, text = checked(TWO_NODES, capsys)
     assert status == 1
-    assert text.startswith("The paper's four properties, with 2 samples, in lock-step rounds:\n")
+    assert text.splitlines()[3] == "lock-step rounds; 2 samples, 2 views each, 2 labels"
     lines = verdict_lines(text)
-    assert tuple(name for name, _ in lines[:4]) == OF_THE_PAPER
-    assert [name for name, _ in lines[4:7]] == ["agreement", "total-order", "total-order-strict"]
-    assert ("termination", "holds for one sample") in lines
+    assert [name for name, _ in lines[:5]] == [*OF_THE_PAPER, "total-order-strict"]
+    assert "also with 1 sample" in lines[1][1]
+    assert re.fullmatch(r"holds [a-z ]+, [\d,]+ states", dict(lines)["integrity"])
     assert "not checked" not in text
     report = json.loads(checked(f"{TWO_NODES} --json", capsys)[1])
     four = report["four_properties"]["results"]
-    assert [(row["property"], row["description"]) for row in four] == lines[:4]
+    assert [row["verdict"] for row in four] == [wording.split()[0] for _, wording in lines[:4]]
     named = f"{TWO_NODES} --samples 2 --network rounds --property {','.join(OF_THE_PAPER)} --first"
     alone = json.loads(checked(f"{named} --json", capsys)[1])["results"]
     assert [row["verdict"] for row in four] == [row["verdict"] for row in alone]
     assert [row["verdict"] for row in four] == ["holds", "violated", "holds", "violated"]
-    commands = re.findall(r"to see a run .*\n(.*)", text)
+    verbose = checked(f"{TWO_NODES} --verbose", capsys)[1]
+    commands = re.findall(r"\nagreement: violated.*\n(.*)", verbose)
     assert ["--network rounds" in command for command in commands] == [True, False]
     for command in commands:
         _, shown = checked(f"{command.removeprefix('  poqi check')} --workers 1", capsys)
@@ -124,36 +124,37 @@ def test_a_violation_of_the_four_alone_fails_the_check(only_termination, tmp_pat
     assert report["four_properties"]["results"][1]["trace"] == str(file)
     trace = poqi_traces.read(file)
     assert (trace.violation.property, trace.run.network) == ("agreement", "rounds")
-    result = pickle.loads(pickle.dumps(poqi.check(2, 0)))
+    with pytest.warns(UserWarning, match="samples=2"):
+        result = pickle.loads(pickle.dumps(poqi.check(2, 0)))
     assert (result.holds, bool(result), result.verdicts) == (False, False, {"termination": "holds"})
     assert result.counterexample.trace.violation.property == "agreement"
     assert repr(result).startswith("<CheckResult violated: agreement (2 samples), total-order (2")
     assert repr(result).endswith("; holds for one sample: termination>")
-    assert [name for name, _ in verdict_lines(str(result))] == [*OF_THE_PAPER]
+    assert [name for name, _ in verdict_lines(str(result))] == [*OF_THE_PAPER, "termination"]
     assert result.descriptions["validity"].startswith("holds (by the network's assumption")
 
 
 def test_the_four_are_finished_beyond_their_share_of_work(monkeypatch, capsys) -> None:
     monkeypatch.setattr(plain_check, "MOST_STATES", 1)
     status, text = checked("-n 3 -f 0 --reading quorum=majority --workers 2", capsys)
-    words = [wording for _, wording in verdict_lines(text)[1:4]]
-    assert (status, words) == (0, ["holds for 2 labels", "holds", "holds for 2 labels"])
+    words = [wording.split()[0] for _, wording in verdict_lines(text)[1:4]]
+    assert (status, words) == (0, ["holds"] * 3)
 
 
 def test_the_users_limit_also_ends_the_four_and_a_refusal_of_theirs_is_none(capsys) -> None:
     status, text = checked(f"{TWO_NODES} --max-seconds 0.000001", capsys)
-    assert (status, verdict_lines(text)[1][1][:29]) == (3, "undetermined (the time was up")
+    assert (status, verdict_lines(text)[1][1]) == (3, "undetermined the time was up")
     status, text = checked(
         f"{TWO_NODES} --reading conflict_after=501 --max-seconds 0.000001", capsys
     )
     assert status == 3
-    assert verdict_lines(text)[1] == ("agreement", "not checked: the question is too large")
+    assert verdict_lines(text)[1] == ("agreement", "not checked the question is too large")
     assert "note: with 2 samples, the question spans 1002 views" in text
 
 
 def test_ctrl_c_in_the_four_ends_a_python_program(only_termination, monkeypatch) -> None:
     monkeypatch.setattr(plain_check, "answer", lambda asked, *_: unanswered(asked, Resource.CTRL_C))
-    with pytest.raises(KeyboardInterrupt):
+    with pytest.warns(UserWarning, match="samples=2"), pytest.raises(KeyboardInterrupt):
         poqi.check(2, 0)
 
 
@@ -161,21 +162,18 @@ def test_synchronous_is_checked_in_rounds_unless_a_network_is_named(capsys) -> N
     options = "-n 3 -f 1 --profile synchronous --workers 1 --max-seconds 0.000001"
     status, text = checked(options, capsys)
     assert status == 3
-    assert "\nWith 1 sample, in lock-step rounds:\n" in text
+    assert "\nlock-step rounds; 1 sample, 2 labels" in text
     assert checked(f"{options} --network asynchronous", capsys)[0] == 2
 
 
 def test_verbose_has_the_audit_and_the_first_screen_what_limits_a_holds(capsys) -> None:
     _, first = checked(TWO_NODES, capsys)
     _, verbose = checked(f"{TWO_NODES} --verbose", capsys)
-    for audit in "\n  searched ", "\n  trusted ", " cases ", "\nintegrity           vacuous: ":
-        assert (audit in first.rpartition("--verbose")[0], audit in verbose) == (False, True), audit
+    for audit in "\n  searched ", "\n  trusted ", " cases ", "\n  poqi check ":
+        assert (audit in first, audit in verbose) == (False, True), audit
     assert verbose.count("\nScope\n") == 2
     assert {*verdict_lines(first)} < {*verdict_lines(verbose)}
-    assert first.partition("\nScope\n")[2].splitlines()[3:5] == [
-        "  bounds      2 views per sample (up to a conflict)",
-        "  only tested that the rules allow the search's shortcuts, such as swapping labels",
-    ]
+    assert "\nTested, not proved: the search's reductions. --verbose has details.\n" in first
 
 
 def test_a_verdict_has_the_same_words_everywhere(capsys) -> None:
@@ -184,11 +182,11 @@ def test_a_verdict_has_the_same_words_everywhere(capsys) -> None:
     lines = verdict_lines(checked(options, capsys)[1])
     rows = json.loads(checked(f"{options} --json", capsys)[1])["results"]
     result = poqi.check(4, 1, names, predictions="?AAB", views=1)
-    assert lines == [(row["property"], row["description"]) for row in rows]
-    assert lines == [*result.descriptions.items()]
+    assert lines == verdict_lines(str(result))
+    assert result.descriptions == {row["property"]: row["description"] for row in rows}
     summaries = ["holds for one sample and 1 view", "vacuous", "violated in 3 steps"]
     assert [row["summary"] for row in rows] == summaries
-    assert summaries[0] in result._repr_html_()
+    assert "1 sample, 1 view, predictions ?AAB" in result._repr_html_()
     asked = properties_named([names])
     question = Question(4, 1, predictions=parse_patterns("?AAB"), views=1, properties=asked)
     assert repr(answer(question)).split()[1:] == repr(result).split()[1:]
@@ -203,8 +201,8 @@ def test_hardened_has_four_verdicts_after_a_third_of_the_random_runs(monkeypatch
     status, text = checked(options, capsys)
     assert status == 0
     lines = verdict_lines(text)
-    assert lines[0][1].startswith("vacuous: no node broadcasts")
-    assert lines[1:4] == [(name, "holds") for name in OF_THE_PAPER[1:]]
+    assert lines[0][1].startswith("vacuous no node broadcasts")
+    assert lines[1:4] == [(name, "holds proof (z3)") for name in OF_THE_PAPER[1:]]
     assert re.findall(r"(\d+) random runs", text) == ["4", "9"]
 
 

@@ -11,7 +11,7 @@ from poqi.checking.custom_report import CustomSimulationReport
 from poqi.checking.gaps import find_gaps
 from poqi.checking.plain_check import PlainReport
 from poqi.checking.question_report import QuestionReport, build_report
-from poqi.checking.report import AUDIT, print_report
+from poqi.checking.report import print_report
 from poqi.checking.scope import Scope
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, unanswered
@@ -39,78 +39,80 @@ def made_up(verdicts: str, samples: int = 1, stop: Resource | None = None) -> Qu
     return build_report(Scope("paper", question, answer), find_gaps("paper", question))
 
 
+def plain(four: QuestionReport, usual: QuestionReport) -> PlainReport:
+    return PlainReport(**vars(usual), four=four)
+
+
 def test_the_papers_properties_come_first_and_share_the_commands_for_more() -> None:
     report = made_up("unanimity=holds integrity=vacuous agreement=holds")
-    lines = report.as_text(is_verbose=False).splitlines()
-    assert [line.split()[:2] for line in lines[:4]] == [
-        ["validity", "not"],
-        ["agreement", "holds"],
-        ["integrity", "vacuous:"],
-        ["unanimity", "holds"],
-    ]
-    assert lines[4:11] == [
+    assert report.as_text(is_verbose=False).splitlines() == [
+        "paper, N=4, f=1, asynchronous network; 1 sample, 4 views, 2 labels",
+        "1 Byzantine node, any of the 4; arbitrary messages over 3 labels at most",
         "",
-        "for a verdict on validity:",
-        "  poqi check -n 4 -f 1 --network rounds --property validity",
+        "validity   holds    assumed: reliable links",
+        "agreement  holds",
+        "integrity  vacuous  too few",
+        "unanimity  holds",
+        "",
+        "for a verdict on integrity with two samples:",
+        "  poqi check -n 4 -f 1 --samples 2 --property integrity",
+        "Tested, not proved: the search's reductions. --verbose has details.",
+        "3 hold, 1 vacuous.",
+    ]
+    lines = report.as_text(is_verbose=True).splitlines()
+    assert lines[8:12] == [
         "for a verdict on agreement, integrity and unanimity with two samples:",
         "  poqi check -n 4 -f 1 --samples 2 --property agreement,integrity,unanimity",
         "for a verdict on agreement and unanimity with 3 labels:",
         "  poqi check -n 4 -f 1 --labels 3 --property agreement,unanimity",
     ]
-    assert lines[-1] == f"--verbose adds {AUDIT}."
     fields = report.as_json(None)
-    assert [group["command"] for group in fields["follow_ups"]] == [
-        lines[8].strip(),
-        lines[10].strip(),
-    ]
-    commands = [row["command"] for row in (*fields["unchecked"], *fields["results"])]
-    assert commands == [
-        lines[6].strip(),
+    assert [f"  {group['command']}" for group in fields["follow_ups"]] == [lines[9], lines[11]]
+    assert [row["command"] for row in (*fields["unchecked"], *fields["results"])] == [
+        "poqi check -n 4 -f 1 --property validity",
         None,
         "poqi check -n 4 -f 1 --samples 2 --property integrity",
         None,
     ]
 
 
-def test_a_long_verdict_goes_on_below_its_beginning(monkeypatch) -> None:
-    monkeypatch.setenv("COLUMNS", "80")
-    lines = made_up("agreement=holds").as_text(is_verbose=False).splitlines()
-    assert lines[1].startswith(f"{' ' * 11}arrives in a fair run")
-
-
 @pytest.mark.parametrize(
     ("two", "one", "is_shown"),
     [
         ("violated", "holds", False),
+        ("violated", "violated", False),
         ("holds", "violated", True),
+        ("holds", "undetermined", True),
         ("undetermined", "holds", True),
         ("undetermined", "vacuous", False),
+        ("undetermined", "undetermined", False),
     ],
 )
 def test_a_line_for_one_sample_is_shown_only_if_it_adds_to_the_four(two, one, is_shown) -> None:
-    four = made_up(f"agreement={two}", samples=2)
-    report = PlainReport(four, made_up(f"agreement={one} unanimity=holds"))
+    report = plain(made_up(f"agreement={two}", 2), made_up(f"agreement={one} unanimity=holds"))
     first, verbose = (report.as_text(is_verbose=flag) for flag in (False, True))
     assert [text.count("\nagreement  ") for text in (first, verbose)] == [1 + is_shown, 2]
-    assert [text.count("\nScope\n") for text in (first, verbose)] == [1, 2]
+    assert [text.count("\nScope\n") for text in (first, verbose)] == [0, 2]
+    assert ("also with 1 sample" in first) == (two == one == "violated")
     assert "\nunanimity  holds" in first
+    assert report.overturned == ["agreement"] * ((two, one) == ("violated", "holds"))
 
 
 @pytest.mark.parametrize(("two", "is_shown"), [("violated", False), ("holds", True)])
 def test_a_random_violation_is_shown_unless_the_four_have_one(two: str, is_shown: bool) -> None:
     runs = made_up("agreement=violated", samples=2).scope.answer
     usual = build_report(made_up("agreement=holds unanimity=holds").scope, (), runs)
-    text = PlainReport(made_up(f"agreement={two}", samples=2), usual).as_text(is_verbose=False)
-    assert text.count("but violated in a random run with two samples") == is_shown
-    assert ("--samples 2 --property agreement,unanimity\n" in text) == is_shown
-    assert ("--samples 2 --labels 3 --property agreement\n" in text) == (two == "holds")
+    report = plain(made_up(f"agreement={two}", samples=2), usual)
+    line = "\nagreement  violated  with 2 samples (random run); holds with 1\n"
+    assert (line in report.as_text(is_verbose=False)) == is_shown
+    assert report.overturned == ["agreement"]
 
 
 @pytest.mark.parametrize(
     ("verdict", "status"), [(Verdict.HOLDS, 0), (Verdict.VIOLATED, 1), (Verdict.UNDETERMINED, 3)]
 )
 def test_the_four_count_for_the_status(verdict: Verdict, status: int, capsys) -> None:
-    report = PlainReport(made_up(f"agreement={verdict.value}", 2), made_up("unanimity=holds"))
+    report = plain(made_up(f"agreement={verdict.value}", 2), made_up("unanimity=holds"))
     assert print_report(report, None, as_json=True) == status
     fields = json.loads(capsys.readouterr().out)
     assert (fields["verdict"], fields["four_properties"]["verdict"]) == ("holds", verdict.value)
@@ -119,7 +121,7 @@ def test_the_four_count_for_the_status(verdict: Verdict, status: int, capsys) ->
 def test_ctrl_c_in_either_question_interrupts_the_plain_check() -> None:
     whole, cut = (made_up("agreement=holds", stop=stop) for stop in (None, Resource.CTRL_C))
     pairs = (whole, whole), (whole, cut), (cut, whole)
-    assert [PlainReport(*pair).is_interrupted for pair in pairs] == [False, True, True]
+    assert [plain(*pair).is_interrupted for pair in pairs] == [False, True, True]
     assert replace(whole, second_sample=cut.scope.answer).is_interrupted
 
 
@@ -135,7 +137,7 @@ def test_an_old_trace_file_is_not_mistaken_for_a_new_one(tmp_path, capsys) -> No
         "",
         "no violation in 3 random runs of seed 7, which proves nothing",
     ]
-    assert (err, file.exists()) == ("", False)
+    assert (err, file.exists()) == (f"no counterexample was found; {file} was not written\n", False)
     file.touch()
     print_report(report, file, as_json=False)
     assert "is from an earlier run" in capsys.readouterr().err

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from poqi.checking import scope, scope_text
-from poqi.checking.scope import Assumed, BallotBound, OnlyTested, Scope
+from poqi.checking.scope import Scope
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, unanswered
 from poqi_checker.question import Question, properties_named
@@ -49,9 +49,9 @@ def test_agreement_is_only_assumed_beyond_the_size_of_the_proof(
     assert ("keeps to the proof at N=" in scope_text.tabulate_scope(asked)) == is_assumed
     assert ("it is assumed that" in scope_text.describe_scope(asked)) == is_assumed
     assert ("so nodes agree" in scope_text.describe_proved_code(asked)) == is_agreed
-    assert asked.assumed == [Assumed.PROOF_AT_THIS_SIZE] * is_assumed
-    code = OnlyTested.CODE_AT_THIS_SIZE if nodes > 4 else OnlyTested.CODE_OUTSIDE_THE_PROOF
-    assert asked.only_tested == [code, OnlyTested.REDUCTIONS]
+    limits = dict(scope_text.list_limits(asked))
+    assert ("follows its proof with 5 nodes" in limits["assumed"]) == is_assumed
+    assert limits["only tested"] == "the rest; the search's reductions"
 
 
 @pytest.mark.parametrize(
@@ -64,7 +64,7 @@ def test_agreement_is_only_assumed_beyond_the_size_of_the_proof(
 )
 def test_each_holds_brings_its_own_limits(methods, has_shortcuts, is_timely) -> None:
     limits = dict(scope_text.list_limits(answered(*methods)))
-    assert ("the search's shortcuts" in limits["only tested"]) == has_shortcuts
+    assert ("the search's reductions" in limits["only tested"]) == has_shortcuts
     assert ("partial synchrony" in limits["assumed"]) == is_timely
     sentence = scope_text.describe_scope(answered(*methods))
     assert ("each step does its duties" in sentence) == is_timely
@@ -87,8 +87,8 @@ def test_only_a_search_bounds_the_ballots(methods, fields, ballots) -> None:
 def test_termination_alone_has_no_bound_on_the_ballots() -> None:
     question = answered("FULL", "DUTIES").question
     alone = replace(question, properties=question.properties[1:])
-    bounds = [Scope("hardened", asked).ballot_bound for asked in (question, alone)]
-    assert bounds == [BallotBound.ALL, BallotBound.NONE]
+    bounds = [Scope("hardened", asked).has_bound_on_ballots for asked in (question, alone)]
+    assert bounds == [True, False]
 
 
 def test_two_scopes_merge_into_one_table_that_says_each_thing_once() -> None:
@@ -99,11 +99,7 @@ def test_two_scopes_merge_into_one_table_that_says_each_thing_once() -> None:
         *scope_text.merge_limits(first, None)[:3],
         ("bounds", "2 ballots per sample; with 2 samples, any number of ballots"),
         ("assumed", ""),
-        (
-            "only tested",
-            "that the rules allow the search's shortcuts, such as swapping labels; the parts of "
-            "the code that its proof leaves out",
-        ),
+        ("only tested", "the search's reductions; the rest"),
     ]
 
 

@@ -61,7 +61,7 @@ def test_what_a_crash_breaks_is_handed_over_and_replays(
     path = tmp_path / "out.itf.json"
     command = "simulate -n 4 -f 1 --seed 1 --runs 20 --fault crash --property termination"
     assert main([*command.split(), "--network", *network.split(), "--trace", str(path)]) == 1
-    assert f"is in {path}; poqi trace shrink" in capsys.readouterr().out
+    assert f"termination: poqi trace shrink {path} | poqi show -" in capsys.readouterr().out
     assert main(["trace", "replay", str(path)]) == 0
     assert " is violated: " in capsys.readouterr().out
 
@@ -84,10 +84,9 @@ def test_finding_nothing_is_undetermined_whatever_was_tried(capsys: Capture) -> 
     command = "simulate -n 4 -f 1 --property agreement --runs 20 --seed 3"
     assert main(command.split()) == 3
     out = capsys.readouterr().out
-    assert out.startswith("agreement  undetermined: no violation was found\n")
-    assert "seed 3: 20 runs, " in out
-    assert out.endswith("finding nothing in them proves nothing\n")
-    assert "searched    runs 0 to 19 of seed 3, at random; finding nothing" in out
+    assert "\nagreement  undetermined  20 random runs; no violation was found\n" in out
+    assert "\nruns 0 to 19 of seed 3: " in out
+    assert out.endswith("Finding nothing in random runs proves nothing.\n1 undetermined.\n")
 
 
 def test_a_new_seed_is_drawn_and_told(capsys: Capture) -> None:
@@ -99,7 +98,7 @@ def test_a_new_seed_is_drawn_and_told(capsys: Capture) -> None:
 def test_a_premise_that_never_occurs_is_told(capsys: Capture) -> None:
     command = "simulate -n 3 -f 0 --predictions ABB --property unanimity --runs 5 --seed 1"
     assert main(command.split()) == 3
-    assert "undetermined: its premise never occurred\n" in capsys.readouterr().out
+    assert "5 random runs; its premise never occurred\n" in capsys.readouterr().out
 
 
 def test_a_run_that_no_trace_file_holds_is_told_by_its_number(
@@ -111,7 +110,7 @@ def test_a_run_that_no_trace_file_holds_is_told_by_its_number(
     """
     command = "simulate -n 100 -f 33 --property termination --seed 1 --first-run 4 --runs 1"
     assert main([*command.split(), "--trace", str(tmp_path / "out.itf.json")]) == 1
-    out = capsys.readouterr().out
-    assert "run 4, which violates termination, is too long for a trace file" in out
-    assert "--seed 1 --first-run 4 --runs 1 repeats it" in out
+    err = capsys.readouterr().err
+    assert "run 4, which violates termination, is too long for a trace file" in err
+    assert "--seed 1 --first-run 4 --runs 1 repeats it" in err
     assert list(tmp_path.iterdir()) == []

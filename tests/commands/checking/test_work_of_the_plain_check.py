@@ -11,7 +11,7 @@ import pytest
 import poqi
 from poqi.checking import plain_check, question_report, search
 from poqi.checking.paper_question import find_split_run, question_of_the_paper
-from poqi.checking.verdicts import is_stopped_by
+from poqi.checking.verdicts import build_verdict
 from poqi.main import main
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, unanswered
@@ -20,8 +20,8 @@ from poqi_checker.verdict import Verdict
 from poqi_core.readings import PROFILES
 
 BRIEF = plain_check.MOST_STATES
-CUT_SHORT = "undetermined (cut short, since the check has found a violation)"
-AT_LIMIT = "undetermined (the state limit was reached)"
+CUT_SHORT = "undetermined cut short after another violation"
+AT_LIMIT = "undetermined the state limit was reached"
 
 
 def answer_with(question, verdicts: dict[str, Verdict], stop: Resource | None = None):
@@ -84,7 +84,7 @@ def test_the_four_stop_early_only_if_the_status_is_1_anyway(
 ) -> None:
     given = make_up(violated)
     exit_status, text = check(options, capsys)
-    assert (exit_status, text.splitlines()[4].split(None, 1)) == (status, ["total-order", words])
+    assert (exit_status, " ".join(text.splitlines()[7].split())) == (status, f"total-order {words}")
     assert [(limits.states, limits.seconds) for limits in given] == [
         (most, None) for most in states
     ]
@@ -103,7 +103,7 @@ def test_too_many_cases_get_all_their_random_runs_and_are_not_checked(make_up, c
     given = make_up(stop=Resource.CASES)
     status, text = check("", capsys)
     assert (status, [limits.states for limits in given]) == (0, [BRIEF, None])
-    assert text.splitlines()[4].endswith("  not checked: the question is too large")
+    assert text.splitlines()[7].endswith("  not checked  the question is too large")
     assert "poqi simulate -n 4 -f 1 --samples 2 --network rounds --property total-order\n" in text
     assert ("undetermined" in text, "without a limit" in text) == (False, False)
     four = json.loads(check("--json", capsys)[1])["four_properties"]
@@ -112,21 +112,39 @@ def test_too_many_cases_get_all_their_random_runs_and_are_not_checked(make_up, c
 
 
 def test_a_refused_question_is_not_checked(make_up, monkeypatch, capsys) -> None:
-    def refuse(*_):
+    def refuse(*asked, is_drawn=False):
+        if is_drawn:
+            return question_of_the_paper(*asked, is_drawn=True)
         raise TooManyInstancesError
 
     make_up()
     for name in "answer", "question_of_the_paper":
         monkeypatch.setattr(plain_check, name, refuse)
         status, text = check("", capsys)
-        assert (status, text.count("not checked: the question is too large")) == (0, 4)
+        assert (status, text.count("not checked  the question is too large")) == (0, 4)
 
 
 @pytest.mark.parametrize("other", [{"reason": "no proof"}, {"beyond": True}])
 def test_a_limit_is_not_blamed_for_what_has_another_reason(other) -> None:
-    answer = unanswered(question_of_the_paper(4, 1, PROFILES["paper"]), Resource.CASES)
-    assert is_stopped_by(Resource.CASES, answer, answer.results[1])
-    assert not is_stopped_by(Resource.CASES, answer, replace(answer.results[1], **other))
+    question = question_of_the_paper(4, 1, PROFILES["paper"])
+    answer = unanswered(question, Resource.CASES)
+    assert build_verdict(question, answer, answer.results[1]).stopped_by is Resource.CASES
+    assert build_verdict(question, answer, replace(answer.results[1], **other)).stopped_by is None
+
+
+def test_ctrl_c_in_the_second_try_keeps_the_verdicts_of_the_first(make_up, monkeypatch, capsys):
+    make_up()
+    brief = plain_check.answer
+
+    def answer(question, limits, tell):
+        if limits.states is None:
+            return unanswered(question, Resource.CTRL_C)
+        return brief(question, limits, tell)
+
+    monkeypatch.setattr(plain_check, "answer", answer)
+    status, text = check("--json", capsys)
+    verdicts = [row["verdict"] for row in json.loads(text)["four_properties"]["results"]]
+    assert (status, verdicts) == (3, ["holds", "holds", "holds", "undetermined"])
 
 
 def test_the_run_to_see_is_the_one_that_leaves_a_node_behind(make_up, monkeypatch, capsys) -> None:
@@ -143,6 +161,6 @@ def test_the_run_to_see_is_the_one_that_leaves_a_node_behind(make_up, monkeypatc
         return replace(answered, results=tuple(results))
 
     monkeypatch.setattr(plain_check, "answer", answer)
-    _, text = check("", capsys)
+    _, text = check("--verbose", capsys)
     assert "violated, predictions AAB?, BBB?, node 3 Byzantine\n" in text
     assert "--network rounds --predictions 'AAB?,BBB?' --property agreement --first\n" in text

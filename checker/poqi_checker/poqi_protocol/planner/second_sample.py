@@ -1,11 +1,11 @@
-"""Random runs with two samples, after agreement or total order has held for one.
+"""Random runs with two samples, after a property has held for one.
 
 Messages for one sample can count towards the next, which no search of a single sample shows.  These
 runs change no verdict; they tell the user that the larger question has another answer.
 """
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from poqi_checker.budget import Limits, Resource
@@ -15,11 +15,18 @@ from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.progress import Progress
 from poqi_checker.question import Question
+from poqi_core.properties import EVERY_PROPERTY, Property
 
 MOST_RUNS = 60
 """About one run in ten violates the published protocol.  Large clusters get fewer runs."""
 
-_ACROSS_SAMPLES = "agreement", "total-order", "total-order-strict"
+_ACROSS_SAMPLES = {entry.name for entry in EVERY_PROPERTY} - {"integrity"}
+"""Integrity concerns each node alone, and a user's property may be written for one sample."""
+
+
+def with_second_sample(question: Question, properties: Sequence[Property]) -> Question:
+    """Return the question from which the runs for these ``properties`` are drawn."""
+    return replace(question.about(properties), samples=2, engine="auto", drawn=True)
 
 
 def try_second_sample(
@@ -38,13 +45,13 @@ def try_second_sample(
     holding = [
         entry
         for entry, result in zip(question.properties, answered.results, strict=True)
-        if result and entry.name in _ACROSS_SAMPLES
+        if result and entry.name in _ACROSS_SAMPLES and question.is_searchable(entry)
     ]
     if not holding or answered.exhausted is Resource.CTRL_C:
         return None
     if is_proved_as_shipped(question.config):  # That proof covers several samples.
         return None
-    larger = replace(question.about(holding), samples=2, engine="auto", drawn=True)
+    larger = with_second_sample(question, holding)
     partial = PartialAnswer(larger, limits, report, time.monotonic())
     with partial.up_to_a_limit():
         partial.play(larger, RandomRuns(larger, holding), min(MOST_RUNS, runs_for(larger)))

@@ -1,0 +1,95 @@
+"""The table of every check of PoQI: bounds first, then one line for each property, then the sum."""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from poqi_common.terminal import columns, wrapped
+from poqi_common.words import joined
+
+WIDTH = 80
+"""The columns for the line of a property; a wider terminal gets the same table."""
+
+_VERDICTS = "violated", "holds", "vacuous", "undetermined", "not checked"
+
+
+class Row(NamedTuple):
+    """The line of one property.
+
+    Attributes:
+        verdict: its word, such as ``holds`` or ``not checked``.
+        details: the method with its states, and then what is left out if the line is full.
+        reason: what explains the verdict; it stands below the table if the line is full.
+    """
+
+    name: str
+    verdict: str
+    details: Sequence[str] = ()
+    reason: str = ""
+
+
+class VerdictTable(NamedTuple):
+    """All that a check says.
+
+    Attributes:
+        protocol: the profile, N and f.
+        faults: the faulty nodes, and what they can do.
+        groups: the bounds of each question, with the verdicts within them.
+        notes: the lines below the verdicts, such as commands.
+        premises: the sentences on what the verdicts assume, or have only tested.
+        pointer: a sentence that leads to a counterexample.
+    """
+
+    protocol: str
+    faults: str
+    groups: Sequence[tuple[str, Sequence[Row]]]
+    notes: Sequence[str] = ()
+    premises: Sequence[str] = ()
+    pointer: str = ""
+
+    @property
+    def rows(self) -> list[Row]:
+        """The rows of all groups."""
+        return [row for _, rows in self.groups for row in rows]
+
+
+def format_table(table: VerdictTable) -> str:
+    """Return the table as text without colours, for a terminal or for Python."""
+    # The bounds of a single question join the first line, if they fit.
+    title = f"{table.protocol}, {table.groups[0][0]}"
+    has_title = len(table.groups) == 1 and len(title) <= WIDTH
+    lines = [title if has_title else table.protocol, table.faults]
+    names = max(len(row.name) for row in table.rows)
+    verdicts = max(len(row.verdict) for row in table.rows)
+    explained: dict[str, list[str]] = defaultdict(list)
+    for bounds, rows in table.groups:
+        lines += [""] if has_title else ["", bounds]
+        for row in rows:
+            line = _add_details(f"{row.name:<{names}}  {row.verdict:<{verdicts}}  ", row.details)
+            reason = f"; {row.reason}" if row.details and row.reason else row.reason
+            if reason and len(line + reason) > WIDTH:
+                explained[row.reason].append(row.name)
+                reason = ""
+            lines.append((line + reason).rstrip())
+    lines.append("")
+    lines += [f"{joined(some)}: {reason}" for reason, some in explained.items()]
+    lines += filter(None, [*table.notes, " ".join(table.premises)])
+    lines += _sum_up(table)
+    return "\n".join(part for line in lines for part in wrapped(line, columns()))
+
+
+def _add_details(start: str, details: Sequence[str]) -> str:
+    """Return ``start`` with the first of the ``details``, and as many more as fit."""
+    for count in range(len(details), 1, -1):
+        if len(line := start + ", ".join(details[:count])) <= WIDTH:
+            return line
+    return start + "".join(details[:1])
+
+
+def _sum_up(table: VerdictTable) -> Iterator[str]:
+    """Yield the number of each verdict as the last line, with the pointer in it or before it."""
+    counts = Counter(row.verdict for row in table.rows)
+    words = {"holds": "hold"} if counts["holds"] > 1 else {}
+    total = ", ".join(f"{counts[one]} {words.get(one, one)}" for one in _VERDICTS if counts[one])
+    whole = f"{total}. {table.pointer}".rstrip()
+    yield from [whole] if len(whole) <= WIDTH else filter(None, [table.pointer, f"{total}."])
