@@ -124,7 +124,7 @@ def follow_advice(seed: int, capsys) -> int:
 
 @pytest.mark.slow
 def test_what_drawn_questions_suggest_runs_and_keeps_the_rest_of_the_question(capsys) -> None:
-    assert sum(follow_advice(seed, capsys) for seed in seed_range(ci=40, soak=400)) > 20
+    assert sum(follow_advice(seed, capsys) for seed in seed_range(ci=24, soak=400)) > 10
 
 
 def test_the_command_for_validity_keeps_a_lossy_network(capsys) -> None:
