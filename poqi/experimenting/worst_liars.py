@@ -73,7 +73,7 @@ def spell_given_source(source: AnswerSource) -> list[str] | None:
             if any("," in str(item) for item in value):
                 return None
             words += _spell_option(spell_flag(name), ",".join(map(str, value)))
-        elif name == "header" and value == NO_HEADER:
+        elif name == "header" and source.header == NO_HEADER:
             words += ["--header", "none"]
         elif value is not None:
             words += _spell_option(spell_flag(name), str(value))

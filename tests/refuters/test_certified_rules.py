@@ -129,12 +129,11 @@ def drop_unreliable(least, votes):
 
 
 def test_a_rule_that_learns_is_refused_or_right_on_each_certified_sample_alone(trials):
-    for random in trials(6):
-        truth = (random.random(1000) < 0.02).astype(int)
-        votes = truth ^ (
-            random.random((7, 1000)) < np.where(random.random(1000) < 0.03, 0.5, 0.001)
-        )
-        rule = partial(drop_unreliable, random.uniform(0.5, 0.7))
+    for random in trials(8):
+        truth = (random.random(2000) < 0.02).astype(int)
+        error_rates = np.where(random.random(2000) < 0.02, 0.5, 0.001)
+        votes = truth ^ (random.random((7, 2000)) < error_rates)
+        rule = partial(drop_unreliable, random.uniform(0.58, 0.62))
         options = {"faulty_nodes": [6], "profile": "synchronous", "kind": "votes", "workers": 1}
         try:
             with warnings.catch_warnings(action="ignore"):

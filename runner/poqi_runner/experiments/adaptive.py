@@ -74,7 +74,7 @@ def list_strong_labels(
         for model in set(range(outputs.nodes)).difference(liars):
             totals += outputs.vectors[model]
         labels = outputs.truth
-        for _ in range(min(MOST_RIVALS, totals.shape[1] - 1)):
+        for _ in range(min(MOST_RIVALS, outputs.vectors.shape[2] - 1)):
             totals[np.arange(outputs.samples), labels] = -np.inf
             labels = totals.argmax(axis=1)
             yield labels

@@ -77,4 +77,5 @@ class CloseVotes:
         most = counts[leaders, samples]
         counts[leaders, samples] = -1
         runners_up = self._classes - 1 - counts[::-1].argmax(axis=0)
-        return np.where(most - counts[runners_up, samples] <= self._liars, runners_up, leaders)
+        is_close = most - counts[runners_up, samples] <= self._liars
+        return np.asarray(np.where(is_close, runners_up, leaders), dtype=np.int64)

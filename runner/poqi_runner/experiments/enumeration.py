@@ -140,7 +140,10 @@ class Enumeration:
             merged = RuleHarm(
                 *(np.concatenate(field, axis=-1) for field in zip(*parts, strict=True))
             )
-            harm = RuleHarm(*(field[..., columns[self._column_of_sample]] for field in merged))
+            columns = columns[self._column_of_sample]
+            harm = RuleHarm(
+                merged.certified[columns], merged.breakable[columns], merged.evidence[:, columns]
+            )
             check_alone(self._decide(harm.evidence) == self._truth, harm.certified)
             self._check_cases_alone(table, liars, merged)
             if liars and self._placements == 1:
@@ -210,8 +213,8 @@ class Enumeration:
         distances = np.empty(0)
         for batch in batches:
             # Lots choose among equals, so that no liar, lie or sample is preferred.
-            new = abs(measure_leads(batch[:-1], batch[-1], self._classes))
-            new = new + random.random(len(new))
+            leads = measure_leads(batch[:-1], batch[-1], self._classes)
+            new = abs(leads) + random.random(len(leads))
             is_closer = new < (distances[-1] if len(distances) == most else np.inf)
             distances = np.append(distances, new[is_closer])
             order = distances.argsort()[:most]

@@ -61,6 +61,9 @@ _SETTINGS = {
     "svg.hashsalt": MARK,
 }
 
+_TYPEFACE = r"^font\.(family|serif|sans-serif|monospace|cursive|fantasy)$"
+"""The settings of the user's style that are kept."""
+
 _LIARS_IN_FULL = 3
 """Up to this number all liars of a choice are named, and beyond it those that join the last one."""
 
@@ -145,8 +148,8 @@ def draw(rows: Sequence[ExperimentRow], samples: int) -> "Figure":
 def _use_own_style() -> AbstractContextManager[None]:
     from matplotlib import rcParams, style
 
-    typeface = rcParams.find_all(r"^font\.(family|serif|sans-serif|monospace|cursive|fantasy)$")
-    return style.context(["default", dict(typeface), _SETTINGS])
+    typeface = {str(key): value for key, value in rcParams.find_all(_TYPEFACE).items()}
+    return style.context(["default", typeface, _SETTINGS])
 
 
 def _are_numbered(rows: Sequence[ExperimentRow]) -> bool:
