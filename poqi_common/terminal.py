@@ -58,13 +58,15 @@ def wrapped(line: str, width: int) -> list[str]:
     if commands and "; " in commands[0]:  # The sentence goes on after the command.
         sentence, commands = line, []
     indent = len(line) - len(line.lstrip())
+    # A NUL holds a figure and its unit together.
     lines = textwrap.wrap(
-        sentence,
+        re.sub(r"(?<=\d) %", "\0%", sentence),
         width,
         subsequent_indent=" " * (indent + 2 if indent else 0),
         break_long_words=False,
         break_on_hyphens=False,
     )
+    lines = [line.replace("\0%", " %") for line in lines]
     return [*lines, *(f"{' ' * (indent + 2)}{command}" for command in commands)]
 
 

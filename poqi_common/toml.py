@@ -2,15 +2,37 @@
 
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import date, time
 
 _BARE = re.compile("[A-Za-z0-9_-]+")
 
 
-def toml_lines(table: Mapping[str, object]) -> list[str]:
-    """Return a table as lines of a TOML file."""
-    return [f"{_key(key)} = {_value(value)}" for key, value in table.items()]
+def toml_lines(table: Mapping[str, object], width: int | None = None) -> list[str]:
+    """Return a table as lines of a TOML file; an array that exceeds ``width`` gets several."""
+    lines = []
+    for key, value in table.items():
+        line = f"{_key(key)} = {_value(value)}"
+        if width is not None and len(line) > width and isinstance(value, list | tuple):
+            lines += [
+                f"{_key(key)} = [",
+                *_fill([f"{_value(item)}," for item in value], width),
+                "]",
+            ]
+        else:
+            lines.append(line)
+    return lines
+
+
+def _fill(items: Sequence[str], width: int) -> list[str]:
+    """Put as many items into each indented line as fit; an item is never broken."""
+    lines: list[str] = []
+    for item in items:
+        if lines and len(lines[-1]) + 1 + len(item) <= width:
+            lines[-1] += f" {item}"
+        else:
+            lines.append(f"  {item}")
+    return lines
 
 
 def _key(key: str) -> str:

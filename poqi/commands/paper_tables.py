@@ -3,7 +3,10 @@
 Examples:
   poqi paper tables > tables.md
   poqi paper tables --all --samples 500 --seeds 1
-  poqi paper tables --outputs svhn.npz --reading quorum=majority
+  poqi paper tables --outputs poqi-outputs --data-set svhn
+
+--outputs takes what poqi evaluate takes, or a file of poqi paper outputs for each data set.  Your
+own outputs stand beside published figures only if --data-set names their data set.
 
 If the command was interrupted, run it again: it continues with the runs that are missing.  After
 you have changed the rules, it makes all runs again.
@@ -13,44 +16,50 @@ PoQI is run with the profile experiments.  --profile and --reading add rows for 
 """
 
 import argparse
+import shlex
+import sys
 from collections.abc import Mapping
 from pathlib import Path
 
 from poqi.arguments.readings import select_readings_for_classes
+from poqi.evaluating.asking import ask_models
+from poqi.evaluating.inputs import describe_reading
+from poqi.evaluating.paper_data_sets import TableSource, read_data_sets
+from poqi.evaluating.source import AnswerSource
+from poqi.evaluating.votes import warnings_about_missing_votes
 from poqi.experimenting.running import open_store
+from poqi.options.answers import add_source_options, read_source, spell_source
 from poqi.options.common import add_readings_options, whole_number_from
 from poqi_common.core_edits import edited_rules
 from poqi_common.errors import CommandError, Exit
 from poqi_common.resources import cores
-from poqi_common.terminal import print_warnings
+from poqi_common.terminal import measure_width, print_warnings
+from poqi_common.words import without_passwords
 from poqi_core import ConfigError
 from poqi_core.readings import Readings
 from poqi_runner.errors import DataError
 from poqi_runner.experiments.schedule import run_all
 from poqi_runner.paper.earlier_runs import EarlierRuns, runs_without_digest, variants_of
-from poqi_runner.paper.experiments import SEEDS, VARIANTS, design_of, source_of
+from poqi_runner.paper.experiments import SEEDS, VARIANTS, design_of
+from poqi_runner.paper.published import DATA_SETS
 from poqi_runner.paper.tables import DataSetResult, tables_page
-from poqi_runner.reading.bundled import SHIPPED, shipped_outputs
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
     """Declare the options."""
     parser.usage = "%(prog)s [options]"
+    add_source_options(parser, has_data_set=False)
     parser.add_argument(
-        "--outputs",
-        metavar="FILE",
-        type=Path,
-        nargs="+",
-        default=[shipped_outputs(name) for name in SHIPPED],
-        help="files of poqi paper outputs, one per data set (default: the bundled ones)",
+        "--data-set",
+        dest="papers_data_set",
+        choices=DATA_SETS,
+        metavar="NAME",
+        help=f"what the outputs are for: {', '.join(DATA_SETS)}",
     )
     parser.add_argument(
         "--all", action="store_true", help="every attack, profile and aggregation; takes an hour"
     )
     add_readings_options(parser, default=None)
-    parser.add_argument(
-        "--samples", metavar="K", type=int, help="only the first K samples (default: all)"
-    )
     parser.add_argument(
         "--seeds",
         metavar="S",
@@ -80,13 +89,20 @@ def run(arguments: argparse.Namespace) -> int:
     folder = _folder_for_runs(arguments.output)
     results = []
     try:
-        for source in [source_of(path, arguments.samples) for path in arguments.outputs]:
+        asked = ask_models(read_source(arguments), "paper tables", needs_truth=True)
+        for data in read_data_sets(asked, arguments.papers_data_set):
+            _report_reading(data, variants)
+            source = data.evaluated
             design = design_of(source, variants, arguments.seeds, every_attack=arguments.all)
             store = open_store(source.ensemble, folder)
             earlier = EarlierRuns(arguments.output, source, design)
             load_earlier = (lambda *_: None) if edited_rules() else earlier.load
             runs = run_all(source.ensemble, design, store, arguments.workers, load_earlier)
-            results.append(DataSetResult(source, design, runs, earlier.releases))
+            command = _spell_evaluation(arguments, data.source)
+            renumbering = data.reading.renumbering if data.reading else ""
+            results.append(
+                DataSetResult(source, design, runs, earlier.releases, command, renumbering)
+            )
     except (DataError, ConfigError) as error:
         raise CommandError(str(error)) from None
     except KeyboardInterrupt:
@@ -95,8 +111,27 @@ def run(arguments: argparse.Namespace) -> int:
             "resumes from there",
             Exit.INTERRUPTED,
         ) from None
-    print(tables_page(results, every_attack=arguments.all))
+    print(tables_page(results, every_attack=arguments.all, width=measure_width(sys.stdout)))
     return Exit.OK
+
+
+def _report_reading(data: TableSource, variants: Mapping[str, Readings]) -> None:
+    """Say on stderr how a user's files were understood, so that stdout has only the tables."""
+    if data.reading is None:
+        return
+    if description := describe_reading(data.source, data.reading).strip():
+        print(f"{description}\n", file=sys.stderr)
+    # The first variant is the paper's, which has no abstention.
+    missing = warnings_about_missing_votes(data.reading, next(iter(variants.values())))
+    print_warnings("paper tables", [*data.warnings, *missing])
+
+
+def _spell_evaluation(arguments: argparse.Namespace, source: AnswerSource) -> str:
+    """Return the command that evaluates the outputs for one of the data sets."""
+    outputs = [*source.paths] if arguments.outputs else None
+    own = {"outputs": outputs, "data_set": source.data_set, "fresh": None}
+    words = spell_source(argparse.Namespace(**vars(arguments) | own))
+    return without_passwords(shlex.join(["poqi", "evaluate", *words]))
 
 
 def _folder_for_runs(given: Path) -> Path | None:

@@ -19,10 +19,13 @@ from poqi_runner.reading.models import EXCLUDED_BY_DEFAULT, names_in
 from poqi_runner.reading.schema import FORMS, SCHEMA_FILE, Schema, keys_in, schemas_of
 
 
-def add_source_options(parser: argparse.ArgumentParser) -> None:
-    """Declare the options that :func:`read_source` reads."""
+def add_source_options(parser: argparse.ArgumentParser, *, has_data_set: bool = True) -> None:
+    """Declare the options that :func:`read_source` reads.
+
+    Without ``has_data_set``, the command can give ``--data-set`` a meaning of its own.
+    """
     _add_model_options(parser)
-    _add_outputs_options(parser)
+    _add_outputs_options(parser, has_data_set=has_data_set)
 
 
 def _add_model_options(parser: argparse.ArgumentParser) -> None:
@@ -80,7 +83,7 @@ def _add_model_options(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def _add_outputs_options(parser: argparse.ArgumentParser) -> None:
+def _add_outputs_options(parser: argparse.ArgumentParser, *, has_data_set: bool) -> None:
     """Declare the options that select the models' outputs and the true labels."""
     parser.add_argument(
         "--outputs",
@@ -99,12 +102,14 @@ def _add_outputs_options(parser: argparse.ArgumentParser) -> None:
         "--samples", metavar="K", type=int, help="only the first K samples (default: all)"
     )
     data = parser.add_argument_group("data")
-    data.add_argument(
-        "--data-set",
-        choices=SHIPPED,
-        metavar="NAME",
-        help=f"outputs that come with PoQI: {', '.join(SHIPPED)} (default: {SHIPPED[0]})",
-    )
+    parser.set_defaults(data_set=None)
+    if has_data_set:
+        data.add_argument(
+            "--data-set",
+            choices=SHIPPED,
+            metavar="NAME",
+            help=f"outputs that come with PoQI: {', '.join(SHIPPED)} (default: {SHIPPED[0]})",
+        )
     data.add_argument(
         "--nodes",
         metavar="NAMES",

@@ -57,18 +57,22 @@ def as_text(rows: Sequence[ExperimentRow]) -> str:
     return "\n".join(lines)
 
 
+def escape_markdown(text: str) -> str:
+    """Return a text so that Markdown shows each of its characters."""
+    return _MARKDOWN.sub(r"\\\g<0>", text)
+
+
 def as_markdown(rows: Sequence[ExperimentRow], notes: Sequence[str]) -> str:
     """Return the table in Markdown, with the notes as a list."""
 
-    def escaped(text: str) -> str:
-        return _MARKDOWN.sub(r"\\\g<0>", text)
-
     def format_item(note: str) -> str:
         text, *commands = note.split("\n")
-        return f"- {escaped(text)}\n" + "".join(f"\n    {command}\n\n" for command in commands)
+        return f"- {escape_markdown(text)}\n" + "".join(
+            f"\n    {command}\n\n" for command in commands
+        )
 
     listed = "".join(map(format_item, notes))
-    return f"{_table(rows, 'pipe', escaped)}\n\n{listed}\n<!-- {MARK} -->\n"
+    return f"{_table(rows, 'pipe', escape_markdown)}\n\n{listed}\n<!-- {MARK} -->\n"
 
 
 def as_latex(rows: Sequence[ExperimentRow], notes: Sequence[str], warnings: list[str]) -> str:

@@ -30,7 +30,7 @@ def understood(reading: LoadedAnswers) -> str:
     if reading.is_guess:
         title = f"This schema is a guess; to correct it, {how_to_give()}:"
     width = terminal_columns()
-    schema = written(reading.schemas) if reading.schemas else ()
+    schema = written(reading.schemas, width - 2) if reading.schemas else ()
     lines = [*schema, "", *_fit_samples(reading, width - 2)]
     notes = [reading.renumbering] if reading.renumbering else []
     for what, names in (

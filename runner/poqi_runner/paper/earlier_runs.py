@@ -57,7 +57,7 @@ class EarlierRuns:
         self.releases: set[str] = set()
         self._folder = folder
         self._outputs = source.ensemble.outputs
-        self._digest = digest(source.path)
+        self._digest = source.path and digest(source.path)
         protocols = [method for method in design.methods if isinstance(method, ProtocolMethod)]
         # The attack ``experts`` follows rewards.  Baselines have none, so the paper's count.
         by_title = {protocol.title: protocol for protocol in protocols}
@@ -66,6 +66,8 @@ class EarlierRuns:
 
     def load(self, method: AnyMethod, setting: RunSetting) -> Measurement | None:
         """Return a run, with an empty ``right``; None if there is none, or its file is damaged."""
+        if self._digest is None:  # Earlier releases took only files of poqi paper outputs.
+            return None
         protocol = method if isinstance(method, ProtocolMethod) else self._with_baselines
         rule = method.name if isinstance(method, BaselineMethod) else "poqi"
         try:

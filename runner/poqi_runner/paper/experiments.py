@@ -4,6 +4,7 @@ Source: Papaioannou, Mygdalis, Pitas, "Proof of Quality Inference (PoQI)", secti
 """
 
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -42,24 +43,45 @@ _ROBUST_RULES = (
 """Further aggregation rules, for the tables of every attack."""
 
 
+_LIARS = 1, 3
+"""The numbers of liars in Table II."""
+
+
 class EvaluatedFile(NamedTuple):
-    """File that ``poqi paper outputs`` has written, with the samples that are used."""
+    """The outputs of networks for a test set, with the samples that are used.
+
+    Attributes:
+        data_set: its name in :data:`.DATA_SETS`; "" if it is unknown.
+        path: the file, if ``poqi paper outputs`` has written it and all its networks are used; None
+            for any other outputs.
+    """
 
     data_set: str
-    path: Path
+    path: Path | None
     ensemble: Ensemble
 
 
+def describe_file(path: Path) -> tuple[str, int]:
+    """Return the data set and the number of networks in a file of ``poqi paper outputs``.
+
+    For anything else, return ``("", 0)``.
+    """
+    with suppress(DataError):
+        if path.is_file() and isinstance((file := read_outputs(path)).note, dict):
+            data_set = file.note.get("data_set")
+            if isinstance(data_set, str) and data_set in DATA_SETS:
+                return data_set, len(file.names)
+    return "", 0
+
+
 def source_of(path: Path, samples: int | None) -> EvaluatedFile:
-    """Read the first ``samples`` of a file of outputs; None for all.
+    """Read the first ``samples`` of a file that :func:`describe_file` knows; None for all.
 
     Raises:
-        DataError: ``poqi paper outputs`` did not write the file, or it has fewer samples.
+        DataError: the file has fewer samples.
     """
     file = read_outputs(path)
-    data_set = file.note.get("data_set")
-    if not isinstance(data_set, str) or data_set not in DATA_SETS:
-        raise DataError(f"{path} is not for a data set of the paper; use poqi paper outputs")
+    data_set = str(file.note["data_set"])
     available = len(file.labels)
     if samples is not None and not 1 <= samples <= available:
         raise DataError(f"--samples must be from 1 to {available}, not {samples}")
@@ -73,20 +95,35 @@ def _make_protocol(title: str, readings: Readings) -> ProtocolMethod:
     return ProtocolMethod(title, readings, profile)
 
 
+def _list_liars(source: EvaluatedFile, *, every_attack: bool) -> tuple[int, ...]:
+    """Return the numbers of liars in the tables, if there are enough networks."""
+    is_in_table_ii = any(data_set == source.data_set for data_set, _ in TABLE_II)
+    return _LIARS if every_attack or is_in_table_ii or source.path is None else ()
+
+
+def _networks_for(source: EvaluatedFile, liars: int) -> int:
+    # As in the paper, most nodes are honest.  For PoQI's own files, the tables go beyond that.
+    return 2 * liars + 1 if source.path is None else liars + 1
+
+
+def list_left_out(source: EvaluatedFile, *, every_attack: bool) -> dict[int, int]:
+    """Return each number of liars for which there are too few networks -> how many it needs."""
+    numbers = _list_liars(source, every_attack=every_attack)
+    needed = {liars: _networks_for(source, liars) for liars in numbers}
+    return {liars: own for liars, own in needed.items() if own > source.ensemble.outputs.nodes}
+
+
 def design_of(
     source: EvaluatedFile, variants: Mapping[str, Readings], seeds: int, *, every_attack: bool
 ) -> Design:
-    """Return the experiment of the paper's tables, or with ``every_attack`` a larger one.
-
-    Raises:
-        DataError: there are too few nodes.
-    """
+    """Return the experiment of the paper's tables, or with ``every_attack`` a larger one."""
     names = source.ensemble.outputs.names
     last = len(names) - 1
-    alone = 4 if source.data_set == "svhn" else last  # The same faulty nodes as in Table II.
-    liars: list[tuple[int, ...]] = [()]
-    if every_attack or any(data_set == source.data_set for data_set, _ in TABLE_II):
-        liars += [(alone,), (0, (last + 1) // 2, last)]
+    alone = min(4, last) if source.data_set == "svhn" else last
+    places = {1: (alone,), 3: (0, (last + 1) // 2, last)}  # The same faulty nodes as in Table II.
+    left_out = list_left_out(source, every_attack=every_attack)
+    numbers = _list_liars(source, every_attack=every_attack)
+    liars = [(), *(places[number] for number in numbers if number not in left_out)]
     protocols = [_make_protocol(title, readings) for title, readings in variants.items()]
     return Design(
         [*_RULES_OF_THE_PAPER, *(_ROBUST_RULES if every_attack else ()), *protocols],

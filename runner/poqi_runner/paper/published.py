@@ -6,6 +6,9 @@ AS_PUBLISHED = "PoQI, experiments"
 DATA_SETS = {"fashion_mnist": "F-MNIST", "cifar10": "Cifar-10", "svhn": "SVHN"}
 """Command-line name of a data set -> its name in the paper, in the order of Table I."""
 
+CLASSES = 10
+"""Number of classes in each of these data sets."""
+
 NETWORKS = {
     "resnet20": "ResNet 20",
     "resnet32": "ResNet 32",

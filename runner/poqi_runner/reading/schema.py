@@ -304,19 +304,19 @@ def _written(key: str, value: object) -> object:
     return value[0] if len(value) == 1 and key not in ("missing", "ignore") else [*value]
 
 
-def as_toml(schemas: Sequence[Schema]) -> list[str]:
+def as_toml(schemas: Sequence[Schema], width: int | None = None) -> list[str]:
     """Write schemas as the lines of a file that :func:`schemas_of` reads."""
     keys = as_keys(schemas)
     parts = keys.pop(_PART, [])
-    lines = toml_lines(keys)
+    lines = toml_lines(keys, width)
     for part in parts if isinstance(parts, list) else ():
-        lines += [f"[[{_PART}]]", *toml_lines(part)]
+        lines += [f"[[{_PART}]]", *toml_lines(part, width)]
     return lines
 
 
-def written(schemas: Sequence[Schema]) -> list[str]:
+def written(schemas: Sequence[Schema], width: int | None = None) -> list[str]:
     """Write schemas for the user to edit: as TOML in a command, and else as an argument."""
-    return spell_either(command=as_toml(schemas), call=[f"schema={as_keys(schemas)!r}"])
+    return spell_either(command=as_toml(schemas, width), call=[f"schema={as_keys(schemas)!r}"])
 
 
 def how_to_give() -> str:

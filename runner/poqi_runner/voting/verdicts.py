@@ -122,7 +122,7 @@ def verdict_rows(vote: VoteFindings, verdicts: RunVerdicts) -> Iterator[tuple[st
     cause = ": no quorum, and no view change" if is_published else ""
     for samples, ending in (
         (verdicts.deadlocks, f"deadlocked{cause}"),
-        (verdicts.open_conflicts, "stayed in conflict: no later view decides"),
+        (verdicts.open_conflicts, "ended in a conflict that no rule resolved"),
         (verdicts.without_label, "ended without a label, as all nodes agreed"),
     ):
         if samples:

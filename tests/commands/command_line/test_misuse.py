@@ -77,7 +77,7 @@ certify -f 1 --faulty-nodes 0,1,2,3,4,5,6 | every node is faulty
 evaluate --classes cat                    | write all names with commas between them, or a file
 robustness --reading quorum=all           | it takes 2f+1 or majority or intersecting
 robustness --nodes vgg11,vgg16            | needs at least three models, but there are only 2
-paper tables --outputs nowhere.npz        | there is no file nowhere.npz
+paper tables --outputs nowhere.npz        | there is no folder nowhere.npz, nor a file
 cluster create lab --nodes 0              | --nodes: must be at least 1, not 0
 cluster create lab --port 65530           | the nodes need ports up to 65537, but the highest
 paper train --network lenet --output w    | invalid choice: 'lenet'

@@ -93,3 +93,7 @@ def test_wrapping_loses_no_word_and_breaks_no_command(sentence, options, width) 
     assert " ".join(lines).split() == line.split()
     assert lines[-1].endswith(command)
     assert all(len(one) <= width for one in lines if one.strip() != command)
+
+
+def test_a_figure_keeps_its_unit() -> None:
+    assert wrapped("at least 86.8 % of all", 14) == ["at least", "86.8 % of all"]

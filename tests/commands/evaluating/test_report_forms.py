@@ -1,0 +1,205 @@
+"""Each form of an evaluation's report fits the terminal, and does what it promises or suggests."""
+
+import re
+import shlex
+import tomllib
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from poqi.main import main
+from tests.commands.command_line.test_width import WIDTH, too_wide
+
+SAMPLES = 24
+LONG = "an_ensemble_member_with_a_name_that_says_everything_about_its_training_" * 2
+
+
+@pytest.fixture(autouse=True)
+def in_narrow_terminal(wide_terminal, monkeypatch, tmp_path: Path) -> None:
+    monkeypatch.setenv("COLUMNS", str(WIDTH))
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.fixture
+def poqi(capsys):
+    """Return a function that runs a command, and returns its stdout and stderr."""
+
+    def run(command: str) -> tuple[str, str]:
+        assert main(shlex.split(command)) == 0
+        return tuple(capsys.readouterr())
+
+    return run
+
+
+def flat(text: str) -> str:
+    return " ".join(text.split())
+
+
+def save_answers(kind: str, names: list[str]) -> str:
+    """Save answers of a kind with their truth, and return the options that name them."""
+    draw = np.random.default_rng(0)
+    shape = {"masks": (3, 4, 4), "multilabel": (SAMPLES, 3)}.get(kind, (SAMPLES,))
+    truth = draw.integers(2 if kind == "multilabel" else 4, size=shape)
+    said = {name: np.where(draw.random(shape) < 0.2, 1, truth) for name in names}
+    Path("outputs").mkdir()
+    if kind in ("votes", "texts"):
+        classes = np.array([f"the class of things that are called {word}" for word in "abcd"])
+        table = {name: classes[own] for name, own in (said | {"truth": truth}).items()}
+        samples = [f"photos/a long walk by the river/picture {n}.jpg" for n in range(SAMPLES)]
+        pd.DataFrame({"sample": samples} | table).to_csv("outputs/votes.csv", index=False)
+        return f"--outputs outputs/votes.csv --kind {kind}"
+    if kind == "boxes":
+        for name, own in said.items():
+            boxes = {"x1": 10.125, "y1": 20.125, "x2": 110.125, "y2": 220.125, "label": own[:3]}
+            images = [f"{LONG}{n}.jpg" for n in range(3)]
+            pd.DataFrame({"image": images} | boxes).to_csv(f"outputs/{name}.csv", index=False)
+        return "--outputs outputs --kind boxes"
+    for name, own in said.items():
+        np.save(f"outputs/{name}.npy", 3.0 * np.eye(4)[own] if kind == "logits" else own)
+    np.save("truth.npy", truth)
+    return f"--outputs outputs --labels truth.npy --kind {kind}"
+
+
+KINDS = "logits", "votes", "texts", "numbers", "multilabel", "masks", "boxes"
+PANELS = {"long": [f"{LONG}{n}" for n in range(4)], "many": [f"network_{n}" for n in range(25)]}
+
+
+@pytest.mark.parametrize("panel", PANELS)
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_vote_on_any_answers_fits_and_names_its_profile(kind: str, panel: str, poqi) -> None:
+    source = save_answers(kind, PANELS[panel])
+    shown = [poqi(f"evaluate {source} --profile hardened {more}")[0] for more in ("", "--verbose")]
+    for text in shown:
+        # A name in a sentence or a schema stays whole, in a line of its own.
+        assert [line for line in too_wide(text) if LONG not in line or " " in line.strip()] == []
+        assert "profile hardened" in flat(text)
+    assert len(shown[1]) > len(shown[0].partition("--verbose adds")[0])
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "evaluate --profile experiments --faulty-nodes 0,2 --verbose",
+        "evaluate --profile synchronous --faulty-nodes 1",
+        "evaluate --reading quorum=majority --reading timeout=vote --verbose",
+        "robustness",
+        "paper tables --seeds 1 --workers 1 --data-set svhn",
+    ],
+)
+def test_a_simulation_with_long_names_fits(command: str, poqi) -> None:
+    names = [f"{LONG[:60]}{n}" for n in range(4)]
+    Path("outputs").mkdir()
+    draw = np.random.default_rng(1)
+    truth = draw.integers(10, size=8)
+    for name in names:
+        np.save(f"outputs/{name}.npy", 2 * np.eye(10)[truth] + draw.normal(size=(8, 10)))
+    np.save("outputs/labels.npy", truth)
+    assert too_wide("".join(poqi(f"{command} --outputs outputs"))) == []
+
+
+def test_a_wrapped_schema_is_still_toml(poqi) -> None:
+    source = save_answers("votes", PANELS["many"])
+    keys = " ".join(f"answer={name}" for name in PANELS["many"])
+    text = poqi(f"evaluate {source} --schema {keys} truth=truth")[0]
+    schema = tomllib.loads(text.partition("by this schema:\n")[2].partition("\n\n")[0])
+    assert schema["answer"] == PANELS["many"]
+
+
+PROMISES = {
+    "notes on the baselines": "Weights of the weighted average",
+    "each model's mistakes": "differs from agreed label",
+    "rewards": "\nrewards: ",
+    "messages": "\nmessages: ",
+    "times": "\ntime: ",
+}
+
+
+@pytest.mark.parametrize(
+    "options", ["", "--profile hardened", "--weights learned", "--faulty-nodes 1", "--model"]
+)
+@pytest.mark.parametrize("has_truth", [True, False])
+def test_verbose_adds_just_what_it_promises(
+    options: str, has_truth: bool, poqi, monkeypatch
+) -> None:
+    save_answers("logits", [*"abcd"])
+    command = f"evaluate {'--labels truth.npy' * has_truth} "
+    promises = PROMISES
+    if options == "--model":
+        monkeypatch.syspath_prepend(".")
+        Path("promising.py").write_text("def scores(rows):\n    return rows\n")
+        command += "--inputs outputs/a.npy --model a=promising:scores --model b=promising:scores"
+        promises = PROMISES | {
+            "version": "promising:scores",
+            "adds the baselines": "trimmed mean  ",
+        }
+    else:
+        command += f"--outputs outputs {options}"
+    first, verbose = poqi(command)[0], poqi(f"{command} --verbose")[0]
+    promise = flat(re.search(r"--verbose adds[^.]*", first)[0])
+    for name, sign in promises.items():
+        assert (sign in verbose) == (name in promise), name
+        assert sign not in first, name
+
+
+@pytest.mark.slow
+def test_a_disagreement_is_not_counted_as_undecided(poqi) -> None:
+    command = "evaluate --samples 480 --faulty-nodes 6 --profile paper"
+    text = poqi(f"{command} --html page.html --save-labels agreed.csv")[0]
+    ends = pd.read_csv("agreed.csv").decided_by.value_counts()
+    assert f"undecided {ends['undecided']}, disagreement 1\n" in text
+    assert "agreement    violated  on 1 sample, first on sample 470\n" in text
+    page = flat(re.sub("<[^>]*>", " ", Path("page.html").read_text("utf-8")))
+    assert f"1 has different labels at honest nodes. {ends['undecided']} are undecided" in page
+    assert "agreement violated on 1 sample" in page
+    assert "profile paper" in page
+
+
+def save_digits(labels_of) -> None:
+    digits = np.arange(200) % 10
+    Path("outputs").mkdir()
+    np.save("outputs/labels.npy", labels_of(digits))
+    for name in "abc":
+        np.save(f"outputs/{name}.npy", 3.0 * np.eye(10)[digits])
+    np.save("outputs/swapper.npy", 3.0 * np.eye(10)[np.where(digits < 2, 1 - digits, digits)])
+
+
+@pytest.mark.parametrize("command", ["evaluate --profile hardened", "robustness"])
+@pytest.mark.parametrize(
+    ("labels_of", "said", "label_of_1"),
+    [
+        (lambda digits: digits, "", "1"),
+        (lambda digits: digits + 1, "1 to 10 are taken as the classes 0 to 9", "2"),
+        (lambda digits: np.where(digits, digits, 10), "1 to 10 are taken as the classes", "1"),
+        (lambda digits: np.array([*"abcdefghij"])[digits], "in alphabetical order", "1"),
+    ],
+)
+def test_renumbered_labels_are_reported(command, labels_of, said, label_of_1, poqi) -> None:
+    save_digits(labels_of)
+    text, warnings = map(flat, poqi(f"{command} --outputs outputs --html page.html"))
+    page = Path("page.html").read_text("utf-8")
+    assert said in text
+    assert said in page
+    assert ("Renumbered" in page) == bool(said)
+    assert ("as in SVHN" in warnings) == (labels_of(np.arange(1))[0] == 10)
+    assert re.findall(r"(\S+): its classes look permuted", warnings) == ["swapper"]
+    assert f"class 0 is label {label_of_1}," in warnings
+
+
+def test_one_accuracy_is_one_figure_and_only_a_guarantee_is_rounded_down(poqi) -> None:
+    Path("outputs").mkdir()
+    np.save("outputs/labels.npy", [0, 1, 2])
+    for name in "abcd":
+        np.save(f"outputs/{name}.npy", 0.7 * np.eye(3)[[0, 1, 1]] + 0.1)
+    for command in (
+        "evaluate --html page.html",
+        "experiment --methods majority --attacks random --liars 0 --workers 1",
+        "paper tables --seeds 1 --workers 1",
+    ):
+        assert "66.67" in re.findall(r"66\.\d+", poqi(f"{command} --outputs outputs")[0])[:1]
+    assert "66.67 %" in Path("page.html").read_text("utf-8")
+    assert "nobody lies 66.67 66.66 66.66" in flat(poqi("robustness --outputs outputs")[0])
+    assert "hardened 66.66 33.34" in flat(
+        poqi("certify -f 1 --profile hardened --outputs outputs")[0]
+    )
