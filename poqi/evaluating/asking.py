@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from poqi.evaluating.source import ONLY_FOR_EVALUATE, AnswerSource, ModelsToAsk
 from poqi_common.errors import CommandError, Exit, install_hint
 from poqi_common.progress import TaskProgress
-from poqi_common.terminal import print_warnings, printable
+from poqi_common.terminal import print_message, print_warnings, printable
 from poqi_common.words import listed
 from poqi_runner.errors import DataError
 from poqi_runner.models.names import CACHE
@@ -250,4 +250,4 @@ def _grouped(texts: Mapping[str, str]) -> dict[str, list[str]]:
 
 
 def _say(line: str) -> None:
-    print(printable(line), file=sys.stderr, flush=True)
+    print_message(printable(line), sys.stderr)

@@ -72,7 +72,7 @@ def format_report(
         parts = [fitted(vote_report(vote).text())]
         parts += [fitted(f"Renumbered: {vote.renumbering}.")] if vote.renumbering else []
         if vote.truth is not None:
-            details = {"the baselines": lambda: _format_accuracy(vote, rules), **details}
+            details = {"other ways to vote": lambda: _format_accuracy(vote, rules), **details}
     else:
         parts = [*_about_classes(vote, rules, reading, command)]
     if is_verbose:

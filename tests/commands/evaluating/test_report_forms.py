@@ -1,5 +1,6 @@
 """Each form of an evaluation's report fits the terminal, and does what it promises or suggests."""
 
+import json
 import re
 import shlex
 import tomllib
@@ -132,7 +133,7 @@ def test_verbose_adds_just_what_it_promises(
         command += "--inputs outputs/a.npy --model a=promising:scores --model b=promising:scores"
         promises = PROMISES | {
             "version": "promising:scores",
-            "adds the baselines": "trimmed mean  ",
+            "other ways to vote": "trimmed mean  ",
         }
     else:
         command += f"--outputs outputs {options}"
@@ -141,6 +142,41 @@ def test_verbose_adds_just_what_it_promises(
     for name, sign in promises.items():
         assert (sign in verbose) == (name in promise), name
         assert sign not in first, name
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "options",
+    [
+        "--faulty-nodes 6 --attack equivocating",
+        "--faulty-nodes vgg11,vgg16 --seed 3 --amplitude 2.5 --network asynchronous -f 1 --verbose",
+        "--data-set fashion_mnist --faulty-nodes 0,1 --reading timeout=vote --save-labels a.csv",
+        "--faulty-nodes 0,1,2 --nodes vgg*,resnet* --attack equivocating --html page.html",
+    ],
+)
+def test_the_suggested_commands_explain_the_first_failed_samples(options: str, poqi) -> None:
+    text = poqi(f"evaluate --samples 40 {options}")[0]
+    commands = re.findall(r"^  poqi (.*) --explain (\d+)$", text, re.M)
+    fields = json.loads(poqi(f"evaluate --samples 40 {options} --json")[0])
+    firsts = {one.get("first") for one in fields["properties"].values()} - {None}
+    assert [sample for _, sample in commands] == sorted(firsts, key=int)
+    for command, sample in commands:
+        again = json.loads(poqi(f"{command} --json")[0])
+        for name in "configuration", "properties", "accuracy", "rewards_by_node":
+            assert again[name] == fields[name]
+        assert "violate" in poqi(f"{command} --explain {sample}")[0]
+    assert commands or "--html" in options
+
+
+def test_a_sample_is_suggested_by_its_name(poqi) -> None:
+    rows = [["-a b", *"xxxxyyy"], ["fine", *"yyyyyyy"]]
+    pd.DataFrame(rows, columns=["sample", *"abcdefg"]).to_csv("votes.csv", index=False)
+    text = poqi(
+        "evaluate --outputs votes.csv --schema sample=sample answer={model} --profile paper"
+    )[0]
+    assert "1 sample deadlocked" in text
+    (command,) = re.findall(r"^  poqi (.*)$", text, re.M)
+    assert "-a b" in poqi(command)[0]
 
 
 @pytest.mark.slow

@@ -102,8 +102,9 @@ def test_a_table_of_votes_whose_names_look_like_markdown_or_methods(poqi) -> Non
 
 def test_files_of_single_networks_are_one_ensemble(poqi) -> None:
     truth = np.arange(2 * SAMPLES) % 10
-    for name in "abc":
-        vectors = (0.9 * np.eye(10)[truth] + 0.01)[np.newaxis].astype(np.float16)
+    for node, name in enumerate("abc"):
+        said = np.where(truth == node, 9, truth)
+        vectors = (0.9 * np.eye(10)[said] + 0.01)[np.newaxis].astype(np.float16)
         note = json.dumps({"data_set": "svhn"})
         np.savez(f"{name}.npz", names=[name], vectors=vectors, labels=truth, note=note)
     page = poqi(f"{TABLES} --outputs a.npz b.npz c.npz")
