@@ -20,6 +20,7 @@ from tempfile import TemporaryDirectory
 
 import poqi_core
 from poqi.checking.comparison import JsonReport
+from poqi.checking.question_warnings import ALREADY_WARNED
 from poqi.checking.requests import RuleComparisonRequest
 from poqi_common.core_edits import have_same_rules
 from poqi_common.errors import CommandError, Exit
@@ -32,6 +33,9 @@ _CORE = Path(poqi_core.__path__[0]).resolve()
 _PACKAGES = ("", "checker", "traces", "runner", "cluster")
 """Folders of the repository that contain Python packages."""
 
+_OFFER_OF_TRACE = re.compile(r"\s+--trace\s+FILE\s+saves\s[^.]+\.")
+"""The sentence in which a check offers an option that ``poqi compare`` does not have."""
+
 
 @dataclass(frozen=True)
 class ComparedRules:
@@ -41,14 +45,17 @@ class ComparedRules:
         options: those of its ``poqi check``.
         core: folders to put first on the import path, which selects another version of
             ``poqi_core``; empty for the current version.
+        warns: whether the check prints its warnings, which one check of a comparison does.
     """
 
     options: Sequence[str]
     core: Sequence[Path] = ()
+    warns: bool = False
 
-    def fetch_text(self) -> str:
-        """Return what ``poqi check`` prints with these rules."""
-        return self._run_check().stdout.decode(errors="replace").rstrip()
+    def fetch_text(self, *options: str) -> str:
+        """Return what ``poqi check`` prints with these rules, and with further ``options``."""
+        printed = self._run_check(*options).stdout.decode(errors="replace")
+        return _OFFER_OF_TRACE.sub("", printed).rstrip()
 
     def fetch_report(self, *options: str) -> JsonReport:
         """Return the JSON of ``poqi check`` with these rules, and with further ``options``.
@@ -70,6 +77,8 @@ class ComparedRules:
     def _run_check(self, *options: str) -> subprocess.CompletedProcess[bytes]:
         path = [*map(str, self.core), *filter(None, sys.path)]
         environment = {**environment_of_part(), "PYTHONPATH": os.pathsep.join(path)}
+        if not self.warns:
+            environment[ALREADY_WARNED] = "1"
         if "--json" not in options:  # The text comes through a pipe, but is for this terminal.
             environment["COLUMNS"] = str(columns())
         # With -P, Python imports nothing from the working folder.

@@ -7,6 +7,12 @@ from poqi_common.arguments import spell_argument
 from poqi_common.errors import IN_COMMAND
 from poqi_common.words import counted, joined
 
+ALREADY_WARNED = "POQI_ALREADY_WARNED"
+"""The environment variable by which ``poqi compare`` keeps its further checks from warning again.
+
+An option would be refused by the check of an earlier release.
+"""
+
 
 def find_warnings(question: Question, *, names_properties: bool) -> Iterator[str]:
     """Yield the warnings that are given before the search, one sentence each."""

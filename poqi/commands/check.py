@@ -12,7 +12,9 @@ Exit status: 0 holds, 1 violated, 2 wrong options, 3 undetermined.
 """
 
 import argparse
+import os
 
+from poqi.checking.question_warnings import ALREADY_WARNED
 from poqi.checking.report import AUDIT, CheckReport, print_report
 from poqi.checking.requests import CheckRequest
 from poqi.checking.search import search
@@ -33,9 +35,14 @@ def run(arguments: argparse.Namespace) -> int:
     request = read_check(arguments)
     report: CheckReport
     if isinstance(request, CheckRequest):
-        report = search(request, lambda warning: print_warnings("check", [warning]))
+        report = search(request, _warn)
     else:
         from poqi.checking.custom import check_protocol  # Lazy, so that other checks start faster.
 
         report = check_protocol(request)
     return print_report(report, request.trace, as_json=arguments.json, is_verbose=arguments.verbose)
+
+
+def _warn(warning: str) -> None:
+    if ALREADY_WARNED not in os.environ:
+        print_warnings("check", [warning])

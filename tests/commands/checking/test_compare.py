@@ -57,6 +57,7 @@ def test_an_edited_rule_beside_the_unchanged_one(tmp_path: Path) -> None:
     # The edited rules do not allow this run, so it is printed with the unchanged quorum.
     assert "with the unchanged rules:" in found.stdout
     assert "quorum 1\n" in found.stdout
+    assert "--trace" not in found.stdout, "compare refuses that option"
 
 
 def test_a_core_with_a_new_message_beside_the_last_commit(tmp_path: Path) -> None:
@@ -238,3 +239,9 @@ def test_the_table_fits_the_terminal_and_loses_no_word(words, monkeypatch) -> No
     text = comparison.as_text(is_verbose=False)
     assert max(map(len, text.splitlines())) <= 80
     assert (text.count("before"), text.count("after")) == (2 * words[0], 2 * words[1])
+
+
+@pytest.mark.slow  # Starts checks.
+def test_a_warning_about_the_question_is_printed_once(tmp_path: Path) -> None:
+    found = compare(tmp_path, "--reading", "quorum=majority", "--predictions", "A?")
+    assert found.stderr.count("the quorums tolerate only 0") == 1
