@@ -101,7 +101,7 @@ def test_what_cannot_be_certified_is_undetermined(
 ) -> None:
     assert main(command(data, "-f", "2", "--profile", "hardened")) == 3
     out = capsys.readouterr().out
-    assert "PoQI, hardened           undetermined: " in out
+    assert "PoQI, hardened         undetermined: " in out
     assert "majority voting" in out
 
 
