@@ -112,7 +112,7 @@ def test_a_verdict_does_not_depend_on_the_properties_beside_it() -> None:
         together = answer(question, LIMITS)
         for entry, result in zip(question.properties, together.results, strict=True):
             alone = answer(replace(question, properties=(entry,), adds_termination=False), LIMITS)
-            if not alone.states:  # Searches share the limit.
+            if alone.states == alone.shared_states:  # Searches share the limit.
                 (own,) = alone.results
                 assert (result.verdict, result.vacuous) == (own.verdict, own.vacuous), question
                 assert result.method == own.method or not own, question
@@ -209,7 +209,8 @@ def test_a_long_search_takes_no_verdict_from_a_quicker_engine() -> None:
 
 
 @has_endless_search
-def test_the_obstacles_are_the_notes_of_an_undetermined_verdict() -> None:
+def test_the_obstacles_are_the_notes_of_an_undetermined_verdict(monkeypatch) -> None:
+    monkeypatch.setattr("poqi_checker.poqi_protocol.results.tested_in_ci.RUNS", ())
     question = asked("agreement", "blame-soundness")
     found = answer(question, LIMITS)
     assert [result.covers_all_ballots for result in found.results] == [True, False]

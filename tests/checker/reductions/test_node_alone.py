@@ -77,7 +77,7 @@ def test_three_samples_and_seven_nodes_need_no_search_of_all_nodes() -> None:
     for nodes, faults, samples in (4, 1, 3), *in_soak((7, 2, 2)):
         found = answer(Question(nodes, faults, samples=samples, properties=(INTEGRITY,)))
         (result,) = found.results
-        assert (result.verdict.value, result.vacuous, found.states) == ("holds", False, 0)
+        assert (result.verdict.value, result.vacuous, found.is_at_once) == ("holds", False, True)
 
 
 def _always(node: Node) -> bool:

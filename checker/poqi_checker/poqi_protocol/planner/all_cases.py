@@ -118,7 +118,8 @@ def _with_liars(instance: Instance) -> Instance:
 def _settle_one_sample(answer: PartialAnswer, question: Question) -> None:
     instances = [question.instance((row,)) for row in question.sorted_patterns()]
     holding, visited = holding_in_any_order(list(map(_with_liars, instances)), question.properties)
-    answer.count_shared(visited)
+    if holding:
+        answer.count_shared(visited)
     for entry in holding:
         applying = [case for case in instances if entry.premise(case.predicted_by_honest)]
         findings = dict.fromkeys(instances, Status.VACUOUS) | dict.fromkeys(applying, Status.HOLDS)
