@@ -100,9 +100,8 @@ class PlainReport(QuestionReport):
 
     def describe_verdicts(self) -> dict[str, str]:
         """Return the words for one sample; what these leave out is among the four."""
-        return self.four.describe_verdicts() | {
-            entry.name: entry.describe() for entry in self.in_order
-        }
+        own = {entry.name: entry.describe() for entry in self.in_order}
+        return self.four.describe_verdicts() | own
 
     def build_table(self, *, is_verbose: bool = False) -> VerdictTable:
         """Return the table with both groups; unless it is verbose, no line repeats another."""
@@ -300,6 +299,9 @@ def _join_parts(parts: Sequence[QuestionResult]) -> QuestionResult:
         (stopped or parts)[-1],
         results=tuple(results[name] for name in OF_THE_PAPER),
         states=sum(part.states for part in parts),
+        shared_states=sum(part.shared_states for part in parts),
+        relies_on_ci=any(part.relies_on_ci for part in parts),
+        premises_left_to_ci=any(part.premises_left_to_ci for part in parts),
         transitions=sum(part.transitions for part in parts),
         random_runs=sum(part.random_runs for part in parts),
         seconds=sum(part.seconds for part in parts),
