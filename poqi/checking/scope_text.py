@@ -126,8 +126,8 @@ def _list_premises(scopes: Sequence[Scope]) -> list[tuple[str, str]]:
             assumed.append(f"that the code follows its proof with {scope.question.nodes} nodes too")
         if any(scope.timely_results):
             assumed.append(
-                "for termination, partial synchrony, the same inputs at all nodes, running timers, "
-                "and the prose argument that joins its proved lemmas"
+                "for termination, partial synchrony, common inputs, running timers, and the prose "
+                "argument that joins its lemmas"
             )
         if scope.answer.rests_on_proof or CheckMethod.DUTIES in scope.answer.methods:
             tested.append(only_tested_of_the_code(scope.question.config))
