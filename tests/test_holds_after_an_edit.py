@@ -63,7 +63,7 @@ def test_without_a_counterexample_the_answer_is_undetermined(tmp_path: Path) -> 
     ended = run_with(tmp_path, "poqi", "check", *question.split(), "--verbose")
     text = " ".join(ended.out.split())
     assert ended.status == 3
-    assert "(the proof does not cover these rules; no violation in 1,875 random runs)" in text
+    assert "the proof does not cover these rules; no violation in 1,875 random runs" in text
     assert "exhaustively" not in text
     assert "--engine reduced searches all runs" in text
     assert answered(tmp_path, f"{question} --engine reduced")["verdict"] == "holds"

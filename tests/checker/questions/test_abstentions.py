@@ -74,7 +74,7 @@ def test_an_edit_that_needs_an_honest_abstention_does_not_hold(has_runs, monkeyp
 @pytest.mark.parametrize(
     ("options", "cases", "words"),
     [
-        ("", 9, "up to 2 labels, and abstentions,"),
+        ("", 9, "up to 2 labels and abstentions,"),
         ("--engine reduced", 4, "up to 2 labels (no honest node abstains in the search),"),
     ],
 )

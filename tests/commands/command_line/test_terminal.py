@@ -71,7 +71,7 @@ def test_a_verdict_has_a_colour_on_a_terminal(
     assert main(command) == 1
     out = capsys.readouterr().out
     assert "\x1b[32mholds\x1b[0m" in out
-    assert "\x1b[31mviolated\x1b[0m in " in out
+    assert "\x1b[31mviolated\x1b[0m  " in out
     monkeypatch.setenv("NO_COLOR", "1")
     assert main(command) == 1
     assert "\x1b" not in capsys.readouterr().out
