@@ -243,7 +243,7 @@ def _decision(sample: EvaluatedSample, step: ExecutedStep, place: int, decided: 
     """Say why a node of the published protocol makes the decision at ``place`` of its outputs."""
     config = sample.run.config
     if decided.rule is DecisionRule.CONSENSUS:
-        how = f"Consensus on a quorum of {config.quorum} commits"
+        how = f"Consensus on a quorum of {counted(config.quorum, 'commit')}"
         if config.readings.decide == "obey":
             how = "The primary decides, and the others obey"
         return _Reason(f"{how}; rewards play no part.")

@@ -231,7 +231,8 @@ def evaluate_sample(
     known = reading.answers.classes or classes
 
     def class_name(label: Label) -> str:
-        return str(known[label]) if label < len(known) else f"class {label}"
+        name = str(known[label] if label < len(known) else label)
+        return f"class {name}" if name.isdecimal() else name
 
     samples = range(found.run.start_sample, found.run.start_sample + len(found.inputs))
     names = Names(

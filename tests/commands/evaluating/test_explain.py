@@ -186,6 +186,25 @@ def test_a_tie_that_scores_break_has_no_trace_with_another_label(
     assert not path.exists()
 
 
+@pytest.mark.parametrize("first_class", [0, 200])
+def test_a_node_that_runs_ahead_needs_the_sample_before(first_class: int) -> None:
+    # With a quorum of one, node 0 takes the commit of node 1 for sample 2 as one for sample 3.
+    votes = first_class + np.array([[5, 5, 0, 7], [5, 5, 1, 7]])
+    reading, rules = read({"a": votes[0], "b": votes[1]}, ReadRequest()), Rules(profile="paper")
+    vote = kind.compare(reading, rules).result
+    decided = {
+        node: [label for one, label in history if one == 3]
+        for node, history in vote.histories.items()
+    }
+    sample = evaluate_sample(reading, rules, 3)
+    assert _compare_with_evaluation(sample, decided, vote.decided_by[3]) == "termination"
+    assert sample.run.start_sample == 2
+    text = " ".join(format_explanation(sample).split())
+    assert "for sample 2 towards sample 3" in text
+    # The evaluation sends indices in place of so many classes, and the text says so.
+    assert ("numbers so many classes anew" in text) == (first_class > 100)
+
+
 @pytest.fixture(scope="module")
 def deadlock(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Save the trace of a late sample that is stuck after a liar's proposals."""
