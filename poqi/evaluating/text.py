@@ -90,7 +90,8 @@ def _about_other_kinds(comparison: TruthComparison[object], rules: Rules) -> Ite
     """Yield the paragraphs on tags, numbers, masks or boxes."""
     summary, *tables = comparison.paragraphs
     # Only the sentences are wrapped: a wrapped row would stand under the wrong names.
-    yield fitted(f"{summary}\nThis is the profile {rules.protocol}.")
+    first, *others = summary.split("\n")
+    yield fitted("\n".join([f"{first} This is the profile {rules.protocol}.", *others]))
     yield from tables
     if comparison.rows:
         yield fitted_table(comparison.rows)

@@ -1,12 +1,12 @@
 """Show what was understood of the user's data: the schema, three samples, and what is left out."""
 
+import sys
 from collections.abc import Hashable, Iterator, Sequence
 from itertools import islice
 
 import numpy as np
 
-from poqi_common.terminal import columns as terminal_columns
-from poqi_common.terminal import printable, table, wrapped
+from poqi_common.terminal import measure_width, printable, table, wrapped
 from poqi_runner.formats.coded import text_of
 from poqi_runner.kinds.numbers.kind import LoadedNumbers
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -29,7 +29,8 @@ def understood(reading: LoadedAnswers) -> str:
     title = "The data was read by this schema:"
     if reading.is_guess:
         title = f"This schema is a guess; to correct it, {how_to_give()}:"
-    width = terminal_columns()
+    # In a pipe, lines stay whole for programs that read the schema.  Commands use either stream.
+    width = min(measure_width(sys.stdout), measure_width(sys.stderr))
     schema = written(reading.schemas, width - 2) if reading.schemas else ()
     lines = [*schema, "", *_fit_samples(reading, width - 2)]
     notes = [reading.renumbering] if reading.renumbering else []

@@ -32,8 +32,8 @@ def test_evaluate_counts_most_votes_and_names_the_classes(capsys: Captured) -> N
     assert main(["evaluate", "--samples", "200", "--json", *PAGE]) == 0
     accuracy = json.loads(capsys.readouterr().out)["accuracy"]
     assert "most votes win" in words()
-    assert f"agreed answer {100 * accuracy['poqi']:.1f} %" in words()
-    assert f"resnet20 {100 * accuracy['nodes'][0]:.1f} %" in words()
+    assert f"agreed answer {100 * accuracy['poqi']:.2f} %" in words()
+    assert f"resnet20 {100 * accuracy['nodes'][0]:.2f} %" in words()
     assert re.search("(cat|dog) agreed truth", words())
     assert main(["evaluate", "--samples", "20", "--profile", "paper", *PAGE]) == 0
     assert "No guarantee" in words()
@@ -51,9 +51,9 @@ def test_certify_adds_its_table_and_names_the_liars(capsys: Captured) -> None:
     liars = ["-f", "2", "--faulty-nodes", "2,3", "--profile", "hardened"]
     assert main(["certify", *liars, "--samples", "50", *PAGE]) == 0
     (row,) = re.findall("^PoQI, hardened.*", capsys.readouterr().out, re.M)
-    shares = [share[:-1] for share in row.split()[2:]]
+    shares = row.split()[2:]
     assert f"PoQI, hardened {' '.join(shares)}" in words()
-    assert f"If vgg11 and vgg16 lie, {shares[0]}% of 50 samples get the right label" in words()
+    assert f"If vgg11 and vgg16 lie, {shares[0][:-1]}% of 50 samples get the right label" in words()
     assert "What if 2 lie?" in words()
 
 

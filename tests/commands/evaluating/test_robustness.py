@@ -36,7 +36,7 @@ def test_a_sentence_a_table_and_the_scope(capsys: pytest.CaptureFixture[str]) ->
     assert sentence == (
         "If one of your 7 models lies, the agreed label is still right for at least "
         f"{worst:.1f} % of the samples, whatever the liar does; if two lie, for "
-        f"{pair.split()[-2]} %."
+        f"{pair.split()[-2][:-1]} %."
     )
     assert scope.splitlines()[:3] == [
         "Scope",
