@@ -22,6 +22,7 @@ from poqi_runner.formats.table import Rows, Table, thinned
 from poqi_runner.guessing.layout import LayoutError, Objection, Rival
 from poqi_runner.guessing.rivals import crowd_in, has_key_pair, other_fields
 from poqi_runner.guessing.samples import other_keys
+from poqi_runner.guessing.shared_names import different_names
 from poqi_runner.guessing.statistics import (
     compete,
     constant_sum,
@@ -94,6 +95,7 @@ def checked(found: Found, request: ReadRequest) -> LoadedAnswers:
     warnings += weighed(_about_answers(found, reading, table, request) if is_open else ())
     if not request.parts[0].sample:
         warnings += weighed(other_keys(found, reading.samples))
+        warnings += weighed(different_names(found, reading))
     return reduce(LoadedAnswers.with_warning, warnings, reading)
 
 

@@ -314,7 +314,7 @@ def _rank_of(
     is_index = is_unnamed(name) or is_name(name)
     is_shared = _is_shared(columns, [[*one.values()] for one in others])
     heads = [texts_of(one, _MOST_NAMES) for one in columns]
-    if _are_row_numbers(heads) and not (is_shared and _count_alike(columns, heads, is_index)):
+    if are_row_numbers(heads) and not (is_shared and _count_alike(columns, heads, is_index)):
         return None
     role = role_by_name(name)
     is_label = role in ALL_LABELS
@@ -331,7 +331,7 @@ def _rank_of(
     )
 
 
-def _are_row_numbers(heads: Sequence[Sequence[str]]) -> bool:
+def are_row_numbers(heads: Sequence[Sequence[str]]) -> bool:
     """Return whether the first cells of several models count up from 0 or 1."""
     return {texts[0] for texts in heads} <= {"0", "1"} and most(map(are_consecutive, heads))
 
@@ -339,7 +339,7 @@ def _are_row_numbers(heads: Sequence[Sequence[str]]) -> bool:
 def _counts_rows(heads: Sequence[Sequence[str]], *, is_index: bool) -> bool:
     """Return whether cells are row numbers; an index keeps them when its rows are shuffled."""
     if not is_index:
-        return _are_row_numbers(heads)
+        return are_row_numbers(heads)
     return most(are_consecutive(texts) or are_consecutive_in_any_order(texts) for texts in heads)
 
 

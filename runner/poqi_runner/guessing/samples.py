@@ -21,12 +21,13 @@ from poqi_runner.reading.names import ColumnRole, names_samples, role_by_name
 _EXAMINED = 7
 """Number of models, those with the most rows, that are compared."""
 
-_ROWS = 20_000
+ROWS = 20_000
 """Number of leading rows that are compared."""
 
-_POSITION = "the order of the rows"
+POSITION = "the order of the rows"
+"""What a message calls the key of samples that have none."""
 
-_SURE = 1.5 * SIGNIFICANT
+SURE = 1.5 * SIGNIFICANT
 """Agreement that shows a key; it is higher than for one test, as many pairs are tried."""
 
 
@@ -40,7 +41,7 @@ def other_keys(found: Found, samples: int) -> Iterator[Objection]:
     may_split = bool(key) and samples > models[0].rows
     # An id, or any key in a long table, is meant to differ: annotators get different tasks.
     is_meant = found.schemas[0].model or all(role_by_name(one) is ColumnRole.SAMPLE for one in key)
-    chosen = ", ".join(key) or _POSITION
+    chosen = ", ".join(key) or POSITION
     # A column such as a rank can have the same values for all models, but in other samples.
     is_unsure = len(key) == 1 and not found.schemas[0].model and not names_samples(key[0])
     for name, cells in _keys(found, models, with_position=may_split or is_unsure):
@@ -48,7 +49,7 @@ def other_keys(found: Found, samples: int) -> Iterator[Objection]:
             (one, other): _moved(models[one], models[other], cells[one], cells[other])
             for one, other in combinations(range(len(models)), 2)
         }
-        paths = () if name == _POSITION else paths_of(name)
+        paths = () if name == POSITION else paths_of(name)
         schemas = tuple(part._replace(sample=paths) for part in found.schemas)
         rivals = [Rival(f"if {name} names the samples", schemas)]
         if any(pair.contradicts for pair in moved.values()):
@@ -56,7 +57,7 @@ def other_keys(found: Found, samples: int) -> Iterator[Objection]:
                 most(pair.is_better for ends, pair in moved.items() if one in ends)
                 for one in range(len(models))
             )
-            if is_better and (paths or is_unsure) and not any(map(_is_sorted_by, models, cells)):
+            if is_better and (paths or is_unsure) and not any(map(is_sorted_by, models, cells)):
                 doubt = f"the models agree far better if {name} names the samples, and not {chosen}"
                 yield Objection(doubt, rivals)
         elif may_split and any(pair.rows for pair in moved.values()):
@@ -76,11 +77,11 @@ def _keys(
 ) -> Iterator[tuple[str, list[list[str]]]]:
     """Yield other ways to name the samples, each with the names of each model's first rows."""
     for name in [name for name, use in found.used.items() if not use][:50]:
-        heads = [cells.take(slice(_ROWS)) for model in models if (cells := model.field(name))]
+        heads = [cells.take(slice(ROWS)) for model in models if (cells := model.field(name))]
         if len(heads) == len(models) and all(10 * len(h.used) > 9 * len(h.codes) for h in heads):
             yield name, [*map(texts_of, heads)]
     if with_position and len({model.rows for model in models}) == 1:
-        yield _POSITION, [[*map(str, range(min(model.rows, _ROWS)))] for model in models]
+        yield POSITION, [[*map(str, range(min(model.rows, ROWS)))] for model in models]
 
 
 class _Moved(NamedTuple):
@@ -104,15 +105,15 @@ def _moved(one: ModelAnswers, other: ModelAnswers, ours: list[str], theirs: list
     if not rows or one.role != other.role:
         return _Moved(len(rows), contradicts, False)
     new, old = (
-        _agreement(one, other, {row: partners[row] for row in rows if row in partners})
+        agreement_in_pairs(one, other, {row: partners[row] for row in rows if row in partners})
         for partners in (by_rival, by_guess)
     )
-    return _Moved(len(rows), contradicts, new > max(_SURE, 3 * old))
+    return _Moved(len(rows), contradicts, new > max(SURE, 3 * old))
 
 
 def _names(model: ModelAnswers) -> list[str]:
-    counted = map(str, range(min(model.rows, _ROWS)))
-    return texts_of(model.samples, _ROWS) if model.samples else [*counted]
+    counted = map(str, range(min(model.rows, ROWS)))
+    return texts_of(model.samples, ROWS) if model.samples else [*counted]
 
 
 def _partners(ours: Sequence[str], theirs: Sequence[str]) -> dict[int, int]:
@@ -121,7 +122,7 @@ def _partners(ours: Sequence[str], theirs: Sequence[str]) -> dict[int, int]:
     return {row: rows[name] for row, name in enumerate(ours) if name in rows}
 
 
-def _agreement(one: ModelAnswers, other: ModelAnswers, partners: dict[int, int]) -> float:
+def agreement_in_pairs(one: ModelAnswers, other: ModelAnswers, partners: dict[int, int]) -> float:
     """Return how well two models agree in pairs of rows, in standard deviations above chance."""
     if not partners:
         return 0.0
@@ -133,7 +134,7 @@ def _agreement(one: ModelAnswers, other: ModelAnswers, partners: dict[int, int])
     return agreement_of_models(scores_of(pair))
 
 
-def _is_sorted_by(model: ModelAnswers, cells: Sequence[str]) -> bool:
+def is_sorted_by(model: ModelAnswers, cells: Sequence[str]) -> bool:
     """Return whether a field ranks a model's answers, by which any two models would agree."""
     order = sorted(range(len(cells)), key=lambda row: (len(cells[row]), cells[row]))
     answers = model.array[order].reshape(len(order), -1)

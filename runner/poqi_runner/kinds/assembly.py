@@ -20,7 +20,7 @@ from poqi_runner.formats.table import LEAST_ROWS_READ, Table, TableOptions
 from poqi_runner.kinds.aligned import AlignedAnswers
 from poqi_runner.kinds.checks import some_votes, warnings_about_authors
 from poqi_runner.kinds.classes.encoding import turned
-from poqi_runner.kinds.copies import Repetitions
+from poqi_runner.kinds.copies import Repetitions, warnings_about_twins
 from poqi_runner.kinds.encoding import Encoding, usual_role
 from poqi_runner.kinds.key_columns import find_unused_names, key_columns_of
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -121,6 +121,7 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
     reading = _first(replace(reading, copies=repetitions.copies), count)
     reading = _with_origin(reading, selected, chosen, schema)
     complaints.warn(*repetitions.warnings(files.authors.keys()))
+    complaints.warn(*warnings_about_twins(files.twins, search.models))
     complaints.warn(*_warnings_about_true_voters(selected, search))
     complaints.warn(*_warnings_about_fields(selected, models, schema, request))
     if classes or request.options:

@@ -5,20 +5,23 @@ perfect ones and liars look the same, so each is only a suspicion.
 """
 
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import islice
 from math import comb, prod
+from pathlib import Path
 from statistics import median_low
 
 import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.arguments import spell_either
+from poqi_common.words import joined
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 from poqi_runner.formats.cells import decimals
 from poqi_runner.kinds.numbers.kind import LoadedNumbers
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.reading.answers import ModelAnswers
 from poqi_runner.votes import SparseVotes
 
 _MOST_MODELS = 100
@@ -102,6 +105,18 @@ class Repetitions:
                     "samples, not even by chance; if one is the second choice of the other, leave "
                     "that out"
                 )
+
+
+def warnings_about_twins(
+    twins: Iterable[Sequence[Path]], voters: Sequence[ModelAnswers]
+) -> Iterator[str]:
+    """Yield a warning for each group of outputs files of one model, of which several vote."""
+    for group in twins:
+        if len(names := [one.name for one in voters if one.path in group]) > 1:
+            yield (
+                f"{joined(names)} are outputs of the same model with the same digest, and each "
+                f"votes; if one is from an earlier run, remove its file"
+            )
 
 
 def _how_to_exclude(name: str) -> str:

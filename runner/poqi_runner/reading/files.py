@@ -63,6 +63,7 @@ class GivenFiles:
         warnings: for each file that is left out, a sentence that says why.
         in_folder: True if the user names a folder, and not its files.
         authors: name of a model that PoQI has asked -> the models that its server's replies name.
+        twins: groups of outputs files whose notes name the same model, with the same digest.
         later: in a trial, the true label or "" of each input about which no model was asked.
         has_folder_classes: True if the subfolders of the inputs name classes that models number.
         labels: the classes of each model that PoQI has asked, in their own types.
@@ -82,6 +83,7 @@ class GivenFiles:
     warnings: list[str] = field(default_factory=list)
     in_folder: bool = False
     authors: dict[str, list[str]] = field(default_factory=dict)
+    twins: list[list[Path]] = field(default_factory=list)
     later: Sequence[str] = ()
     has_folder_classes: bool = False
     labels: list[Hashable] = field(default_factory=list)

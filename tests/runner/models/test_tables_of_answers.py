@@ -1,12 +1,14 @@
 """How the files of asked models are read: as classes or as numbers, and with which labels."""
 
+import json
+
 import numpy as np
 import pytest
 
 import poqi
 from poqi_runner.load import read
 from poqi_runner.reading.request import ReadRequest
-from tests.runner.helpers.read_files import vote_on
+from tests.runner.helpers.read_files import vote_and_warnings, vote_on
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 
@@ -69,3 +71,30 @@ def test_the_vote_has_the_values_of_an_estimators_classes(classes, tmp_path):
 
     answers = vote_on(ask(tmp_path, models=[Fitted()])).answers.tolist()
     assert repr(answers) == repr([classes[0], classes[1], classes[0]])
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "is_warned"),
+    [
+        ({"name": "nets:small@a.pt", "digest": "12"}, {"prepare": "mean"}, True),
+        ({"name": "nets:small@a.pt", "digest": "12"}, {"digest": "34"}, False),
+        ({"name": "nets:small", "digest": "12"}, {"name": "nets:large"}, False),
+        ({"name": "http://127.0.0.1/v2/models/a", "digest": ""}, {}, False),
+        ({"name": "chat:a@http://127.0.0.1/v1", "digest": "12"}, {}, False),
+    ],
+)
+def test_two_files_of_one_model_get_a_warning(first, second, is_warned, tmp_path):
+    files = ask(tmp_path, models={name: Classifier() for name in "abc"}).files
+    for name, model in ("a", first), ("c", first | second):
+        arrays = dict(np.load(files[name]))
+        note = json.loads(str(arrays["note"])) | {"model": model}
+        np.savez(files[name], **{**arrays, "note": np.array(json.dumps(note))})
+
+    def said(answers):
+        return [
+            text.partition(" are")[0] for text in vote_and_warnings(answers)[1] if "digest" in text
+        ]
+
+    assert said(tmp_path) == ["a and c"] * is_warned
+    assert said({name * 2: path for name, path in files.items()}) == ["aa and cc"] * is_warned
+    assert said([files["a"], files["b"]]) == []

@@ -2,7 +2,7 @@
 
 import hashlib
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -26,7 +26,7 @@ from poqi_runner.models.cache.authors import authors_in
 from poqi_runner.models.cache.outputs import UNANSWERED, about_in, hashes_in, note_in, unpacked
 from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.models.load import kind_of_digest
-from poqi_runner.models.names import alias_of
+from poqi_runner.models.names import alias_of, form_of
 from poqi_runner.provenance import Note
 from poqi_runner.reading.answers import usual
 from poqi_runner.reading.files import GivenFiles, in_natural_order
@@ -155,6 +155,7 @@ def described(
         if name in left_out:
             files.leave_out(own.table.path, left_out[name])
             del files.models[name], saved[name]
+    files.twins = _find_twins(saved.values())
     if are_all and request.unwanted is None:  # No model is left out for its name.
         request = request._replace(unwanted=())
     if are_all and not request.parts[0].role and not request.schemas[1:]:
@@ -162,6 +163,20 @@ def described(
         schemas = _schemas_of([*saved.values()], request.kind)
         request = request._replace(schemas=tuple(map(schema.over, schemas)))
     return request, versions
+
+
+def _find_twins(saved: Iterable[_Saved]) -> list[list[Path]]:
+    """Return the groups of files whose notes name the same model, with the same digest.
+
+    The digest of a chat model is that of its prompts, and a server has none.
+    """
+    groups: dict[tuple[str, str], list[Path]] = {}
+    for own in saved:
+        model = own.note.get("model")
+        if isinstance(model, dict) and model.get("digest"):
+            if form_of(called := str(model.get("name"))) != "chat":
+                groups.setdefault((called, str(model["digest"])), []).append(own.table.path)
+    return [paths for paths in groups.values() if len(paths) > 1]
 
 
 def with_own_labels(reading: LoadedAnswers, files: GivenFiles) -> LoadedAnswers:

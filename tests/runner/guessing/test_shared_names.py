@@ -1,0 +1,144 @@
+"""Rows that name different samples never vote as one without a word, and other columns say none."""
+
+from ast import literal_eval
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from tests.runner.helpers.read_files import offered_for, refusal_of, vote_and_warnings, vote_on
+from tests.soaking import seed_range
+
+CLASSES = np.array(["bird", "cat", "dog", "frog"])
+MODELS = ["densenet", "resnet", "vgg", "vit"]
+ROWS = 40
+FOLDS = 7  # The guess itself looks at seven files.
+TRUTH = np.repeat(np.arange(4), ROWS // 4)
+
+
+def answers(random, is_hard):
+    """Return the table of one model on rows that are sorted by class."""
+    is_wrong = is_hard | (random.random(ROWS) < 0.04)
+    said = (TRUTH + is_wrong * random.integers(1, 4, ROWS)) % 4
+    return pd.DataFrame({"idx": range(ROWS), "truth": CLASSES[TRUTH], "prediction": CLASSES[said]})
+
+
+def folds(seed, header, spell, *, count=FOLDS, shuffles=False):
+    """Return a table for each model and fold, in which a counter stands before the names."""
+    random, tables = np.random.default_rng(seed), {}
+    for fold in range(count):
+        is_hard = random.random(ROWS) < 0.1
+        for model in MODELS[:2]:
+            table = answers(random, is_hard)
+            table[header] = [spell(model, fold, count * row + fold) for row in range(ROWS)]
+            if shuffles:  # Within each class
+                order = np.lexsort([random.random(ROWS), TRUTH])
+                table = table.iloc[order].assign(idx=range(ROWS))
+            tables[f"{model}_fold{fold}"] = table
+    return tables
+
+
+def write(folder, tables):
+    for name, table in tables.items():
+        table.to_csv(folder / f"{name}.csv", index=False)
+    return folder
+
+
+NAMES = {
+    "image_path": lambda model, fold, number: f"img_{number}.png",
+    "imagename": lambda model, fold, number: f"/runs/{model}/{number}.JPEG",
+    "stimulus": lambda model, fold, number: f"n0{number}",
+    "image_id": lambda model, fold, number: number,
+    "question": lambda model, fold, number: f"What is in picture {number} of these?",
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("shuffles", [False, True])
+@pytest.mark.parametrize("header", NAMES)
+def test_the_folds_of_a_model_are_not_one(header, shuffles, tmp_path):
+    for seed in seed_range(ci=1, soak=20):
+        write(tmp_path, folds(seed, header, NAMES[header], shuffles=shuffles))
+        try:
+            samples = len(vote_on(tmp_path).answers)
+        except ValueError:
+            schema = offered_for(tmp_path, header)[0]
+            assert schema["sample"] == header, seed
+            samples = len(vote_on(tmp_path, schema=schema).answers)
+        assert samples == FOLDS * ROWS, seed
+
+
+def test_the_offered_schema_keeps_the_true_labels(tmp_path):
+    write(tmp_path, folds(0, "image_path", NAMES["image_path"]))
+    offer = refusal_of(tmp_path).partition("# if image_path")[2].partition("# as guessed")[0]
+    assert 'truth = "truth"' in offer
+
+
+def test_a_key_that_the_user_gives_is_not_tested(tmp_path):
+    write(tmp_path, folds(0, "image_path", NAMES["image_path"]))
+    assert len(vote_on(tmp_path, sample="idx").answers) == ROWS
+
+
+def test_folds_in_one_long_table_are_not_one():
+    tables = folds(0, "imagename", NAMES["image_path"])
+    long = pd.concat(table.assign(model=name) for name, table in tables.items())
+    assert len(vote_on(long.reset_index(drop=True)).answers) == FOLDS * ROWS
+
+
+@pytest.mark.parametrize("key", ["idx", "imagename"])
+def test_names_that_differ_only_in_their_folder_get_a_warning(key, tmp_path):
+    tables = folds(0, "imagename", lambda _, fold, number: f"{fold}/{number // FOLDS}.png")
+    for table in tables.values() if key == "idx" else ():
+        table["idx"] = [f"q{row}" for row in range(ROWS)]
+    vote, said = vote_and_warnings(write(tmp_path, tables))
+    assert len(vote.answers) == ROWS
+    (warning,) = (one for one in said if f"by {key}, although they differ in imagename" in one)
+    schema = literal_eval(warning.partition("schema=")[2])
+    assert len(vote_on(tmp_path, schema=schema).answers) == FOLDS * ROWS
+
+
+def test_one_other_image_in_the_last_of_many_files_is_noticed(tmp_path):
+    table = folds(0, "imagename", NAMES["image_path"], count=1)["resnet_fold0"]
+    random = np.random.default_rng(0)
+    tables = {
+        name: answers(random, False).assign(imagename=table.imagename) for name in "abcdefghij"
+    }
+    for table in tables.values():
+        table["idx"] = [f"q{row}" for row in range(ROWS)]
+    tables["j"].loc[30, "imagename"] = "other.png"
+    assert offered_for(write(tmp_path, tables), "'other.png' in .*j.csv")
+
+
+def times(start):
+    return pd.date_range("2025-03-01 10:00", periods=ROWS, freq="s") + pd.Timedelta(seconds=start)
+
+
+OTHERS = {
+    "request_id": lambda random, model: [f"req-{n}" for n in random.integers(1 << 40, size=ROWS)],
+    "reply_id": lambda random, model: [f"reply-{n}" for n in random.permutation(ROWS)],
+    "call_id": lambda random, model: np.arange(ROWS) + 100 + model,
+    "timestamp": lambda random, model: times(3 * model),
+    "created_at": lambda random, model: times(3600 * (model // 2)),
+    "created": lambda random, model: np.arange(ROWS) + 1_772_618_400 + 3600 * (model // 2),
+    "latency_ms": lambda random, model: random.integers(100, 160, ROWS),
+    "tokens": lambda random, model: random.integers(100, 160, ROWS),
+    "saved_as": lambda random, model: [f"out/{model}/{row}.png" for row in range(ROWS)],
+    "photo": lambda random, model: [f"{row:0{model + 1}}.png" for row in range(ROWS)],
+    "draft": lambda random, model: [f"w{n + 50 * (random.random() < 0.2)}" for n in range(ROWS)],
+    "prompt": lambda random, model: [f"<{model}> What is {row}? </s>" for row in range(ROWS)],
+}
+
+
+@pytest.mark.parametrize("header", OTHERS)
+def test_a_column_that_names_no_samples_changes_nothing(header, tmp_path):
+    for seed in seed_range(ci=2, soak=30):
+        random = np.random.default_rng(seed)
+        is_hard = random.random(ROWS) < 0.1
+        tables = {name: answers(random, is_hard) for name in MODELS}
+        for table in tables.values():
+            table["idx"] = [f"q{row}" for row in range(ROWS)]
+        plain, said = vote_and_warnings(write(tmp_path, tables))
+        for model, table in enumerate(tables.values()):
+            table[header] = OTHERS[header](random, model)
+        vote, now_said = vote_and_warnings(write(tmp_path, tables))
+        assert (vote.answers.tolist(), now_said) == (plain.answers.tolist(), said), seed
