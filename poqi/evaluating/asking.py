@@ -49,7 +49,8 @@ def ask_models(
         return source
     # Lazy imports, so that commands without models start faster.
     from poqi_runner.models.ask import ask_in_turn
-    from poqi_runner.models.inputs.input_set import InputColumns, read_input_set
+    from poqi_runner.models.inputs.roles import InputColumns
+    from poqi_runner.models.inputs.sources import read_input_set
 
     request = source.build_read_request()
     if not source.models.names:
@@ -120,7 +121,7 @@ def _build_job(source: AnswerSource, request: ReadRequest, result_file: Path | N
         CommandError, DataError: the file of ``--labels`` is missing, or cannot be read.
     """
     from poqi_runner.models.asking.answering import Job
-    from poqi_runner.models.inputs.input_set import labels_in
+    from poqi_runner.models.inputs.tables import labels_in
     from poqi_runner.models.model import RunOptions
 
     truth_file = source.truth if isinstance(source.truth, Path) else None
@@ -153,7 +154,8 @@ def _read_inputs(
     Raises:
         CommandError, DataError: they cannot be read.
     """
-    from poqi_runner.models.inputs.input_set import InputColumns, read_input_set
+    from poqi_runner.models.inputs.roles import InputColumns
+    from poqi_runner.models.inputs.sources import read_input_set
 
     if source.samples is not None and source.samples < 1:
         raise CommandError(f"--samples must be at least 1, not {source.samples}")

@@ -29,9 +29,11 @@ from poqi_runner.models.cache.replies import keep_replies
 from poqi_runner.models.cache.weights import WeightFiles, folder_of
 from poqi_runner.models.functions import FreshImport, file_of
 from poqi_runner.models.images.preparation import Preparation
-from poqi_runner.models.inputs.input_set import GivenInputs, InputColumns, InputSet, read_input_set
+from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.models.inputs.needs import ColumnNeeds
 from poqi_runner.models.inputs.prompts import filled, has_whole_input, prompt_of, system_prompt_of
+from poqi_runner.models.inputs.roles import InputColumns
+from poqi_runner.models.inputs.sources import GivenInputs, read_input_set
 from poqi_runner.models.model import (
     Features,
     GivenPreparation,

@@ -27,7 +27,7 @@ from poqi_runner.models.asking.input_warnings import warn_of_byte_images
 from poqi_runner.models.data_sets.collation import mapped
 from poqi_runner.models.data_sets.parts import ItemParts
 from poqi_runner.models.images.preparation import ImagePreparer, UsualSteps
-from poqi_runner.models.inputs.input_set import read_input_set
+from poqi_runner.models.inputs.sources import read_input_set
 from poqi_runner.models.model import Features, LoadedModel
 from poqi_runner.models.networks.forward import ForwardSignature
 from tests.runner.helpers import stand_in_loader

@@ -6,7 +6,8 @@ import numpy as np
 import pytest
 from numpy.testing import assert_equal
 
-from poqi_runner.models.inputs.input_set import InputColumns, read_input_set
+from poqi_runner.models.inputs.roles import InputColumns
+from poqi_runner.models.inputs.sources import read_input_set
 from tests.runner.helpers import stand_in_loader
 from tests.runner.helpers.stand_in_loader import Tensor
 

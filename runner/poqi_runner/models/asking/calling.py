@@ -32,7 +32,8 @@ from poqi_runner.models.data_sets.parts import list_parts
 from poqi_runner.models.estimators.estimator import class_text
 from poqi_runner.models.functions import FreshImport, model_of_object
 from poqi_runner.models.images.preparation import is_published
-from poqi_runner.models.inputs.input_set import InputSet, hash_of
+from poqi_runner.models.inputs.hashes import hash_of
+from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.models.load import load_model
 from poqi_runner.models.model import Features, LoadedModel, ModelLoadError, UnansweredError
 from poqi_runner.models.names import ModelAddress, form_of

@@ -43,7 +43,8 @@ from poqi_runner.models.cache.outputs import (
     read_outputs,
 )
 from poqi_runner.models.cache.reads import Dependencies
-from poqi_runner.models.inputs.input_set import InputSet, hash_of
+from poqi_runner.models.inputs.hashes import hash_of
+from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.models.inputs.prompts import filled
 from poqi_runner.models.model import Author
 from poqi_runner.models.names import address_of, alias_of, answering_part, form_of

@@ -1,0 +1,105 @@
+"""Inputs from an object of Python: a list, a dict, an array, a sparse matrix or a data frame."""
+
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import cast
+
+import numpy as np
+
+from poqi_runner.errors import DataError
+from poqi_runner.models.data_sets.collation import (
+    is_tensor,
+    plain,
+)
+from poqi_runner.models.data_sets.content import (
+    is_item,
+)
+from poqi_runner.models.images.pictures import (
+    is_picture,
+    with_pixels,
+)
+from poqi_runner.models.images.preparation import image_in
+from poqi_runner.models.inputs.cells import cells_of_series
+from poqi_runner.models.inputs.input_set import InputSet, counted_names, distinct_names
+from poqi_runner.models.inputs.records import inputs_of_records
+from poqi_runner.models.inputs.roles import ANY_COLUMNS, InputColumns, check_named
+from poqi_runner.models.model import Inputs
+from poqi_runner.models.tabular.rows import (
+    Container,
+    SparseRows,
+    TableRows,
+    labels_of,
+)
+
+
+def inputs_of_object(
+    given: Iterable[object],
+    columns: InputColumns,
+    path: Path | None = None,
+    of_items: Callable[[list[object], InputColumns], InputSet] | None = None,
+) -> InputSet:
+    """Take inputs from Python, or the values that were read from ``path``.
+
+    ``of_items`` reads a list that turns out to have the items of a data set.
+    """
+    if isinstance(given, Mapping):
+        found = (
+            inputs_of_object([*given.values()], ANY_COLUMNS, None, of_items)
+            if given
+            else InputSet([], [])
+        )
+        return replace(found, names=distinct_names([*map(str, given)], "the dict"))
+    whole = cast("Container", given)
+    if hasattr(given, "columns") and hasattr(given, "__getitem__"):
+        cells = {str(name): cells_of_series(whole[name]) for name in labels_of(given)}
+        found = replace(inputs_of_records(TableRows(cells), columns, path), given=given)
+        if not columns.needs.takes_frame:
+            return found
+        from poqi_runner.models.tabular.frames import frame_of_object
+
+        return replace(found, frame=frame_of_object(given, cells))
+    if hasattr(given, "tocsr"):
+        rows = SparseRows(whole.tocsr())
+        return InputSet(rows, counted_names(len(rows)), meaning="arrays", given=given)
+    if not isinstance(given, Iterable):
+        raise DataError(
+            f"the inputs must be a path, a list or an array, not a {type(given).__name__}"
+        )
+    if hasattr(given, "__array__") and (numbers := np.asarray(given)).dtype.kind in "biuf":
+        return InputSet(
+            cast("Inputs", numbers), counted_names(len(numbers)), meaning="arrays", given=given
+        )
+    entries = [*given]
+    if of_items and entries and (is_item(entries[0]) or _is_image_tensor(entries[0])):
+        return of_items(entries, columns)
+    try:
+        values = cast("list[object]", with_pixels(entries))
+    except ValueError as error:
+        raise DataError(str(error)) from None
+    if values and all(isinstance(one, dict) for one in values):
+        records = cast("list[dict[str, object]]", values)
+        found = replace(inputs_of_records(records, columns, path), given=None if path else records)
+        if not columns.needs.takes_frame:
+            return found
+        from poqi_runner.models.inputs.frame_files import frame_of_json
+        from poqi_runner.models.tabular.frames import frame_of_records
+
+        frame = frame_of_json(path, records) if path else frame_of_records(records)
+        return replace(found, frame=frame)
+    check_named(columns, [], path)
+    own = given if hasattr(given, "__array__") else values
+    if all(isinstance(one, str) for one in values):
+        return InputSet([*map(str, values)], counted_names(len(values)), meaning="texts", given=own)
+    with suppress(ValueError):  # Lists can differ in length.
+        if not any(isinstance(one, np.ndarray | str) for one in values):
+            if (numbers := np.asarray(values)).dtype.kind in "biuf":
+                return replace(inputs_of_object(numbers, columns), given=None if path else own)
+    names = counted_names(len(values))
+    has_pillow = any(map(is_picture, entries[:1]))
+    return InputSet(values, names, meaning="values", given=own, has_pillow_images=has_pillow)
+
+
+def _is_image_tensor(value: object) -> bool:
+    return is_tensor(value) and image_in(plain(value)) is not None
