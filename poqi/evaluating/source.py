@@ -8,7 +8,7 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeAlias, TypedDict
+from typing import TYPE_CHECKING, TypeAlias, TypedDict, cast
 
 from poqi.arguments.values import check_choice, check_optional_integer, plain_value, unwrap_scalar
 from poqi_common.arguments import spell_argument, spell_either
@@ -47,7 +47,7 @@ class AnswerOptions(TypedDict, total=False):
     data_set: str | None
     sample_names: str | Path | Sequence[Hashable] | None
     text_type: str | None
-    header: int | str | None
+    header: int | str | Sequence[int] | None
     index_col: str | None
     label_col: str | None
     usecols: str | Sequence[str] | None
@@ -276,6 +276,9 @@ def _spell_text(given: object) -> str | None:
 
 
 def _check_header(given: object) -> int | None:
+    if isinstance(given, list | tuple | range) or getattr(given, "ndim", 0) == 1:
+        rows = [*cast("Iterable[object]", given)]  # Users of pandas list the rows of a header.
+        given = rows[0] if len(rows) == 1 else given
     is_none = isinstance(given, str) and given.casefold() == "none"
     return NO_HEADER if is_none else check_optional_integer("header", given)
 

@@ -242,3 +242,14 @@ def test_models_are_spelled_for_another_command_too():
     assert source.models.prepare == {"a": "1", "b": "2", "c": "3"}
     assert read_source(arguments_of("robustness", list(spell_source(arguments)))) == source
     assert list(spell_source(arguments))[-2:] == ["--header", "none"]
+
+
+@pytest.mark.parametrize("rows", [[1], (1,), np.array([1])])
+def test_a_header_can_be_listed_as_for_pandas(rows):
+    def source(header):
+        given = {"kind": None, "classes": (), "schema": None, "options": {"header": header}}
+        return build_source("votes.csv", None, **given)
+
+    assert source(rows).header == 1
+    with pytest.raises(CommandError, match="header"):
+        source([0, 1])

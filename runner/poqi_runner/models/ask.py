@@ -72,7 +72,7 @@ def ask(
     cache: str | os.PathLike[str] = CACHE,
     batch_size: int | None = None,
     label_col: str | int | None = None,
-    usecols: Sequence[str | int] = (),
+    usecols: Sequence[str | int] | None = (),
     fresh: bool = False,
     device: str | None = None,
     prepare: GivenPreparation | None = None,
@@ -125,6 +125,7 @@ def ask(
         >>> result.answers.tolist()
         ['short', 'long']
     """
+    usecols = () if usecols is None else usecols
     used = list(map(str, [usecols] if isinstance(usecols, str | int) else usecols))
     names = tuple(map(text_of, class_names(classes)))
     columns = InputColumns(

@@ -2,7 +2,7 @@
 
 The default tests have a stand-in for a network and for the loader; those marked ``torch`` have the
 real ones.  They cover ``parts``, ``label_choice``, ``item_parts``, ``input_warnings``, ``content``,
-``own_batches``, ``loaders``, ``forms``, ``calling``, ``input_set`` and ``true_labels``.
+``own_batches``, ``loaders``, ``forms``, ``calling``, ``data_sets`` and ``true_labels``.
 """
 
 import json
@@ -13,6 +13,7 @@ import sys
 import warnings
 from collections import namedtuple
 from dataclasses import replace
+from itertools import permutations
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -31,7 +32,7 @@ from poqi_runner.models.inputs.sources import read_input_set
 from poqi_runner.models.model import Features, LoadedModel
 from poqi_runner.models.networks.forward import ForwardSignature
 from tests.runner.helpers import stand_in_loader
-from tests.soaking import seed_range
+from tests.soaking import scaled, seed_range
 
 pytestmark = pytest.mark.usefixtures("own_folder")
 
@@ -442,7 +443,121 @@ def test_only_what_outnumbers_the_classes_is_no_rival(other, answer, options, ha
     items = Items(zip(np.arange(COUNT)[:, None], other, LABEL, strict=True))
     result = ask(lambda rows: answer[rows[:, 0]], items, **options)
     assert (result.truth is not None, "can each be" not in result.said) == (has_truth, has_truth)
-    assert "item[1]" in result.said
+    assert ("item[1]" in result.said) == (not has_truth or other.dtype.kind == "f")
+
+
+INDEX = np.arange(COUNT) * 3
+CLIPS = [f"take{index // 2}.wav" for index in range(COUNT)]
+ONES = np.ones(COUNT, int)
+EVERY_ARRIVAL = pytest.mark.parametrize("arrival", ["list", "data set", "loader", "own collation"])
+
+
+def arrive_as(library, items, arrival):
+    return items if arrival == "list" else arrive(library, items, arrival)
+
+
+@EVERY_ARRIVAL
+@pytest.mark.parametrize("container", [tuple, list])
+def test_two_positions_settle_an_item_in_any_order(container, arrival, library):
+    orders = [
+        (order, [IMAGE, TRUTH, *further])
+        for further in ([], [INDEX], [CLIPS], [GROUP], [META], [AGE, PATH])
+        for order in permutations(range(2 + len(further)))
+    ]
+    for order, columns in random.Random(arrival).sample(orders, scaled(ci=6, soak=len(orders))):
+        rows = zip(*(columns[at] for at in order), strict=True)
+        items = [
+            container(mapped(library.array, v) if np.ndim(v) else v for v in row) for row in rows
+        ]
+        named = {"usecols": order.index(0), "label_col": order.index(1) - len(order)}
+        result = ask(library.plain, arrive_as(library, items, arrival), **named)
+        assert (result.truth, result.said) == (TRUTH, ""), order
+        assert are_close(result.scores, library.scores(IMAGE)), order
+
+
+@EVERY_ARRIVAL
+@pytest.mark.parametrize("is_first", [False, True])
+def test_keys_settle_an_item_wherever_their_dict_stands(is_first, arrival, library):
+    def arrive_with(column, **columns):
+        pairs = zip(make_tuples(library, column), make_dicts(library, **columns), strict=True)
+        items = [(record, part) if is_first else (part, record) for (part,), record in pairs]
+        return arrive_as(library, items, arrival)
+
+    place = int(is_first)
+    for inputs, usecols, meta in (
+        (arrive_with(INDEX, x=IMAGE, kind=LABEL), "x", None),
+        (arrive_with(INDEX, x=IMAGE, kind=LABEL), 1 - place, None),
+        (arrive_with(IMAGE, meta=META, kind=LABEL), place, None),
+        (arrive_with(IMAGE, meta=META, kind=LABEL), [place, "meta"], META),
+    ):
+        result = ask(library.optional, inputs, usecols=usecols, label_col="kind")
+        assert (result.truth, result.said) == (TRUTH, ""), usecols
+        assert are_close(result.scores, library.scores(IMAGE, meta)), usecols
+
+
+def test_a_pillow_image_is_prepared_in_any_place(library):
+    pictures = [Image.fromarray(pixels.transpose(1, 2, 0)) for pixels in PIXELS]
+    expected = ask(library.plain, Items(zip(pictures, TRUTH, strict=True))).scores
+    for later, name in (pictures, 2), ([{"photo": picture} for picture in pictures], "photo"):
+        items = Items(zip(range(COUNT), TRUTH, later, strict=True))
+        result = ask(library.plain, items, usecols=name, label_col=1)
+        assert (are_close(result.scores, expected), result.truth, result.said) == (True, TRUTH, "")
+
+
+def test_a_number_among_several_parts_is_an_input_only_if_the_user_says_so():
+    items = Items(zip(range(COUNT), IMAGE, TRUTH, strict=True))
+    for options in {}, {"label_col": 2}:
+        with pytest.raises(ValueError, match="positions with usecols= and label_col="):
+            ask(len, items, **options)
+
+
+@ANY_ARRIVAL
+@pytest.mark.parametrize(
+    ("columns", "truth"),
+    [
+        ((LABEL, CLIPS), LABEL),
+        ((CLIPS, LABEL), LABEL),
+        ((LABEL, [f"videos/{index // 2}" for index in range(COUNT)]), LABEL),
+        ((LABEL, ["test"] * COUNT), LABEL),
+        ((LABEL, ONES), LABEL),
+        ((INDEX, LABEL, ONES, CLIPS), LABEL),
+        ((ONES,), ONES),
+        ((INDEX, ONES), ONES),
+        ((ONES, INDEX), ONES),
+        ((ONES, GROUP), None),
+        ((ONES, 2 * ONES), None),
+        ((LABEL, GROUP, ONES), None),
+        ((np.array(["sci.med", "rec.auto"])[GROUP].tolist(), LABEL), None),
+        (([f"/m/0{group}" for group in GROUP], LABEL), None),
+    ],
+)
+def test_neither_a_path_nor_a_later_constant_is_a_rival(columns, truth, arrival, library):
+    result = ask(library.plain, arrive(library, make_tuples(library, IMAGE, *columns), arrival))
+    assert result.truth == (None if truth is None else truth.tolist())
+    assert ("can each be" in result.said) == (truth is None)
+
+
+def test_a_constant_does_not_displace_the_targets_of_a_regression():
+    targets = np.arange(COUNT) + 0.5
+    result = ask(lambda rows: rows[:, 0] + 0.25, Items(zip(META, targets, ONES, strict=True)))
+    assert (list(map(float, result.truth)), "true label" in result.said) == (
+        targets.tolist(),
+        False,
+    )
+
+
+@ANY_ARRIVAL
+def test_an_index_gets_a_warning_only_if_the_network_can_take_it(arrival, library):
+    inputs = arrive(library, make_tuples(library, IMAGE, LABEL, INDEX), arrival)
+    for options in {}, {}, {"label_col": 1}, {"classes": [0, 1, 2]}:  # The second is cached.
+        assert ask("networks:plain", inputs, **options).said == ""
+        assert ask("networks:function", inputs, cache="other", **options).said == ""
+    assert "[2]; give" in ask(library.trainable, inputs).said
+    assert "[2]; it does not take" in ask(library.plain, inputs, usecols=[0, 2]).said
+
+
+def test_usecols_can_be_none():
+    assert ask(lambda rows: rows, META, usecols=None).scores.shape == META.shape
 
 
 def test_an_array_in_the_place_of_the_label_is_named_once(library):

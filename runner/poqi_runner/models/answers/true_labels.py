@@ -67,6 +67,8 @@ def labels_of_data_set(
     if count and (reason := why_no_classes_of(inputs.truth, count)):
         return (), describe_unused(reason, next(iter(choice.parts), None))
     if choice.indices and not _are_indices(choice, count, files):
+        if choice.varying:
+            return choice.varying, ""
         return (), describe_rivals([*choice.parts[:1], *choice.indices])
     name_of = {str(number): name for number, name in enumerate(inputs.label_names or ())}
     if not name_of.keys() >= {*inputs.truth}:

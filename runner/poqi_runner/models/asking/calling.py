@@ -37,15 +37,19 @@ from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.models.load import load_model
 from poqi_runner.models.model import Features, LoadedModel, ModelLoadError, UnansweredError
 from poqi_runner.models.names import ModelAddress, form_of
+from poqi_runner.models.networks.forward import ForwardSignature
 from poqi_runner.models.networks.onnx import companions_of
 from poqi_runner.models.tabular.rows import hashes_of
-from poqi_runner.provenance import Json
+from poqi_runner.provenance import Json, Note
 
 _USERS_FORMS = (None, "function")
 """The forms of a model that can be an ``nn.Module`` of the user's: an object, and a name."""
 
 _RAW_PIXELS = "raw_pixels"
 """Key in the note about a network that may have answered images without their preparation."""
+
+_TAKES_MORE = "takes_more"
+"""Key beside the parts that a network gets: whether its ``forward`` has room for another."""
 
 _PARTS = "parts"
 """Key in the note for the parts that the items ``have``, and those that the model ``gets``."""
@@ -145,12 +149,20 @@ class CalledModel(AnsweringModel):
         if inputs.parts is not None and not is_known:
             parts = forms.chosen.parts if forms else list_usual_parts(inputs, model.features)
             texts: list[Json] = [part.text for part in parts]
-            self._file.about[_PARTS] = {"have": self._list_parts(), "gets": texts}
+            forward = None if model.forward is None else ForwardSignature(model.forward)
+            takes_more = forward is not None and forward.takes_more_than(len(parts))
+            self._file.about[_PARTS] = {
+                "have": self._list_parts(),
+                "gets": texts,
+                _TAKES_MORE: takes_more,
+            }
 
     def _warn_of_inputs(self) -> Iterator[str]:
         inputs = self._pending.inputs
         if (parts := self._recall_parts()) is not None:
-            yield from warn_of_left_out(inputs, parts)
+            noted = cast("Note", self._file.about[_PARTS])
+            takes_more = bool(noted.get(_TAKES_MORE, self._is_network()))
+            yield from warn_of_left_out(inputs, parts, takes_more=takes_more)
         own_steps = ModelAddress.of(self._given).options if isinstance(self._given, str) else {}
         # The transform of a network's own library leaves no doubt about the range of its pixels.
         is_settled = is_published(str(self._file.about.get("preparation", "")))

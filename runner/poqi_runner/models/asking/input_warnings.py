@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator
 from poqi_common.arguments import spell_either
 from poqi_common.words import first_of
 from poqi_runner.errors import setting
-from poqi_runner.models.data_sets.parts import ItemPart
+from poqi_runner.models.data_sets.parts import ItemPart, list_parts
 from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.models.model import Features
 from poqi_runner.models.tabular.columns import ColumnFinder
@@ -23,11 +23,19 @@ def list_usual_parts(inputs: InputSet, features: Features) -> list[ItemPart]:
     return [part for part in parts if part.key in fitted] or parts
 
 
-def warn_of_left_out(inputs: InputSet, passed: Collection[str]) -> Iterator[str]:
-    """Yield a warning if the items have other arrays or numbers than the ``passed`` parts."""
+def warn_of_left_out(
+    inputs: InputSet, passed: Collection[str], *, takes_more: bool = False
+) -> Iterator[str]:
+    """Yield a warning if the items have other arrays or numbers than the ``passed`` parts.
+
+    An index counts only if the user names it, or if a network ``takes_more`` arguments.
+    """
     if inputs.parts is None:
         return
-    if left_out := [part.text for part in inputs.parts.numeric if part.text not in passed]:
+    idle = () if takes_more else inputs.parts.indices
+    named = list_parts(inputs.parts.arguments) if inputs.are_named else []
+    needed = [part for part in inputs.parts.numeric if part not in idle or part in named]
+    if left_out := [part.text for part in needed if part.text not in passed]:
         advice = f"give the positions or keys of all its inputs with {setting('usecols')}"
         if inputs.are_named:
             advice = f"it does not take all that {setting('usecols')} names"

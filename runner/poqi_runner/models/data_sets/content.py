@@ -19,15 +19,18 @@ from poqi_runner.models.data_sets.collation import (
     is_tensor,
     leaves_of,
 )
-from poqi_runner.models.data_sets.items import Item, item_of, number_of_arguments
+from poqi_runner.models.data_sets.items import Item, check_input, number_of_arguments
 from poqi_runner.models.data_sets.label_choice import LabelColumns, may_be_label
 from poqi_runner.models.data_sets.loaders import LoaderPass, OwnBatch, is_loader, is_of_torch
 from poqi_runner.models.data_sets.own_batches import DictKeys, SplitBatch, split
 from poqi_runner.models.data_sets.parts import (
     ItemPart,
     PartValues,
+    as_positive,
+    find_inner_keys,
     find_position,
     find_positions,
+    find_record,
     name_parts,
     unpack_dicts,
 )
@@ -111,9 +114,9 @@ def read_data_set(given: object, keys: DictKeys) -> DataSetContent:
     """
     if not is_loader(given):
         total = len(given) if isinstance(given, Sized) else 0
-        single_items = ([item_of(item)] for item in _items_of(given))
+        single_items = ([keys.read(item)] for item in _items_of(given))
         return _join_steps(_read(single_items, total, keys), keys)
-    one_pass = LoaderPass(given)
+    one_pass = LoaderPass(given, is_named=keys.is_named)
     steps = _read(one_pass, 0, keys)
     content = _join_steps(steps, keys)
     is_sorted = any(step.is_sorted for step in steps if isinstance(step, SplitBatch))
@@ -218,8 +221,13 @@ def _split_items(items: Sequence[Item], keys: DictKeys) -> DataSetContent:
     fields = items[0].fields if len(items[0].fields) == width else ()
     parts = name_parts("item", width, fields) if width > 1 else [ItemPart("item")]
     place = find_position(keys.label, parts)
-    used = find_positions(keys.used, parts)
-    used = used or [at for at in range(number_of_arguments(items)) if at != place] or [1]
+    names = as_positive(keys.used, parts)
+    if inner_keys := find_inner_keys(names, parts, items[0].parts, find_record(names, parts)):
+        items = [_with_inner_parts(item, inner_keys, parts) for item in items]
+        parts += [parts[at].select(key) for at, key in inner_keys]
+    if not (used := find_positions(names, parts)):
+        used = [at for at in range(number_of_arguments(items)) if at != place] or [1]
+        check_input(items[0].parts, used[0])
     if any(len(item.parts) <= max(used) for item in items):
         raise DataError(f"some items of the data set lack {parts[max(used)].text}")
     others = [at for at in range(width) if at not in used]
@@ -245,8 +253,26 @@ def _split_items(items: Sequence[Item], keys: DictKeys) -> DataSetContent:
         [parts[at] for at in used],
         spare,
         parts,
-        frozenset(key for item in items for key in item.pictures),
+        frozenset(key for item in items for key in item.pictures_in(used[0])),
     )
+
+
+def _with_inner_parts(
+    item: Item, inner_keys: Sequence[tuple[int, str]], parts: Sequence[ItemPart]
+) -> Item:
+    """Append what an item has under some keys of its dicts, as parts of their own.
+
+    Raises:
+        DataError: it lacks one.
+    """
+    values, pictures = [*item.parts], [*item.later_pictures]
+    for at, key in inner_keys:
+        record = item.parts[at] if len(item.parts) == len(parts) else None
+        if not isinstance(record, Mapping) or key not in record:
+            raise DataError(f"some items of the data set lack {parts[at].select(key).text}")
+        pictures += [(len(values), None)] if key in item.pictures_in(at) else []
+        values.append(record[key])
+    return item._replace(parts=tuple(values), later_pictures=tuple(pictures))
 
 
 def _joined(inputs: list[object]) -> Sequence[object]:

@@ -1,18 +1,20 @@
 """The items of a data set: their parts, and which of these are inputs and true labels."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from os import PathLike, fspath
 from typing import NamedTuple
 
 import numpy as np
 
-from poqi_runner.errors import DataError
+from poqi_runner.errors import DataError, setting
 from poqi_runner.models.data_sets.collation import is_array, plain, plain_with_singles
 from poqi_runner.models.estimators.estimator import class_text
 from poqi_runner.models.images.pictures import ENDINGS, is_picture
 
 _FILE_NAME = re.compile(r".+(\.[A-Za-z][A-Za-z0-9]{1,3})")
+
+_ENDING = re.compile(r"\.[A-Za-z]\w*$")
 
 
 class Item(NamedTuple):
@@ -22,36 +24,65 @@ class Item(NamedTuple):
         parts: the input and what follows it, without tensors and images.
         pictures: the keys of the input that had Pillow images; None if the input itself was one.
         fields: the names of the parts, if the item is a named tuple.
+        later_pictures: ``(position, key)`` for the Pillow images in the other parts.
     """
 
     parts: tuple[object, ...]
     pictures: tuple[object, ...] = ()
     fields: tuple[str, ...] = ()
+    later_pictures: tuple[tuple[int, object], ...] = ()
+
+    def pictures_in(self, position: int) -> tuple[object, ...]:
+        """Return the keys of a part that had Pillow images; None if the part itself was one."""
+        later = (key for at, key in self.later_pictures if at == position)
+        return tuple(later) if position else self.pictures
 
 
-def item_of(given: object) -> Item:
+def item_of(given: object, *, is_named: bool = False) -> Item:
     """Take an input, or a tuple or a list that begins with one.
+
+    If a part ``is_named`` by the user, any tuple or list has parts, in any order.
 
     Raises:
         DataError: it is neither, or an image has transparent parts.
     """
-    parts = _parts_of(given)
-    first = parts[0] if parts else None
-    fields = first if isinstance(first, Mapping) else {None: first}
-    pictures = tuple(
+    own = tuple(given) if is_named and isinstance(given, list) else _parts_of(given)
+    if not own:
+        raise _unclear_parts(0)
+    first, *others = own
+    parts = (
+        _plain_part(first) if isinstance(first, Mapping) else plain(first),
+        *map(_plain_part, others),
+    )
+    if not is_named:
+        check_input(parts, 0)
+    later = ((at, key) for at, part in enumerate(others, 1) for key in _find_pictures(part))
+    return Item(parts, _find_pictures(first), getattr(given, "_fields", ()), tuple(later))
+
+
+def check_input(parts: Sequence[object], position: int) -> None:
+    """Check the part that is taken for the input, although the user has not named it.
+
+    Raises:
+        DataError: it is one number among several parts, and so can be an index or a feature.
+    """
+    if len(parts) > 2 and isinstance(parts[position], int | float | np.floating):
+        raise _unclear_parts(len(parts))
+
+
+def _plain_part(part: object) -> object:
+    if isinstance(part, Mapping):
+        part = {
+            key: fspath(cell) if isinstance(cell, PathLike) else cell for key, cell in part.items()
+        }
+    return plain_with_singles(part)
+
+
+def _find_pictures(part: object) -> tuple[object, ...]:
+    fields = part if isinstance(part, Mapping) else {None: part}
+    return tuple(
         key for key, value in fields.items() if not isinstance(value, bytes) and is_picture(value)
     )
-    if isinstance(first, Mapping):
-        record = {
-            key: fspath(cell) if isinstance(cell, PathLike) else cell for key, cell in first.items()
-        }
-        first = plain_with_singles(record)
-    else:
-        first = plain(first)
-    parts = (first, *map(plain_with_singles, parts[1:])) if parts else ()
-    if not parts or (len(parts) > 2 and isinstance(parts[0], int | float)):
-        raise _unclear_parts(len(parts))
-    return Item(parts, pictures, getattr(given, "_fields", ()))
 
 
 def _parts_of(item: object) -> tuple[object, ...]:
@@ -64,7 +95,8 @@ def _parts_of(item: object) -> tuple[object, ...]:
 def _unclear_parts(count: int) -> DataError:
     return DataError(
         f"an item of the data set has {count} parts, and it is unclear which are the input; give "
-        "(input, label), with several numbers or texts in one array or list"
+        "(input, label), with several numbers or texts in one array or list; or name the "
+        f"positions with {setting('usecols')} and {setting('label_col')}"
     )
 
 
@@ -126,6 +158,17 @@ def why_no_classes_of(labels: Sequence[str], classes: int) -> str:
             f"only {classes:,} classes"
         )
     return ""
+
+
+def are_paths(texts: Collection[str], *, needs_ending: bool) -> bool:
+    """Return whether different texts are paths, although they repeat in the items as classes do.
+
+    Paths have a folder, or share their endings.  Classes such as ``sci.med`` do neither.
+    """
+    endings = {found[0] if (found := _ENDING.search(text)) else "" for text in texts}
+    if all("/" in text or "\\" in text for text in texts):
+        return not (needs_ending and "" in endings)
+    return "" not in endings and 2 * len(endings) <= len(texts)
 
 
 def _are_file_names(texts: Sequence[str]) -> bool:

@@ -5,7 +5,12 @@ from typing import NamedTuple, TypeAlias
 
 from poqi_common.words import joined
 from poqi_runner.errors import setting
-from poqi_runner.models.data_sets.items import text_of_label, why_no_classes, why_no_classes_of
+from poqi_runner.models.data_sets.items import (
+    are_paths,
+    text_of_label,
+    why_no_classes,
+    why_no_classes_of,
+)
 from poqi_runner.models.data_sets.parts import ItemPart, has_numbers
 
 LabelColumns: TypeAlias = Mapping[ItemPart, Sequence[object]]
@@ -20,6 +25,8 @@ class LabelChoice(NamedTuple):
         parts: the parts that are dealt with: the labels and their copies, or what a warning names.
         indices: the parts that were passed over only because they differ for each input.
         has_fractions: True if one of these has fractions, as the targets of a regression do.
+        varying: if ``truth`` is a constant that follows the one of the ``indices``, the labels in
+            that part, which count if it turns out not to be an index.
     """
 
     truth: Sequence[str] = ()
@@ -27,6 +34,7 @@ class LabelChoice(NamedTuple):
     indices: Sequence[ItemPart] = ()
     has_fractions: bool = False
     warnings: Sequence[str] = ()
+    varying: Sequence[str] = ()
 
 
 def may_be_label(part: ItemPart, named: str | None) -> bool:
@@ -41,16 +49,39 @@ def choose_label(columns: LabelColumns, classes: Sequence[str]) -> LabelChoice:
     possible = [part for part in texts if any(texts[part])] or list(texts)
     if not possible:
         return _refuse_first(columns, reasons)
+    possible = _without_paths(possible, texts, classes)
     # Until the models show how many classes there are, the part with the fewest values stands in.
     count = len(classes) or min(len(set(texts[part])) for part in possible)
     indices = [part for part in possible if why_no_classes_of(texts[part], count)]
     first, *others = [part for part in possible if part not in indices] or possible
+    if not _is_constant(texts[first]):
+        others = [part for part in others if part.is_called_label or not _is_constant(texts[part])]
     if not all(_is_copy(columns[first], columns[part]) for part in others):
         return LabelChoice(warnings=[describe_rivals([first, *others])])
     if classes:
         return LabelChoice(texts[first], [first, *others])
     numbers = [text for part in indices if has_numbers(columns[part]) for text in texts[part]]
-    return LabelChoice(texts[first], [first, *others], indices, "." in "".join(numbers))
+    choice = LabelChoice(texts[first], [first, *others], indices, "." in "".join(numbers))
+    if _is_constant(texts[first]) and indices == possible[:1] and not first.is_called_label:
+        return choice._replace(varying=texts[indices[0]])
+    return choice
+
+
+def _is_constant(texts: Sequence[str]) -> bool:
+    return len(set(texts)) == 1
+
+
+def _without_paths(
+    parts: Sequence[ItemPart], texts: Mapping[ItemPart, Sequence[str]], classes: Sequence[str]
+) -> list[ItemPart]:
+    """Drop the parts with paths if another is left.  In the first, ``a/b`` can well be a class."""
+
+    def has_paths(part: ItemPart) -> bool:
+        distinct = set(texts[part])
+        is_class = part.is_called_label or distinct <= set(classes)
+        return not is_class and are_paths(distinct, needs_ending=part == parts[0])
+
+    return [part for part in parts if not has_paths(part)] or list(parts)
 
 
 def _refuse_first(columns: LabelColumns, reasons: Mapping[ItemPart, str]) -> LabelChoice:

@@ -4,6 +4,7 @@ import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence, Sized
 from contextlib import suppress
 from copy import copy
+from functools import partial
 from itertools import islice, pairwise
 from operator import index
 from typing import NamedTuple, Protocol, SupportsIndex, TypeAlias, TypeGuard, cast
@@ -44,7 +45,9 @@ def is_loader(given: object) -> TypeGuard[Loader]:
 class LoaderPass:
     """The loader's own iteration, with its workers and its random numbers."""
 
-    def __init__(self, loader: Loader) -> None:
+    def __init__(self, loader: Loader, *, is_named: bool = False) -> None:
+        """Prepare a pass; ``is_named`` is True if the user names a part of the items."""
+        self._item_of = partial(item_of, is_named=is_named)
         self._loader = loader
         self._has_indices = not is_of_torch(loader.dataset, "IterableDataset")
         self._drawn: list[object] = []
@@ -59,7 +62,7 @@ class LoaderPass:
             steps = 0
             for batch in loader:
                 steps += 1
-                yield OwnBatch(batch) if collates or _is_batch(batch) else [item_of(batch)]
+                yield OwnBatch(batch) if collates or _is_batch(batch) else [self._item_of(batch)]
             if self._has_indices:  # Its pass cannot be watched, so another draw stands for it.
                 self._drawn += islice(getattr(loader, name), steps)
             return
@@ -71,12 +74,12 @@ class LoaderPass:
             is_default = loader.collate_fn is torch_data.default_collate
             fetches_batches = self._has_indices and hasattr(loader.dataset, "__getitems__")
             collate = None if is_default else loader.collate_fn
-            vars(twin)["collate_fn"] = _Collation(collate, fetches_batches)
+            vars(twin)["collate_fn"] = _Collation(collate, fetches_batches, self._item_of)
             yield from self._choose_readings(cast("Iterable[_Step]", twin))
             return
         for step, item in enumerate(twin):
             has_several = self._has_indices and is_array(self._drawn[step])
-            yield OwnBatch(item) if has_several or _is_batch(item) else [item_of(item)]
+            yield OwnBatch(item) if has_several or _is_batch(item) else [self._item_of(item)]
 
     def _choose_readings(self, steps: Iterable["_Step"]) -> Iterator[list[Item] | OwnBatch]:
         """Tell by the first step whether ``__getitems__`` gives items, or the parts of a batch."""
@@ -171,23 +174,24 @@ class _Collation(NamedTuple):
 
     own: Callable[[Sequence[object]], object] | None
     fetches_batches: bool
+    item_of: Callable[[object], Item]
 
     def __call__(self, items: Sequence[object]) -> _Step:
         if self.own is None:
-            return list(map(item_of, items))
+            return list(map(self.item_of, items))
         if not isinstance(items, list):  # The data set has fetched a whole batch.
             return OwnBatch(self.own(items))
         entries = list(items)
         known = None
         # A collation can change the items, and can take what PoQI cannot.  Many skip None.
         with suppress(DataError):
-            known = [item_of(item) for item in items if item is not None]
+            known = [self.item_of(item) for item in items if item is not None]
         batch = self.own(items)
         if batch is None:
             return []
         step: list[Item] | OwnBatch = OwnBatch(batch, known)
         if isinstance(batch, Sequence) and set(map(id, entries)).issuperset(map(id, batch)):
-            step = list(map(item_of, batch))
+            step = list(map(self.item_of, batch))
         last = entries[-1] if entries else None
         if not (self.fetches_batches and (isinstance(last, list) or is_array(last))):
             return step

@@ -27,8 +27,11 @@ from poqi_runner.models.data_sets.loaders import OwnBatch
 from poqi_runner.models.data_sets.parts import (
     ItemPart,
     PartValues,
+    as_positive,
+    find_inner_keys,
     find_position,
     find_positions,
+    find_record,
     name_parts,
     unpack_dicts,
 )
@@ -46,6 +49,15 @@ class DictKeys(NamedTuple):
     used: Sequence[str]
     label_among: Callable[[Sequence[str]], str | None]
     label: str | None = None
+
+    @property
+    def is_named(self) -> bool:
+        """True if the user names a part."""
+        return bool(self.used) or self.label is not None
+
+    def read(self, given: object) -> Item:
+        """Take an item, whose parts can have any order if the user names one."""
+        return item_of(given, is_named=self.is_named)
 
 
 class SplitBatch(NamedTuple):
@@ -97,7 +109,7 @@ def split(own: OwnBatch, keys: DictKeys) -> SplitBatch | list[Item]:
     """
     batch, items = own
     if isinstance(batch, list | tuple) and _has_entry_for_each_item(batch, items):
-        return list(map(item_of, batch))
+        return list(map(keys.read, batch))
     known = _find_item_labels(items or [], keys)
     are_pairs = all(len(item.parts) <= 2 for item in items or ())
     roles = _find_roles(batch, known, keys, are_pairs=are_pairs)
@@ -192,12 +204,21 @@ def _find_roles(
         )
     parts = name_parts("batch", len(batch), getattr(batch, "_fields", ()))
     place = find_position(keys.label, parts)
-    used = find_positions(keys.used, parts)
+    names = as_positive(keys.used, parts)
+    inner_keys = find_inner_keys(names, parts, batch, find_record(names, parts))
+    if keys.label is not None:
+        first = find_position(names[0], parts) or 0 if names else 0
+        is_lifted = bool(inner_keys) and inner_keys[0][1] == names[0]
+        inner_keys += find_inner_keys([keys.label], parts, batch, None if is_lifted else first)
+    parts += [parts[at].select(key) for at, key in inner_keys]
+    batch = [*batch, *(batch[at][key] for at, key in inner_keys)]
+    place = find_position(keys.label, parts) if place is None else place
+    used = find_positions(names, parts)
     is_only_label = place is not None or are_pairs
     if place is None and not used:
         place = _find_label_position(batch, known)
     if not used:
-        last = len(batch) if are_pairs else place or 0
+        last = len(batch) - len(inner_keys) if are_pairs else place or 0
         further = [at for at in range(1, last) if is_array(batch[at])]
         used = [at for at in (0, *further) if at != place] or [1]
     others = {parts[at]: batch[at] for at in range(len(batch)) if at not in used}
@@ -205,8 +226,8 @@ def _find_roles(
     if place is None or not is_only_label:
         labels += [part for part in others if part not in labels]
     roles = _Roles({parts[at]: batch[at] for at in used}, others, labels)
-    if used[0] == 0 and isinstance(batch[0], Mapping):
-        inner = _find_roles_in_dict(parts[0], batch[0], _drop_positions(keys, parts))
+    if isinstance(record := batch[used[0]], Mapping):
+        inner = _find_roles_in_dict(parts[used[0]], record, _drop_positions(keys, parts))
         return _Roles(
             roles.arguments | inner.arguments, others | inner.others, roles.labels + inner.labels
         )

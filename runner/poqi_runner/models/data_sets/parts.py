@@ -53,6 +53,7 @@ class ItemParts(NamedTuple):
         keyed: the spare parts that a network can take by their keys.
         values: the parts of each input, or of its whole batch; empty if none is ``keyed``.
         unnamed_label: the part taken as the true label, unless its key or the user says it is one.
+        indices: those of ``numeric`` that have another whole number for each input.
     """
 
     arguments: Arguments
@@ -61,6 +62,7 @@ class ItemParts(NamedTuple):
     keyed: Sequence[ItemPart] = ()
     values: Sequence[PartValues] = ()
     unnamed_label: ItemPart | None = None
+    indices: Sequence[ItemPart] = ()
 
     def select_keyed(self, parameters: Collection[str]) -> list[ItemPart]:
         """Return the spare parts that a network with these parameters gets."""
@@ -104,6 +106,30 @@ def find_positions(names: Sequence[str], parts: Sequence[ItemPart]) -> list[int]
     if all(position is None for position in positions):
         return []
     return list(dict.fromkeys(position or 0 for position in positions))  # Keys are in the first.
+
+
+def find_inner_keys(
+    names: Iterable[str], parts: Sequence[ItemPart], values: Sequence[object], skipped: int | None
+) -> list[tuple[int, str]]:
+    """Return ``(position, key)`` for each name that is no part, but the key of a dict among them.
+
+    The keys of the dict at the position ``skipped`` are left to whoever reads that as a record.
+    """
+    dicts = {at: value for at, value in enumerate(values) if isinstance(value, Mapping)}
+    keys = [name for name in names if find_position(name, parts) is None]
+    keys = [key for key in keys if skipped not in dicts or key not in dicts[skipped]]
+    places = ((next((at for at in dicts if key in dicts[at]), None), key) for key in keys)
+    return [(at, key) for at, key in places if at is not None]
+
+
+def find_record(used: Sequence[str], parts: Sequence[ItemPart]) -> int | None:
+    """Return 0 if the first input is the first part, or a key that can be one of its own."""
+    return None if used and find_position(used[0], parts) else 0
+
+
+def as_positive(names: Iterable[str], parts: Sequence[ItemPart]) -> list[str]:
+    """Count positions from the beginning, so that they stay right if parts are added."""
+    return [name if (at := find_position(name, parts)) is None else str(at) for name in names]
 
 
 def unpack_dicts(values: Iterable[tuple[ItemPart, object]]) -> dict[ItemPart, object]:

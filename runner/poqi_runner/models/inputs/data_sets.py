@@ -48,6 +48,9 @@ def inputs_of_data_set(given: object, columns: InputColumns) -> InputSet:
         )
     keys = inputs.record_keys
     choice = choose_label(_list_label_columns(content, keys, columns), columns.classes)
+    parts = describe_parts(content, keys, choice.parts, columns.used, columns.truth)
+    if choice.varying:  # Only the answers will show which part has the labels.
+        parts = parts._replace(unnamed_label=None)
     return replace(
         inputs,
         truth=choice.truth,
@@ -55,7 +58,7 @@ def inputs_of_data_set(given: object, columns: InputColumns) -> InputSet:
         are_named=bool(columns.used),
         label_names=class_names_of(given),
         label_choice=choice,
-        parts=describe_parts(content, keys, choice.parts, columns.used, columns.truth),
+        parts=parts,
     )
 
 

@@ -1,9 +1,12 @@
 """Take stock of the parts of items, after the keys of their dicts have been read as columns."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from itertools import groupby
 from typing import NamedTuple, cast
 
-from poqi_runner.models.data_sets.collation import Arguments, BatchRow
+import numpy as np
+
+from poqi_runner.models.data_sets.collation import Arguments, BatchRow, is_tensor, plain
 from poqi_runner.models.data_sets.content import DataSetContent
 from poqi_runner.models.data_sets.label_choice import LabelColumns, may_be_label
 from poqi_runner.models.data_sets.parts import ItemPart, ItemParts, has_numbers, list_parts
@@ -77,7 +80,23 @@ def describe_parts(
     ]
     is_named = label_col is not None or any(part.is_called_label for part in labels)
     unnamed_label = None if is_named else next(iter(labels), None)
-    return ItemParts(arguments, usual, numeric, keyed, rows if keyed else (), unnamed_label)
+    indices = [part for part in numeric if _is_index([row.get(part) for row in rows])]
+    return ItemParts(
+        arguments, usual, numeric, keyed, rows if keyed else (), unnamed_label, indices
+    )
+
+
+def _is_index(values: Sequence[object]) -> bool:
+    """Return whether each input has another whole number; a batch's inputs share one array."""
+    numbers: set[object] = set()
+    for _, (value, *repeats) in groupby(values, id):
+        cells = plain(value) if is_tensor(value) else value
+        cells = cells.ravel() if isinstance(cells, np.ndarray) else cells
+        own = cells if isinstance(cells, list | tuple | np.ndarray) else [cells]
+        if len(own) != 1 + len(repeats) or not all(isinstance(n, int | np.integer) for n in own):
+            return False
+        numbers.update(own)
+    return len(numbers) == len(values) > 1
 
 
 def _name_arguments(content: DataSetContent, keys: RecordKeys) -> tuple[Arguments, list[ItemPart]]:

@@ -72,7 +72,7 @@ def inputs_of_object(
             cast("Inputs", numbers), counted_names(len(numbers)), meaning="arrays", given=given
         )
     entries = [*given]
-    if of_items and entries and (is_item(entries[0]) or _is_image_tensor(entries[0])):
+    if of_items and entries and _begins_items(entries[0], columns):
         return of_items(entries, columns)
     try:
         values = cast("list[object]", with_pixels(entries))
@@ -101,5 +101,8 @@ def inputs_of_object(
     return InputSet(values, names, meaning="values", given=own, has_pillow_images=has_pillow)
 
 
-def _is_image_tensor(value: object) -> bool:
-    return is_tensor(value) and image_in(plain(value)) is not None
+def _begins_items(entry: object, columns: InputColumns) -> bool:
+    """Return whether the first entry of a list shows that it has the items of a data set."""
+    has_named_parts = isinstance(entry, tuple | list) and (columns.used or columns.truth)
+    is_image = is_tensor(entry) and image_in(plain(entry)) is not None
+    return bool(has_named_parts or is_image or is_item(entry))

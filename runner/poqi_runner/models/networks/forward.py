@@ -26,6 +26,10 @@ class ForwardSignature:
         parameters = self._signature.parameters.values() if self._signature else ()
         return tuple(parameter.name for parameter in parameters if parameter.kind in _BY_NAME)
 
+    def takes_more_than(self, count: int) -> bool:
+        """Return whether the network can take further arguments beside ``count`` of them."""
+        return len(self.parameters) > count or self._takes(NetworkCall((None,) * (count + 1)))
+
     def check_keys(self, keys: Collection[str]) -> None:
         """Check that a dict with these keys has one input, the usual ones, or the parameters.
 
