@@ -13,6 +13,12 @@ import psutil
 _CONTROL_GROUPS, _GROUPS_OF_THIS_PROCESS = Path("/sys/fs/cgroup"), Path("/proc/self/cgroup")
 """The root of Linux's cgroup file system, and the file that lists the cgroups of this process."""
 
+_MEMORY_FILES = (
+    ("memory.max", "memory.current", ""),
+    ("memory.limit_in_bytes", "memory.usage_in_bytes", "total_"),
+)
+"""For cgroups of version 2 and 1: the limit, the usage, and the prefix in ``memory.stat``."""
+
 
 def cores() -> int:
     """Return the number of cores that this process may use."""
@@ -35,10 +41,24 @@ def affordable_mebibytes() -> int:
     This is the memory that the process occupies already, plus three quarters of the free memory.
     """
     occupied = occupied_kibibytes()
-    limits = [*_limits("memory.max"), *_limits("memory.limit_in_bytes")]
     free = [psutil.virtual_memory().available // 1024]
-    free += [limit // 1024 - occupied for (limit,) in limits]
+    for folder in _groups():
+        for limit, usage, prefix in _MEMORY_FILES:
+            with suppress(OSError, ValueError):  # The group has no such limit.
+                allowed = int((folder / limit).read_text()) // 1024
+                free.append(allowed - max(occupied, _used_kibibytes(folder, usage, prefix)))
     return (occupied + max(0, min(free)) * 3 // 4) // 1024
+
+
+def _used_kibibytes(group: Path, usage: str, prefix: str) -> int:
+    """Return what all processes of a cgroup use, without the cached files that Linux can drop."""
+    used = 0
+    with suppress(OSError, ValueError):
+        used = int((group / usage).read_text())
+        for line in (group / "memory.stat").read_text().splitlines():
+            name, _, size = line.partition(" ")
+            used -= int(size) if name in (f"{prefix}active_file", f"{prefix}inactive_file") else 0
+    return used // 1024
 
 
 def share_of_memory(mebibytes: int, processes: int) -> int:
@@ -47,10 +67,17 @@ def share_of_memory(mebibytes: int, processes: int) -> int:
 
 
 def _limits(*names: str) -> Iterator[list[int]]:
-    """Yield the numbers in the files ``names``, for each cgroup of this process and its ancestors.
+    """Yield the numbers in the files ``names``, for each of the :func:`_groups`.
 
     A cgroup is skipped if one of the files is missing or says "max" (no limit).
     """
+    for folder in _groups():
+        with suppress(OSError, ValueError):
+            yield [int(word) for name in names for word in (folder / name).read_text().split()]
+
+
+def _groups() -> Iterator[Path]:
+    """Yield the folder of each cgroup of this process, and of its ancestors."""
     if not _GROUPS_OF_THIS_PROCESS.exists():
         return
     for line in _GROUPS_OF_THIS_PROCESS.read_text("utf-8").splitlines():
@@ -58,7 +85,6 @@ def _limits(*names: str) -> Iterator[list[int]]:
         top = _CONTROL_GROUPS / controllers
         group = top / path.lstrip("/")
         for folder in (group, *group.parents):
-            with suppress(OSError, ValueError):
-                yield [int(word) for name in names for word in (folder / name).read_text().split()]
+            yield folder
             if folder == top:
                 break

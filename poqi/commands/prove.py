@@ -32,6 +32,9 @@ from poqi_core.version import format_fields
 Proof: TypeAlias = tuple[Theorem, list[LemmaResult]]
 """Pair of a theorem and the results of its lemmas."""
 
+_LONGEST_TIMEOUT = (2**32 - 1) // 1000
+"""Seconds that z3 can count, in 32 bits of milliseconds; these are 49 days."""
+
 
 def configure(parser: argparse.ArgumentParser) -> None:
     """Declare the options."""
@@ -59,12 +62,13 @@ def run(arguments: argparse.Namespace) -> int:
         return Exit.OK
     proofs: list[Proof] = []
     done = count(1)
+    timeout = arguments.query_seconds and min(arguments.query_seconds, _LONGEST_TIMEOUT)
     with StepProgress(sum(len(theorem.lemmas) for theorem in chosen), "queries") as progress:
         for theorem in chosen:
             answers: list[LemmaResult] = []
             proofs.append((theorem, answers))
             for lemma in theorem.lemmas:
-                answers.append(lemma.answer(arguments.query_seconds))
+                answers.append(lemma.answer(timeout))
                 progress(next(done))
             if not arguments.json:
                 progress.clear()

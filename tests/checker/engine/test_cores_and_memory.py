@@ -41,6 +41,28 @@ def test_a_container_allows_less_than_the_machine_has(
     assert resources.affordable_mebibytes() == 100 + 412 * 3 // 4
 
 
+@pytest.mark.parametrize(
+    ("own", "limit", "usage", "prefix"),
+    [
+        ("0::/job/step\n", "job/memory.max", "job/memory.current", ""),
+        ("5:memory:/\n", "memory/memory.limit_in_bytes", "memory/memory.usage_in_bytes", "total_"),
+    ],
+)
+def test_what_other_processes_of_the_container_use_is_not_free(
+    own: str, limit: str, usage: str, prefix: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(resources, "_GROUPS_OF_THIS_PROCESS", tmp_path / "own")
+    monkeypatch.setattr(resources, "_CONTROL_GROUPS", tmp_path)
+    monkeypatch.setattr(resources, "occupied_kibibytes", lambda: 100 << 10)
+    (group := (tmp_path / limit).parent).mkdir()
+    for name, text in ("own", own), (limit, HALF_A_GIBIBYTE), (usage, 472 << 20):
+        (tmp_path / name).write_text(str(text))
+    assert resources.affordable_mebibytes() == 100 + 40 * 3 // 4
+    cached = f"{prefix}active_file {20 << 20}\n{prefix}inactive_file {60 << 20}\n"
+    (group / "memory.stat").write_text(f"anon {392 << 20}\n{cached}")
+    assert resources.affordable_mebibytes() == 100 + 120 * 3 // 4
+
+
 def test_freed_memory_no_longer_counts_as_occupied() -> None:
     before = resources.occupied_kibibytes()
     much = bytearray(b"1") * (64 << 20)

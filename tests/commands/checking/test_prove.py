@@ -71,6 +71,11 @@ def test_what_is_not_decided_in_time_is_undetermined(capsys, monkeypatch) -> Non
     assert "0 of 1 theorems proved" in text
 
 
+@pytest.mark.parametrize("seconds", ["inf", "1e300", "4294967.297"])
+def test_a_timeout_beyond_what_z3_can_count_is_none(seconds, capsys) -> None:
+    assert "2 of 2 theorems proved" in shown(capsys, *QUICK, "--query-seconds", seconds)
+
+
 def test_ctrl_c_is_no_answer(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

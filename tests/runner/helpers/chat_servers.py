@@ -29,7 +29,10 @@ def reply(text: str | None, model: str | None = None) -> dict[str, object]:
 def chat_server(
     answer: Callable[[Asked], object] = lambda asked: reply("yes"), port: int = 0
 ) -> Iterator[tuple[str, list[Asked]]]:
-    """Yield the server's address and its requests; ``answer`` gives a body, or (status, body)."""
+    """Yield the server's address and its requests; ``answer`` gives a body, or (status, body).
+
+    Headers can follow as a third part.
+    """
     requests: list[Asked] = []
 
     class Handler(BaseHTTPRequestHandler):
@@ -37,10 +40,12 @@ def chat_server(
             body = json.loads(self.rfile.read(int(self.headers.get("Content-Length", 0))) or "{}")
             requests.append(asked := Asked(self.path, body, self.headers))
             said = answer(asked)
-            status, document = said if isinstance(said, tuple) else (200, said)
+            status, document, *headers = said if isinstance(said, tuple) else (200, said)
+            pause = {} if status == 503 else {"Retry-After": "0"}
             with suppress(OSError):
                 self.send_response(status)
-                self.send_header("Retry-After", "3600" if status == 503 else "0")
+                for name, value in (pause | dict(*headers)).items():
+                    self.send_header(name, value)
                 self.end_headers()
                 self.wfile.write(json.dumps(document).encode())
 

@@ -25,8 +25,8 @@ def ask(model: str, texts: list[str]) -> list[str]:
         *enumerate((402, 503, 504), 2),
     ],
 )
+@pytest.mark.usefixtures("without_backoff")
 def test_failing_inputs_cost_only_their_own_votes_in_each_run(seed: int, status: int) -> None:
-    """The server's 503 asks for a pause beyond the deadline, and so fails at once."""
     random = np.random.default_rng(seed)
     is_bad = random.random(24) < 0.1
     is_bad[: 1 if status == 504 else random.integers(4, 14)] = True
@@ -44,6 +44,7 @@ def test_failing_inputs_cost_only_their_own_votes_in_each_run(seed: int, status:
 
 
 @pytest.mark.filterwarnings("ignore:no model uses prompt")
+@pytest.mark.usefixtures("without_backoff")
 def test_one_input_does_not_stop_a_server_of_tensors() -> None:
     def answer(asked: Asked) -> object:
         if not asked.body:
@@ -60,6 +61,7 @@ def test_one_input_does_not_stop_a_server_of_tensors() -> None:
 
 @pytest.mark.parametrize("cached", [0, 3])
 @pytest.mark.parametrize("status", [400, 401, 503])
+@pytest.mark.usefixtures("without_backoff")
 def test_a_server_that_refuses_everything_is_given_up_early(status: int, cached: int) -> None:
     said = [reply("yes")]
     with chat_server(lambda _: said[0]) as (api, requests):
@@ -77,6 +79,7 @@ def test_a_server_that_refuses_everything_is_given_up_early(status: int, cached:
         assert len(requests) <= (20 if status == 400 else 4)
 
 
+@pytest.mark.usefixtures("without_backoff")
 def test_a_server_that_goes_down_ends_the_run_and_keeps_its_replies() -> None:
     with chat_server(lambda _: reply("yes") if len(requests) <= up else (503, {})) as (
         api,

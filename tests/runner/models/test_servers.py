@@ -203,6 +203,7 @@ def test_other_servers_keep_their_query_and_name_their_model() -> None:
         poqi.agree(asked)
 
 
+@pytest.mark.usefixtures("without_backoff")
 def test_a_server_that_refuses_a_second_request_loses_none() -> None:
     slot = Lock()
 
@@ -215,6 +216,46 @@ def test_a_server_that_refuses_a_second_request_loses_none() -> None:
 
     with chat_server(answer) as (api, _):
         assert answers(f"chat:m@{api}") == ["yes"] * 12
+
+
+@pytest.mark.slow
+def test_a_reply_that_ends_before_its_length_is_asked_again() -> None:
+    def answer(asked: Asked) -> object:
+        is_first = [request.question for request in requests].count(asked.question) == 1
+        return (200, {}, {"Content-Length": "99"}) if is_first else reply("yes")
+
+    with chat_server(answer) as (api, requests):
+        assert answers(f"chat:m@{api}", ["one"]) == ["yes"]
+
+
+@pytest.mark.parametrize("status", [429, 500, 503])
+@pytest.mark.parametrize("parallel", [1, 4])
+def test_a_pause_beyond_the_deadline_ends_the_run_without_a_further_request(
+    status: int, parallel: int
+) -> None:
+    refusal = status, {"error": "later"}, {"Retry-After": "3600"}
+    with chat_server(lambda _: refusal if requests[3:] else reply("yes")) as (api, requests):
+        with pytest.raises(ValueError, match="later"):
+            answers(f"chat:m@{api}?parallel={parallel}")
+        assert len(requests) <= 3 + parallel  # These were under way.
+
+
+def test_all_requests_for_a_model_wait_for_the_longest_pause(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    clock, arrivals = [100.0], []
+    monkeypatch.setattr(pacing, "monotonic", lambda: clock[-1])
+    monkeypatch.setattr(pacing, "sleep", lambda seconds: clock.append(clock[-1] + seconds))
+
+    def send(pause: int, deadline: Deadline) -> None:
+        deadline.pause.wait(deadline)
+        arrivals.append(clock[-1])
+        for seconds in pause, 1:
+            deadline.pause.extend(seconds, "busy")
+
+    replies = pacing.Pacer(60, 1, is_per_batch=False).each(send, [30, 5, 90, 0])
+    assert arrivals == [100, 130, 135]
+    assert str(replies[-1]) == "busy; it asks to wait 90 s"
 
 
 def test_a_deadline_counts_from_the_last_reply(monkeypatch: pytest.MonkeyPatch) -> None:

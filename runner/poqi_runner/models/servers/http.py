@@ -6,7 +6,7 @@ from base64 import b64encode
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import cache
-from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
+from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection, IncompleteRead
 from itertools import count
 from socket import SHUT_RDWR, gaierror, socket
 from threading import local
@@ -47,9 +47,6 @@ _BUSY = (429, 503, 529)
 
 _BROKEN = (408, 500, 501)
 """HTTP statuses of a server that has failed, perhaps on one input.  Gateways give higher ones."""
-
-_LONGEST_PAUSE = 60.0
-"""Seconds up to which the ``Retry-After`` of a server that has failed counts."""
 
 _LONGEST_REASON = 300
 
@@ -112,7 +109,8 @@ def exchange(
     """Send a request, and return the successful reply before the deadline.
 
     A busy server is asked again until then, and one that is unreachable, or fails with the
-    status 408 or any from 500 on, ``tries`` times.
+    status 408 or any from 500 on, ``tries`` times.  No request is sent before a ``Retry-After``
+    allows.
 
     Raises:
         UnansweredError: the server is unreachable, busy or late.
@@ -134,6 +132,7 @@ def exchange(
             request.add_unredirected_header(name, secret)
         problem: ValueError
         pause = None
+        deadline.pause.wait(deadline)
         try:
             reply = _in_time(request, deadline)
         except TimeoutError:
@@ -153,12 +152,13 @@ def exchange(
             for secret in secrets.values():
                 words = words.replace(secret.split()[-1], "***")
             problem = _refusal(public, status, words)
-            asked = retry_after(reply.headers.get("retry-after", ""))
+            if asked := retry_after(reply.headers.get("retry-after", "")):
+                deadline.pause.extend(asked, str(problem))
             if isinstance(problem, OverloadedError):
                 raise TransientError(problem, asked)
             if status < 500 and status not in _BROKEN:
                 raise problem
-            pause = asked if asked and asked <= _LONGEST_PAUSE else None
+            pause = asked or None
         raise TransientError(problem, pause) if next(failures) < tries else problem
 
     return retry(attempt, deadline.left())
@@ -240,6 +240,9 @@ def _received(request: Request, deadline: Deadline) -> HttpReply:
             parts.append(part)
             if deadline.left() < 0:
                 raise TimeoutError
+        # Unlike read, read1 takes a connection that ends too early for the end of the body.
+        if not isinstance(reply, HTTPError) and reply.length:
+            raise IncompleteRead(b"".join(parts), reply.length)
         headers = {name.lower(): value for name, value in reply.headers.items()}
         return HttpReply(reply.status or 0, headers, b"".join(parts))
 

@@ -7,9 +7,10 @@ it is busy.
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from math import ceil
 from queue import Empty, SimpleQueue
-from threading import Thread
-from time import monotonic
+from threading import Lock, Thread
+from time import monotonic, sleep
 from typing import TypeVar
 
 from poqi_runner.models.model import UnansweredError
@@ -32,21 +33,52 @@ class LateError(OverloadedError):
     """Error for a request whose deadline has passed."""
 
 
+class RequestedPause:
+    """The time before which a server has asked, by ``Retry-After``, to get no request."""
+
+    def __init__(self) -> None:
+        self._ends, self._reason = 0.0, ""
+        self._lock = Lock()
+
+    def extend(self, seconds: float, reason: str) -> None:
+        """Let the pause last at least ``seconds`` from now."""
+        with self._lock:
+            if (ends := monotonic() + seconds) > self._ends:
+                self._ends, self._reason = ends, reason
+
+    def wait(self, deadline: "Deadline") -> None:
+        """Sleep until the pause is over.
+
+        Raises:
+            OverloadedError: it lasts beyond the deadline.
+        """
+        while self._ends and (left := self._ends - monotonic()) > 0:
+            if left >= deadline.left():
+                raise OverloadedError(f"{self._reason}; it asks to wait {ceil(left):,} s")
+            sleep(left)
+
+
 class Deadline:
     """Time at which a request is given up.
 
     Attributes:
         latest: the monotonic time beyond which the deadline never moves.
+        pause: what the server has asked of this request, and of the others for the same model.
     """
 
     def __init__(
-        self, seconds: float, last_reply: Callable[[], float] = float, turns: int = 1
+        self,
+        seconds: float,
+        last_reply: Callable[[], float] = float,
+        turns: int = 1,
+        pause: RequestedPause | None = None,
     ) -> None:
         """Allow ``seconds`` from now, or from the ``last_reply``, up to ``turns`` times in all."""
         self._began = monotonic()
         self._seconds = seconds
         self._last_reply = last_reply
         self.latest = self._began + turns * seconds
+        self.pause = pause or RequestedPause()
 
     def left(self) -> float:
         """Return the seconds that are left, which can be negative."""
@@ -63,13 +95,14 @@ class Pacer:
         self._at_once = at_once
         self._is_per_batch = is_per_batch
         self._last_reply = 0.0
+        self._pause = RequestedPause()
 
     def each(
         self, send: Callable[[_Item, Deadline], _Returned], items: Sequence[_Item]
     ) -> list[_Returned | OverloadedError]:
         """Send a request for each item, and return its reply, or that the server was overloaded."""
         if self._is_per_batch:
-            deadline = Deadline(self._seconds)
+            deadline = Deadline(self._seconds, pause=self._pause)
             return in_threads(lambda one: self._tried(send, one, deadline), items, self._at_once)
         waiting = deque(enumerate(items))
         replies: dict[int, _Returned | OverloadedError] = {}
@@ -93,7 +126,7 @@ class Pacer:
         done: SimpleQueue[tuple[int, _Returned | OverloadedError] | BaseException] = SimpleQueue()
 
         def work(number: int, item: _Item) -> None:
-            deadline = Deadline(self._seconds, lambda: self._last_reply, self._at_once)
+            deadline = Deadline(self._seconds, lambda: self._last_reply, self._at_once, self._pause)
             try:
                 done.put((number, self._tried(send, item, deadline)))
             except BaseException as error:
@@ -135,7 +168,7 @@ class Pacer:
             if in_a_row == _HOPELESS:
                 yield number, error
                 continue
-            reply = self._tried(send, item, Deadline(self._seconds))
+            reply = self._tried(send, item, Deadline(self._seconds, pause=self._pause))
             in_a_row = in_a_row + 1 if isinstance(reply, OverloadedError) else 0
             has_helped |= not in_a_row
             yield number, reply
