@@ -12,7 +12,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from poqi.arguments.readings import select_readings
-from poqi.arguments.values import check_choice, check_integer, check_optional_integer, plain_value
+from poqi.arguments.values import (
+    check_choice,
+    check_integer,
+    check_optional_integer,
+    check_workers,
+    plain_value,
+)
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError, parse_patterns
 from poqi_checker.model import ENGINES as CUSTOM_ENGINES
@@ -165,8 +171,9 @@ class SearchSettings:
         values = vars(self)
         values["first"] = bool(self.first)
         values["max_seconds"] = _check_time_limit(self.max_seconds)
-        for name in ("max_states", "max_memory", "workers"):
+        for name in ("max_states", "max_memory"):
             values[name] = check_optional_integer(name, values[name], least=1)
+        values["workers"] = check_workers(self.workers)
         values["engine"] = check_choice("engine", self.engine, ENGINES)
 
     def build_limits(self, nodes: int) -> Limits:
@@ -331,7 +338,7 @@ class RunSettings:
             seed=check_optional_integer("seed", self.seed),
             first_run=check_integer("first_run", self.first_run, least=0),
             max_seconds=_check_time_limit(self.max_seconds),
-            workers=check_optional_integer("workers", self.workers, least=1),
+            workers=check_workers(self.workers),
         )
 
     def begin_series(self) -> Series:
@@ -346,6 +353,13 @@ class RunSettings:
         )
 
 
+_MOST_DRAWN_NODES = 5_000
+"""Maximum number of nodes in a random run, whose memory grows with the square of it."""
+
+_MOST_DRAWN_PREDICTIONS = 1_000_000
+"""Maximum of nodes times samples; all are drawn before a run, and no time limit stops that."""
+
+
 @dataclass(frozen=True)
 class SimulationRequest:
     """Random runs of PoQI's protocol."""
@@ -355,7 +369,9 @@ class SimulationRequest:
     trace: Path | None = None
 
     def __post_init__(self) -> None:
-        self.build_question()
+        question = self.build_question()
+        check_integer("nodes", question.nodes, most=_MOST_DRAWN_NODES)
+        check_integer("samples", question.samples, most=_MOST_DRAWN_PREDICTIONS // question.nodes)
 
     def build_question(self) -> Question:
         """Return the question whose cases are drawn.

@@ -22,6 +22,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from poqi.arguments.readings import select_readings_for_classes
+from poqi.arguments.values import MOST_SEEDS, MOST_WORKERS
 from poqi.evaluating.asking import ask_models
 from poqi.evaluating.inputs import describe_reading
 from poqi.evaluating.paper_data_sets import TableSource, read_data_sets
@@ -63,14 +64,14 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--seeds",
         metavar="S",
-        type=whole_number_from(1),
+        type=whole_number_from(1, MOST_SEEDS),
         default=SEEDS,
         help=f"number of random seeds for each experiment (default: {SEEDS})",
     )
     parser.add_argument(
         "--workers",
         metavar="K",
-        type=whole_number_from(1),
+        type=whole_number_from(1, MOST_WORKERS),
         default=cores(),
         help="number of processes (default: one for each core)",
     )

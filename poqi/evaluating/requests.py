@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from poqi.arguments.readings import select_readings_for_classes
-from poqi.arguments.values import check_integer, check_optional_integer
+from poqi.arguments.values import check_integer, check_workers
 from poqi.evaluating.named_functions import parse_function
 from poqi.evaluating.source import AnswerSource
 from poqi_checker.poqi_protocol.analyses.attacks import DAMAGES
@@ -81,7 +81,7 @@ class CertifyRequest:
     def __post_init__(self) -> None:
         object.__setattr__(self, "faults", check_integer("faults", self.faults))
         object.__setattr__(self, "profile", _choose_profile(self.profile, self.source))
-        object.__setattr__(self, "workers", check_optional_integer("workers", self.workers, 1))
+        object.__setattr__(self, "workers", check_workers(self.workers))
         if self.rule is not None:
             _check_rule(self.rule, self.profile)
 

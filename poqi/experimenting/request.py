@@ -6,7 +6,13 @@ from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 
-from poqi.arguments.values import check_integer, check_optional_integer, unwrap_scalar
+from poqi.arguments.values import (
+    MOST_SEEDS,
+    check_integer,
+    check_optional_integer,
+    check_workers,
+    unwrap_scalar,
+)
 from poqi.checking.loading import run_file
 from poqi.evaluating.named_functions import FileRunner, NamedFunction, parse_function
 from poqi.evaluating.source import AnswerSource
@@ -50,8 +56,8 @@ class ExperimentRequest:
             CommandError, DataError: one of them is invalid.
         """
         object.__setattr__(self, "faults", check_optional_integer("faults", self.faults, 0))
-        object.__setattr__(self, "seeds", check_integer("seeds", self.seeds, 1))
-        object.__setattr__(self, "workers", check_optional_integer("workers", self.workers, 1))
+        object.__setattr__(self, "seeds", check_integer("seeds", self.seeds, 1, MOST_SEEDS))
+        object.__setattr__(self, "workers", check_workers(self.workers))
         for items, check in (self.methods, methods_of), (self.attacks, attackers_of):
             outside_files = [item for item in items if not _find_function(item)]
             if outside_files or not items:

@@ -45,13 +45,15 @@ def add_verbose_option(parser: argparse._ActionsContainer, adds: str) -> None:
     parser.add_argument("-v", "--verbose", action="store_true", help=f"also print {adds}")
 
 
-def whole_number_from(least: int) -> Callable[[str], int]:
-    """Return an argparse type that accepts integers of at least ``least``."""
+def whole_number_from(least: int, most: int | None = None) -> Callable[[str], int]:
+    """Return an argparse type that accepts integers from ``least`` up to ``most``."""
 
     def number(text: str) -> int:
-        """Parse an integer, and check its lower bound."""
+        """Parse an integer, and check its bounds."""
         if int(text) < least:
             raise argparse.ArgumentTypeError(f"must be at least {least}, not {text}")
+        if most is not None and int(text) > most:
+            raise argparse.ArgumentTypeError(f"must be at most {most:,}, not {text}")
         return int(text)
 
     return number
