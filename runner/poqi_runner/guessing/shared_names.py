@@ -261,7 +261,8 @@ def _pairs_worse(ours: _Names, column: Sequence[_Names], *, are_files: bool) -> 
         return False  # Some models have exactly these names, and others none of them.
     by_text = {text: row for row, text, _ in theirs.rows()}
     by_sample = {sample: row for row, _, sample in theirs.rows()}
-    by_guess, by_name = {}, {}
+    by_guess: dict[int, int] = {}
+    by_name: dict[int, int] = {}
     for row, text, sample in ours.rows():
         partner = by_sample.get(sample)
         if text in by_text and (partner is None or theirs.texts[partner] != text):

@@ -14,6 +14,7 @@ HUGE = str(10**12)
 
 WORDS = {
     "check": "-n 4 -f 1",
+    "compare": "-n 4 -f 1",
     "simulate": "-n 4 -f 1",
     "certify": "-f 1",
     "experiment": "",
@@ -26,7 +27,7 @@ def read(command: str, *words: str) -> None:
     """Do all that a command does before its work."""
     arguments = arguments_of(command, [*WORDS.get(command, "").split(), *words])
     read_request = getattr(module_of(command), "read_request", id)
-    (read_check if command == "check" else read_request)(arguments)
+    (read_check if command in ("check", "compare") else read_request)(arguments)
 
 
 def options_of(command: str) -> dict[str, argparse.Action]:

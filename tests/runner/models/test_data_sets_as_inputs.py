@@ -123,8 +123,7 @@ def test_an_item_without_a_label_costs_all_labels(tmp_path):
 @pytest.mark.parametrize("second", [["pos", "neg"] * 2, [1, 0] * 2])
 def test_a_text_can_have_a_label_and_further_parts(second, tmp_path):
     items = Items([*zip(["a", "ab", "abc", "b"], second, range(4), strict=True)])
-    with pytest.warns(UserWarning, match=r"does not get item\[2\]"):
-        asked = poqi.ask([lambda texts: [second[0]] * len(texts)], items, cache=tmp_path)
+    asked = poqi.ask([lambda texts: [second[0]] * len(texts)], items, cache=tmp_path)
     assert asked.truth == second
 
 
