@@ -296,7 +296,8 @@ def _from_evidence(sample: EvaluatedSample, step: ExecutedStep, evidence: Eviden
     if end.rule is not DecisionRule.CONSENSUS:
         text, figure = _by_rewards(end, labels, step.after.rewards)
         rule = text.replace("{}", reward_in_words(figure or Fraction()))
-        return f"{start} No primary's label wins, so the rewards decide. {rule}"
+        among = f"the rewards decide among the labels with at least {support}"
+        return f"{start} No primary's label wins, so {among}. {rule}"
     failed = [
         str(config.primary(one.view)) for one in facts[:-1] if isinstance(one, Rejected | Passed)
     ]

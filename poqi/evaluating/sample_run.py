@@ -5,6 +5,8 @@ from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from typing import NamedTuple
 
+import numpy as np
+
 import poqi_traces
 from poqi_common.errors import CommandError
 from poqi_common.words import counted, first_of
@@ -21,6 +23,7 @@ from poqi_runner.voting.crowd import is_crowd
 from poqi_runner.voting.decisions import UNDECIDED
 from poqi_runner.voting.edited_vote import MOST_NODES
 from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.weights import summable
 from poqi_traces import Breach, Trace
 from poqi_traces.itf.file import LARGEST_FILE, is_too_large, write_readable
 from poqi_traces.poqi_run import PoqiRun
@@ -225,7 +228,7 @@ def evaluate_sample(
     if needs_no_messages(rules, nodes):
         label = int(vote_on(reading.answers, rules).labels[sample])
         found = cut_from_count(rules.config(nodes), reading.answers.labels, sample)
-        tie = _tie_of_count(reading, sample, label, found.inputs[0].labels)
+        tie = _tie_of_count(reading, sample, label, reading.answers.labels[:, sample].tolist())
     else:
         found, caveat = _simulated(reading, rules, sample, progress)
     known = reading.answers.classes or classes
@@ -274,7 +277,8 @@ def _tie_of_count(
     """Return how scores have broken the tie that ``label`` has won; None if they have not."""
     if reading.answers.scores is None or label == UNDECIDED:
         return None
-    sums = reading.answers.scores(slice(sample, sample + 1)).astype(float).sum(axis=0)[0]
+    own = reading.answers.scores(slice(sample, sample + 1)).astype(np.float64)
+    sums = summable(own).sum(axis=0)[0] / summable(np.ones(1))
     rivals = (
         one for one in sorted({*votes} - {ABSTAINS}) if votes.count(one) == votes.count(label)
     )

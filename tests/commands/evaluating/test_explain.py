@@ -45,8 +45,10 @@ def _draw(seed: int, profile: str) -> tuple[LoadedAnswers, Rules]:
     true = numbers.integers(classes, size=samples)
     is_wrong = numbers.random((nodes, samples)) < noise
     votes = (true + is_wrong * numbers.integers(1, 3, size=is_wrong.shape)) % classes
+    is_missing = numbers.random(votes.shape) < (0.25 if seed % 3 == 0 else 0)
     if classes < 300 and draw.random() < 0.5:
         scores = np.eye(classes)[votes] + numbers.random((*votes.shape, classes)) / 2
+        scores[is_missing] = 1
         votes = scores / scores.sum(axis=-1, keepdims=True)
     reading = read({f"model{node}": own for node, own in enumerate(votes)}, ReadRequest())
     faulty = tuple(sorted(draw.sample(range(nodes), draw.choice((0, 1, 1, 1, 2)))))
