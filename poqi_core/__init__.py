@@ -3,6 +3,7 @@
 :func:`step` takes a node's state and an event, and returns the next state and the node's outputs.
 The model checker, replays, simulations and real nodes all call it.  Nothing in this package reads
 or writes files, reads a clock, draws random numbers or changes global variables.
+``docs/guide/core.md`` shows four nodes that decide a sample.
 
 :mod:`poqi_core.protocols.published` has the protocol in the order of the paper, and
 :mod:`poqi_core.protocols.rules` has its arithmetic.  The paper's equations are these functions:
@@ -18,9 +19,11 @@ eq. (6)  the Group of Experts Rule            ``published.decide_conflict``, ``r
 """
 
 from poqi_core.config import Config, ConfigError
+from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.prediction import Label, Prediction, Softmax, label_of
 from poqi_core.node.rule_names import Clause
-from poqi_core.node.state import NodeState, finished, initial
+from poqi_core.node.state import NodeState, awaited_sample, finished, initial
+from poqi_core.node.step_outputs import Decided, IgnoredEvent, Send
 from poqi_core.readings import (
     EXPERIMENTS,
     HARDENED,
@@ -44,11 +47,17 @@ __all__ = [
     "Clause",
     "Config",
     "ConfigError",
+    "Decided",
+    "IgnoredEvent",
     "Label",
     "NodeState",
     "Prediction",
     "Readings",
+    "Received",
+    "Sample",
+    "Send",
     "Softmax",
+    "awaited_sample",
     "finished",
     "initial",
     "label_of",
