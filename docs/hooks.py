@@ -14,6 +14,7 @@ _PUBLISHED = (
     "NOTICE",
     "docs/**/*",
     "spec/*",
+    "traces/examples/*",
     "poqi_core/**/*.py",
     "benchmarks/models/*",
     "checker/*/examples/*.py",

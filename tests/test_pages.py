@@ -88,7 +88,7 @@ def test_the_page_of_tables_has_what_the_command_prints(tmp_path: Path, capsys) 
 
 PAGES = sorted(
     path.relative_to(ROOT).as_posix()
-    for pattern in ("*.md", "docs/**/*.md", "spec/*.md")
+    for pattern in ("*.md", "docs/**/*.md", "spec/*.md", "traces/examples/*.md")
     for path in ROOT.glob(pattern)
 )
 

@@ -3,8 +3,8 @@
     python tests/checker/ablations.py [READING ...]
 
 This command removes one part of the protocol at a time, such as the locks.  For each part, it
-writes a shortest run that violates a property to a file in ``docs/ablations``.  To remove only some
-parts, name their readings, such as ``lock`` for ``--reading lock=none``.
+writes a shortest run that violates a property to a file in ``traces/examples``.  To remove only
+some parts, name their readings, such as ``lock`` for ``--reading lock=none``.
 ``docs/design/hardened.md`` has a table of the results.
 """
 
@@ -20,7 +20,7 @@ from poqi_checker.question import Question
 from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED, with_changes
 
-FOLDER = Path(__file__).parent.parent.parent / "docs" / "ablations"
+FOLDER = Path(__file__).parents[2] / "traces" / "examples"
 
 
 class Ablation(NamedTuple):
@@ -78,7 +78,7 @@ ABLATIONS = (
 
 
 def write_trace(ablation: Ablation) -> None:
-    """Search for a counterexample, and write it to a file in ``docs/ablations``."""
+    """Search for a counterexample, and write it to a file in ``traces/examples``."""
     (result,) = answer(ablation.question(), Limits(workers=1)).results
     assert result.run is not None, f"nothing breaks with {ablation.reading}={ablation.value}"
     trace = poqi_traces.record(

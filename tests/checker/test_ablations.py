@@ -12,8 +12,8 @@ from poqi_traces import Trace
 from tests.checker.ablations import ABLATIONS, FOLDER, Ablation
 from tests.soaking import scaled
 
-PAGE = (FOLDER.parent / "design" / "hardened.md").read_text(encoding="utf-8")
-FILES = sorted(FOLDER.glob("*.itf.json"))
+PAGE = (FOLDER.parents[1] / "docs" / "design" / "hardened.md").read_text(encoding="utf-8")
+FILES = [FOLDER / ablation.file_name for ablation in ABLATIONS]
 
 
 def changed_reading(trace: Trace) -> tuple[str, str]:
@@ -33,11 +33,14 @@ def test_each_trace_violates_a_property_without_one_part(file: Path) -> None:
     row = re.search(rf"^\| .* \| `{reading}={re.escape(value)}` \| (.*) \| (\d+) \|", PAGE, re.M)
     assert row is not None, f"docs/design/hardened.md has no row for {reading}={value}"
     assert row.groups() == (trace.violation.property, str(len(trace.run.deliveries)))
-    assert f"(../ablations/{file.name})" in PAGE
+    assert f"(../../traces/examples/{file.name})" in PAGE
 
 
-def test_every_search_has_its_trace() -> None:
-    assert {ablation.file_name for ablation in ABLATIONS} == {file.name for file in FILES}
+def test_every_trace_of_hardened_has_its_search() -> None:
+    stored = {file: poqi_traces.read(file) for file in FOLDER.glob("*.itf.json")}
+    assert {file for file, trace in stored.items() if trace.origin.profile == "hardened"} == {
+        *FILES
+    }
 
 
 @pytest.mark.parametrize(

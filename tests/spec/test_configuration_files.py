@@ -1,8 +1,11 @@
 """For each file ``spec/*.cfg``, TLC finds what the first line of the file says."""
 
 import re
+import subprocess
+import sys
 from dataclasses import replace
 from pathlib import Path
+from shutil import copytree
 from typing import NamedTuple
 
 import pytest
@@ -15,11 +18,14 @@ from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED, LITERAL, PAPER, REGISTER, Readings
 from tests.soaking import scaled
 from tests.spec.helpers import tlc
+from tests.spec.helpers.compared_graphs import IN_NO_COMPARISON
 from tests.spec.helpers.translation import constants
 
 needs_tlc = pytest.mark.skipif(bool(tlc.missing()), reason=tlc.missing())
 
 FILES = sorted(tlc.SPEC.glob("*.cfg"))
+DRAWN = tlc.SPEC / "PaperAgreement.cfg"
+"""The model with too many states to explore, for which the page has a command."""
 IN_CI = {"LiteralBreaks", "LiteralTerminates"}
 
 
@@ -34,7 +40,7 @@ def promised(file: Path) -> str | None:
 @needs_tlc
 @pytest.mark.parametrize(
     "file",
-    scaled(ci=[file for file in FILES if file.stem in IN_CI], soak=FILES),
+    scaled(ci=[file for file in FILES if file.stem in IN_CI], soak=sorted({*FILES} - {DRAWN})),
     ids=lambda file: file.stem,
 )
 def test_tlc_finds_what_the_file_says(file: Path, tmp_path: Path) -> None:
@@ -42,6 +48,26 @@ def test_tlc_finds_what_the_file_says(file: Path, tmp_path: Path) -> None:
     checked = tlc.check(module, file.name, tlc.SPEC, tmp_path)
     assert checked.violated == promised(file)
     assert checked.violated or "No error has been found" in checked.printed
+
+
+@needs_tlc
+@pytest.mark.slow
+def test_the_first_command_of_the_page_finds_the_violation_of_agreement(tmp_path: Path) -> None:
+    """The command runs in a folder that is like a clone after the README's test command."""
+    page = (tlc.SPEC / "README.md").read_text(encoding="utf-8")
+    command = re.findall(r"^```sh\n(.*?)^```", page.split("\n## ")[0], re.M | re.S)[0]
+    assert DRAWN.name in command
+    (tmp_path / ".venv").symlink_to(sys.prefix)
+    copytree(tlc.SPEC, tmp_path / "spec")
+    ran = subprocess.run(command, shell=True, cwd=tmp_path, capture_output=True, text=True)
+    assert tlc.Checked(ran.stdout, tmp_path).violated == promised(DRAWN) == "Agreement", ran.stderr
+    assert {path.name for path in tmp_path.iterdir()} <= {".venv", "spec", "build"}
+
+
+def test_no_module_uses_one_that_the_stored_comparisons_leave_out() -> None:
+    for path in tlc.SPEC.glob("*.tla"):
+        named = {*re.findall(r"\w+", path.read_text(encoding="utf-8"))}
+        assert named & IN_NO_COMPARISON <= {path.stem}
 
 
 def test_for_each_profile_something_must_hold_and_something_must_break() -> None:
@@ -53,7 +79,7 @@ def test_for_each_profile_something_must_hold_and_something_must_break() -> None
 def test_every_module_is_reached_from_one_that_tlc_is_given() -> None:
     modules = {path.stem: path.read_text(encoding="utf-8") for path in tlc.SPEC.glob("*.tla")}
     reached: set[str] = set()
-    waiting = ["MCPoQI", "MCMembers", "MCRounds", "Simulation", "Ledger"]
+    waiting = ["MCAgreement", "MCPoQI", "MCMembers", "MCRounds", "Simulation", "Ledger"]
     while waiting:
         name = waiting.pop()
         if name in modules and name not in reached:

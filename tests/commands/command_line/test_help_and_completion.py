@@ -15,7 +15,7 @@ from poqi.commands import COMMANDS, FAMILIES
 from poqi.help import arguments_of
 from poqi.main import main
 
-TRACE = Path(__file__).parents[3] / "docs/ablations/lock-none.itf.json"
+TRACE = Path(__file__).parents[3] / "traces/examples/lock-none.itf.json"
 Capture = pytest.CaptureFixture[str]
 
 

@@ -17,6 +17,9 @@ from tests.spec.helpers.tlc import SPEC, Model
 
 FILE = Path(__file__).parents[1] / "compared_graphs.txt"
 
+IN_NO_COMPARISON = {"MCAgreement"}
+"""The modules that TLC never reads for a comparison, as no other module extends them."""
+
 
 def digest_of(model: Model, explored: Explored, spec: Path = SPEC) -> str:
     """Return the digest of a comparison of ``model`` with what the checker has ``explored``."""
@@ -35,7 +38,8 @@ def digest_of(model: Model, explored: Explored, spec: Path = SPEC) -> str:
             content = repr(value).encode()
         return sha256(content).digest()
 
-    modules = frozenset(file.read_text(encoding="utf-8") for file in spec.glob("*.tla"))
+    used = (file for file in spec.glob("*.tla") if file.stem not in IN_NO_COMPARISON)
+    modules = frozenset(file.read_text(encoding="utf-8") for file in used)
     graph = explored.graph
     for_tlc = modules, model.module(), model.configuration()
     of_the_core = (
