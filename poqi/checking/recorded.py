@@ -13,15 +13,18 @@ from collections.abc import Iterator
 from contextlib import contextmanager, redirect_stdout
 from dataclasses import replace
 from functools import cached_property
+from io import BytesIO
 from pathlib import Path
 
 import poqi_traces
 from poqi.checking import loading
 from poqi_checker.model import ModelError
 from poqi_common.errors import CommandError, Exit
-from poqi_common.terminal import fitted
+from poqi_common.output import STANDARD_STREAM
+from poqi_common.terminal import fitted, print_message
 from poqi_core.runs.possible_events import DepartureError
 from poqi_traces import OwnTrace
+from poqi_traces.itf.file import read_any
 from poqi_traces.ongoing import CorrectedVerdictError
 from poqi_traces.text.titles import violated_in_words
 
@@ -132,6 +135,8 @@ class RecordedPoqiRun(RecordedRun):
     def __init__(self, name: str, trace: poqi_traces.Trace) -> None:
         self.name, self.trace, self.protocol = name, trace, "the protocol"
         self.command, self.steps = trace.origin.command, trace.steps
+        if trace.unknown_settings:  # The command has options that this version lacks.
+            self.command = ""
         self.violated = None if trace.breach is None else trace.breach.property
         self.headline = poqi_traces.headline(trace)
 
@@ -222,7 +227,7 @@ class RecordedOwnRun(RecordedRun):
         if self._chosen is None and self.protocol.startswith(CHANGE_OF_MEMBERS):
             return find_model(self.name, self.trace)
         self.protocol = self._chosen or _named_by(self.name, self.trace)
-        print(f"running the protocol in {self.protocol}", file=sys.stderr)
+        print_message(f"running the protocol in {self.protocol}", sys.stderr)
         return loading.load_protocol(self.protocol)
 
     def replay(self) -> None:
@@ -247,6 +252,15 @@ def read_run(file: str, protocol: str | None) -> RecordedPoqiRun | RecordedOwnRu
         return RecordedOwnRun(file, trace, protocol)
     refuse_protocol_file(protocol)
     return RecordedPoqiRun(file, trace)
+
+
+def read_text_of_run(text: str) -> RecordedRun:
+    """Return the run in ``text``, which :meth:`RecordedRun.shortened` has written."""
+    name = str(STANDARD_STREAM)
+    trace = read_any(BytesIO(text.encode()), name)
+    if isinstance(trace, OwnTrace):
+        return RecordedOwnRun(name, trace, None)
+    return RecordedPoqiRun(name, trace)
 
 
 def _named_by(name: str, trace: OwnTrace) -> str:

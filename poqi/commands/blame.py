@@ -15,6 +15,7 @@ import poqi_traces
 from poqi.checking.loading import departure, load
 from poqi_common.errors import Exit
 from poqi_common.progress import TaskProgress
+from poqi_common.terminal import print_message
 from poqi_core.messages.events import Received
 from poqi_core.version import format_fields
 from poqi_traces.itf.legacy_steps import recorded_steps
@@ -34,7 +35,10 @@ def run(arguments: argparse.Namespace) -> int:
     trace = load(name)
     with TaskProgress("looking for proofs"):
         accusations = poqi_traces.blame(trace)
-    print(_as_json(name, trace, accusations) if arguments.json else _as_text(trace, accusations))
+    if arguments.json:
+        print(_as_json(name, trace, accusations))
+    else:
+        print_message(_as_text(trace, accusations))
     return Exit.OK
 
 

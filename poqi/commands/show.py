@@ -13,12 +13,14 @@ Exit status: 0 shown, 2 the file is not a trace.
 
 import argparse
 import json
+import sys
 from pathlib import Path
 
 from poqi.checking.recorded import RecordedRun, read_run
 from poqi_common.errors import CommandError, Exit
-from poqi_common.output import STANDARD_STREAM, check_all_writable, print_answer, write_result
+from poqi_common.output import STANDARD_STREAM, check_all_writable, write_result
 from poqi_common.progress import TaskProgress
+from poqi_common.terminal import print_message
 from poqi_common.words import joined
 from poqi_core.version import format_fields
 
@@ -63,7 +65,7 @@ def run(arguments: argparse.Namespace) -> int:
         print(json.dumps({**format_fields(1, "schema"), **recorded.fields()}, indent=1))
     elif paths:
         answer = f"{recorded.headline}; drawn in {joined([str(path) for path in paths])}"
-        print_answer(answer, STANDARD_STREAM if STANDARD_STREAM in paths else None)
+        print_message(answer, sys.stderr if STANDARD_STREAM in paths else sys.stdout)
     else:
         print(recorded.text(everything=arguments.everything))
     return Exit.OK

@@ -9,6 +9,9 @@ With --reading, --profile or --property, the same events happen under other rule
 another property.  The answer says whether the run still violates the property, or at which step it
 diverges from the trace.  The profile and the property are by default those of the file.
 
+After an edit of poqi_core, the replay gives that answer too.  With --property, it is the exit
+status.
+
 A custom protocol is code.  For its trace, this runs the Python file that the trace names, if the
 file is seen to define a protocol, and is in the working folder, beside the trace, or one that you
 have run before.
@@ -19,9 +22,10 @@ not a recorded run.
 
 import argparse
 import json
-from dataclasses import replace
+from typing import TypeGuard
 
 from poqi.arguments.readings import parse_changes
+from poqi.checking.fate import find_fate
 from poqi.checking.recorded import (
     RecordedPoqiRun,
     RecordedRun,
@@ -30,13 +34,13 @@ from poqi.checking.recorded import (
 from poqi.options.common import add_readings_options
 from poqi.options.recorded import add_protocol_file_option
 from poqi_common.errors import CommandError, Exit
-from poqi_common.terminal import fitted
+from poqi_common.terminal import print_message
 from poqi_common.words import counted, joined
 from poqi_core.config import ConfigError
 from poqi_core.runs.possible_events import DepartureError
 from poqi_core.version import format_fields
-from poqi_traces import Trace, TraceError, reason, record, replay
-from poqi_traces.other_rules import NotViolatedError, with_other_rules
+from poqi_traces import TraceError
+from poqi_traces.ongoing import CorrectedVerdictError
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -51,23 +55,43 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Replay the run, and print whether the result is the same."""
     recorded = read_run(arguments.file, arguments.protocol)
-    departure = None
     if arguments.profile or arguments.reading or arguments.property is not None:
         return _ask_again(recorded, arguments)
+    departure, fate = _compare(recorded), None
+    if departure is not None and _can_be_judged(recorded, departure):
+        fate = find_fate(recorded.trace, recorded.violated)
+    if arguments.json:
+        after = recorded.steps if departure is None and recorded.violated else None
+        after = after if fate is None else fate.violated_after
+        print(json.dumps({**_fields(recorded, departure), "violated_after": after}))
+    elif departure is None:
+        steps = counted(recorded.steps, "step")
+        print_message(f"{recorded.name}: {recorded.protocol} takes the same {steps}")
+        print_message(recorded.outcome())
+    else:
+        where, advice = recorded.difference(departure)
+        print_message("\n".join([where, *(() if fate is None else fate.describe())]))
+        if fate is None or fate.again is not None:  # Else the command may find nothing to record.
+            print_message(advice)
+    return Exit.OK if departure is None else Exit.VIOLATED
+
+
+def _compare(recorded: RecordedRun) -> DepartureError | None:
+    """Replay the run, and return where a state first differs from the file."""
     with recorded.explained():
         try:
             recorded.replay()
         except DepartureError as error:
-            departure = error
-    if arguments.json:
-        print(json.dumps(_fields(recorded, departure)))
-    elif departure is not None:
-        print(*recorded.difference(departure), sep="\n")
-    else:
-        steps = counted(recorded.steps, "step")
-        print(f"{recorded.name}: {recorded.protocol} takes the same {steps}")
-        print(recorded.outcome())
-    return Exit.OK if departure is None else Exit.VIOLATED
+            return error
+    return None
+
+
+def _can_be_judged(recorded: RecordedRun, departure: DepartureError) -> TypeGuard[RecordedPoqiRun]:
+    """Return whether it is open if the events of a run that differs still violate its property."""
+    if not isinstance(recorded, RecordedPoqiRun) or isinstance(departure, CorrectedVerdictError):
+        return False
+    trace = recorded.trace
+    return trace.breach is not None and not trace.lacks_function and not trace.unknown_settings
 
 
 def _fields(recorded: RecordedRun, departure: DepartureError | None) -> dict[str, object]:
@@ -87,52 +111,24 @@ def _ask_again(recorded: RecordedRun, arguments: argparse.Namespace) -> int:
             "--reading, --profile and --property apply only to a trace of PoQI; to try other rules "
             "of a custom protocol, name their file with --protocol FILE.py"
         )
-    trace = recorded.trace
     profile = arguments.profile
     readings = parse_changes(profile or "paper", arguments.reading)
-    name = recorded.violated if arguments.property is None else arguments.property
-    violating, departure = None, None
+    difference = _compare(recorded)
+    if difference is not None and recorded.trace.unknown_settings:
+        raise CommandError("; ".join(recorded.difference(difference)))
     try:
-        recorded.replay()
-    except DepartureError as error:  # Then the file says nothing about today's rules.
-        raise CommandError("; ".join(recorded.difference(error))) from None
-    try:
-        steps = replay(trace, profile=profile, readings=readings, property=arguments.property)
-    except DepartureError as error:
-        departure = error
+        fate = find_fate(recorded.trace, arguments.property, profile, readings)
     except (ConfigError, TraceError) as error:
         raise CommandError(f"{recorded.name}: {error}") from None
-    else:
-        other = with_other_rules(trace.run, profile, readings)
-        violating = record(replace(other, deliveries=tuple(one.delivery for one in steps)), name)
     if arguments.json:
-        after = None if violating is None or name is None else violating.steps
-        asked = {"property": name, "profile": profile, "readings": readings}
-        print(json.dumps({**_fields(recorded, departure), **asked, "violated_after": after}))
+        asked = {"property": fate.name, "profile": profile, "readings": readings}
+        fields = _fields(recorded, fate.departure)
+        print(json.dumps({**fields, **asked, "violated_after": fate.violated_after}))
     else:
         rules = [f"profile {profile}"] if profile else []
         rules += (f"{reading}={value}" for reading, value in readings.items())
         under = f"with {joined(rules)}, " if rules else ""
-        print(fitted(f"{recorded.name}: {under}{_answer(recorded, name, violating, departure)}"))
-    return Exit.OK if departure is None else Exit.VIOLATED
-
-
-def _answer(
-    recorded: RecordedRun, name: str | None, again: Trace | None, departure: DepartureError | None
-) -> str:
-    """Say that the run ``again`` violates the property ``name``, or where the record ends."""
-    is_same = name == recorded.violated
-    if again is not None:
-        steps = counted(again.steps, "step")
-        if name is None:
-            return f"nodes send and decide the same in all {steps}"
-        verdict = "still violates" if is_same else "also violates"
-        return f"the run {verdict} {name}, after {steps}\n{reason(again)}"
-    assert departure is not None
-    why = departure.reason
-    if not isinstance(departure, NotViolatedError):
-        why = f"it diverges from the trace at step {departure.step} of {recorded.steps}: {why}"
-    if name is None:
-        return f"the run differs\n{why}"
-    verdict = "no longer violates" if is_same else "does not violate"
-    return f"the run {verdict} {name}\n{why}\nother runs may violate it; poqi check searches them"
+        if difference is not None:
+            print_message(recorded.difference(difference)[0])
+        print_message(f"{recorded.name}: {under}" + "\n".join(fate.describe()))
+    return Exit.OK if fate.departure is None else Exit.VIOLATED

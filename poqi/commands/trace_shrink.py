@@ -16,13 +16,23 @@ Exit status: 0 done, 1 the run no longer replays as recorded, 2 it breaks no pro
 """
 
 import argparse
+import shlex
+import sys
+from itertools import count
 from pathlib import Path
 
-from poqi.checking.recorded import read_run
+from poqi.checking.recorded import read_run, read_text_of_run
 from poqi.options.recorded import add_protocol_file_option
 from poqi_common.errors import CommandError, Exit
-from poqi_common.output import STANDARD_STREAM, FileKind, check_writable, print_answer, write_result
+from poqi_common.output import (
+    STANDARD_STREAM,
+    FileKind,
+    check_writable,
+    stream_for_answer,
+    write_result,
+)
 from poqi_common.progress import TaskProgress
+from poqi_common.terminal import print_message
 from poqi_common.words import counted
 from poqi_traces import TraceError
 from poqi_traces.text.titles import violated_in_words
@@ -37,7 +47,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         type=Path,
         default=STANDARD_STREAM,
         metavar="OUT",
-        help="file for the shorter run (default: standard output)",
+        help="file for the shorter run (default: standard output; a terminal gets it as text)",
     )
     add_protocol_file_option(parser)
 
@@ -57,6 +67,19 @@ def run(arguments: argparse.Namespace) -> int:
     gain = f" instead of {before}" if left < before else "; none can be left out"
     steps = counted(left, "step")
     outcome = recorded.outcome() if recorded.reached else violated_in_words(recorded.violated or "")
-    print_answer(f"{recorded.name}: {outcome} in {steps}{gain}", output)
-    write_result(output, text)
+    summary = f"{recorded.name}: {outcome} in {steps}{gain}"
+    if output == STANDARD_STREAM and sys.stdout.isatty():
+        print(read_text_of_run(text).text(everything=False), end="\n\n")
+        print_message(f"{summary}\nTo save this run:\n  {_spell_saving(arguments)}")
+    else:
+        print_message(summary, stream_for_answer(output))
+        write_result(output, text)
     return Exit.OK
+
+
+def _spell_saving(arguments: argparse.Namespace) -> str:
+    """Return the same command, with an output file."""
+    protocol = ["--protocol", arguments.protocol] if arguments.protocol else []
+    names = (f"short{number or ''}.itf.json" for number in count())
+    unused = next(name for name in names if not Path(name).exists())
+    return shlex.join(["poqi", "trace", "shrink", arguments.file, *protocol, "-o", unused])

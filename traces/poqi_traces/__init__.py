@@ -5,6 +5,7 @@ use the Informal Trace Format (``docs/reference/trace-format.md``).  A replay re
 and compares every state with the file, so it detects edited files.
 """
 
+from poqi_core.runs.possible_events import DepartureError
 from poqi_traces.blame import Accusation, RecordedMessage, blame, unproved
 from poqi_traces.custom.drawing import own_html, own_svg
 from poqi_traces.custom.trace import OWN, OwnTrace, ToldRun, ToldStep, own_from_text, write_own
@@ -23,6 +24,7 @@ __all__ = [
     "OWN",
     "Accusation",
     "Breach",
+    "DepartureError",
     "Origin",
     "OwnTrace",
     "RecordedMessage",

@@ -1,4 +1,4 @@
-"""Ask a recorded run again: under other readings, or about another property.
+"""Ask a recorded run again: under other readings, on an edited core, or about another property.
 
 The nodes get the recorded events.  States may differ from the record; only the violation counts.
 A message is translated as far as the rules change its form: an honest node's message quotes the
@@ -50,11 +50,12 @@ def with_other_rules(run: Run, profile: str | None, readings: Mapping[str, str])
 
 
 def replay_under(
-    run: Run, recorded: Sequence[ExecutedStep], entry: Property | None
+    run: Run, recorded: Sequence[ExecutedStep], entry: Property | None, *, is_inferred: bool = False
 ) -> tuple[ExecutedStep, ...]:
     """Take the ``recorded`` steps under the rules of ``run``, up to a violation of ``entry``.
 
     A step that these rules make impossible is left out, and one that they force is added.
+    ``is_inferred`` says that the recorded outputs were inferred from the states in a file.
 
     Raises:
         DepartureError: the run does not violate ``entry``.  The error names the first step in which
@@ -73,7 +74,11 @@ def replay_under(
             difference: str | None = f"this cannot happen now: {error.reason}"
         else:
             sent |= {(new.delivery.node, _content(one)): one for one in _messages(new)}
-            difference = _difference(old, new)
+            # A file has the conclusions of honest nodes, and only those messages that arrived.
+            is_known = not is_inferred or old.delivery.node in run.honest
+            difference = (
+                _difference(old, new, compares_messages=not is_inferred) if is_known else None
+            )
         if difference is not None and departure is None:
             reason = f"{delivery_in_words(old.delivery, run)}; {difference}"
             departure = DepartureError(number, in_own_names(reason, run))
@@ -123,7 +128,7 @@ def _translated(
     return delivery._replace(event=replace(event, message=message))
 
 
-def _deeds(step: ExecutedStep) -> Iterator[str]:
+def _deeds(step: ExecutedStep, *, with_messages: bool) -> Iterator[str]:
     """Yield what a node concludes and sends in ``step``, in words that no reading changes."""
     for output in step.outputs:
         match output:
@@ -135,16 +140,17 @@ def _deeds(step: ExecutedStep) -> Iterator[str]:
                 yield f"declares sample {sample} a conflict sample"
             case Undecided(sample=sample):
                 yield f"leaves sample {sample} undecided"
-            case Send(message=message):
+            case Send(message=message) if with_messages:
                 yield f"sends {message_in_words(_content(message), step.delivery.node)}"
 
 
-def _difference(old: ExecutedStep, new: ExecutedStep) -> str | None:
+def _difference(old: ExecutedStep, new: ExecutedStep, *, compares_messages: bool) -> str | None:
     """Say what a node does differently than in the record; None if others see no difference."""
     node, first = old.delivery.node, new.outputs[0]
-    if isinstance(first, IgnoredEvent) and not isinstance(old.outputs[0], IgnoredEvent):
+    was_ignored = any(isinstance(output, IgnoredEvent) for output in old.outputs)
+    if isinstance(first, IgnoredEvent) and not was_ignored:
         return f"node {node} now ignores it: {first.reason.value}"
-    before, after = list(_deeds(old)), list(_deeds(new))
+    before, after = ([*_deeds(one, with_messages=compares_messages)] for one in (old, new))
     changes = [f"no longer {deed}" for deed in before if deed not in after]
     changes += [f"now {deed}" for deed in after if deed not in before]
     return f"node {node} {', and '.join(changes)}" if changes else None
@@ -154,6 +160,6 @@ def _why_not_violated(ongoing: PoqiRun, entry: Property) -> str:
     """Say why a run that has taken all recorded steps does not violate ``entry``."""
     following = next(ongoing.honest_steps(), None) if entry.when_stuck else None
     if following is None:
-        return f"nodes send and decide the same as in the record, but {entry.name} is not violated"
+        return f"nodes decide the same as in the trace, but {entry.name} is not violated"
     goes_on = in_own_names(delivery_in_words(following, ongoing.run), ongoing.run)
     return f"the run is not stuck where the record ends; a next step is: {goes_on}"

@@ -7,6 +7,7 @@ from poqi_core.properties import IN_TRACES, Property, property_named
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep
 from poqi_core.runs.run import Run
 from poqi_core.version import __version__
+from poqi_traces.itf.inferred_steps import inferred_steps
 from poqi_traces.itf.migrations import unknown_settings_error
 from poqi_traces.ongoing import replay_steps
 from poqi_traces.other_rules import replay_under, with_other_rules
@@ -64,7 +65,8 @@ def replay(
     A file lacks the function of a user's property, so only the states of such a run are compared.
 
     With any of the options, the question is whether the same events still violate the property.
-    States may then differ from the file, and the steps end with the violation.
+    States may then differ from the file, as they do after an edit of the core, and the steps end
+    with the violation.
 
     Args:
         trace: the recorded run.
@@ -80,8 +82,14 @@ def replay(
     if profile is None and not readings and property is None:
         return _replay_as_recorded(trace)
     run = with_other_rules(trace.run, profile, readings or {})
-    recorded = _replay_as_recorded(trace)
-    return replay_under(run, recorded, _property_for(trace, run, property))
+    try:
+        recorded, is_inferred = _replay_as_recorded(trace), False
+    except DepartureError:
+        if trace.unknown_settings:  # Then the run itself is unknown.
+            raise
+        recorded, is_inferred = tuple(inferred_steps(trace)), True
+    entry = _property_for(trace, run, property)
+    return replay_under(run, recorded, entry, is_inferred=is_inferred)
 
 
 def _property_for(trace: Trace, run: Run, asked: str | Property | None) -> Property | None:

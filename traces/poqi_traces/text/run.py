@@ -275,7 +275,8 @@ def _header(
     for key, value in run_settings(trace).items():
         first = f"  {key:<{_KEY - 2}}"
         if key == COMMAND:  # Users copy the command, so it is not wrapped.
-            yield first + value
+            fits = len(first + value) <= style.width
+            yield from [first + value] if fits else [first.rstrip(), f"    {value}"]
         else:
             yield from style.wrapped(first, " " * _KEY, value)
 
