@@ -110,8 +110,7 @@ def _about_classes(
         title = f"In this run, at the {counted(len(vote.run.honest), 'honest node')}:"
         yield _paragraph(_count_outcomes(vote, verdicts))
         yield fitted(f"{title}\n{fitted_table([*verdict_rows(vote, verdicts)])}")
-        if not vote.is_crowd:
-            yield _paragraph(_suggest_explanations(vote, verdicts, command))
+        yield _paragraph(_suggest_explanations(vote, verdicts, command))
     yield _paragraph(_suspicions(vote))
 
 

@@ -12,6 +12,7 @@ from poqi_common.fitted_tables import fitted_table, table_of_first_models
 from poqi_common.output import AGREED_SETS
 from poqi_common.words import counted, percent
 from poqi_core.messages.prediction import ABSTAINS
+from poqi_core.readings import PROFILES
 from poqi_runner.errors import setting
 from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.certainty import Evidence
@@ -176,7 +177,9 @@ def doubts_of(agreement: VoteFindings) -> Iterator[str]:
     is_undecided.flat[agreement.disagreements.astype(np.int64)] = False
     differing = "different labels at honest nodes"
     alone = agreement.rests_on_one
-    evidence, without_f = agreement.evidence, setting("faults", 0)
+    evidence = agreement.evidence
+    # The pages of robustness and certify have these sentences too, but not this option.
+    without_f = spell_either(command="evaluate -f 0", call="faults=0")
     why = "" if evidence is None else ", as no answer has enough votes"
     if evidence is not None and evidence.gate.min_support <= (agreement.faults or 1):
         why += f"; {without_f} takes the leading one, which may be a liar's"
@@ -224,9 +227,12 @@ def about_overruled_majorities(agreement: VoteFindings) -> list[str]:
     """Return a sentence if the published protocol has overruled a clear majority; else none."""
     if not (count := overruled_majorities(agreement)):
         return []
+    advice = f"; with {setting('profile', 'hardened')}, most votes win"
+    # Readings that the user has changed may not fit another profile.
+    has_changes = agreement.protocol not in ("", *PROFILES)
     return [
         f"In {counted(count, 'sample')}, the published protocol overruled the label of more than "
-        f"half of the models; with {setting('profile', 'hardened')}, most votes win."
+        f"half of the models{'' if has_changes else advice}."
     ]
 
 

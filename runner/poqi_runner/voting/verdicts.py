@@ -115,7 +115,7 @@ def verdict_rows(vote: VoteFindings, verdicts: RunVerdicts) -> Iterator[tuple[st
             first = name_of_sample(vote, failed[0])
             details = f"on {counted(len(failed), 'sample')}, first on sample {first}"
         elif name == "total-order" and verdict == "holds" and verdicts.disagreements:
-            details = "it leaves out conflict samples"
+            details = "(conflict samples do not count)"
         yield name, verdict, details
     # Nodes with ballots change their leader in vain, and edited rules can get stuck in any way.
     is_published = vote.evidence is None and not vote.edited_rules

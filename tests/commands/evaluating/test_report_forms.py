@@ -168,6 +168,15 @@ def test_the_suggested_commands_explain_the_first_failed_samples(options: str, p
     assert commands or "--html" in options
 
 
+@pytest.mark.parametrize("readings", ["", "--reading timeout=vote"])
+def test_a_suggested_profile_takes_the_other_options(readings: str, poqi) -> None:
+    command = f"evaluate --samples 10 {readings}"
+    profiles = {*re.findall(r"--profile (\w+)", flat(poqi(command)[0]))}
+    assert profiles or readings
+    for profile in profiles:
+        assert f"profile {profile}" in flat(poqi(f"{command} --profile {profile} --samples 2")[0])
+
+
 def test_a_sample_is_suggested_by_its_name(poqi) -> None:
     rows = [["-a b", *"xxxxyyy"], ["fine", *"yyyyyyy"]]
     pd.DataFrame(rows, columns=["sample", *"abcdefg"]).to_csv("votes.csv", index=False)
