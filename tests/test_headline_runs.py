@@ -1,4 +1,4 @@
-"""README's runs need no forged prepare, no late lie, and no reading that can be denied."""
+"""The headline runs need no forged prepare, no late lie, and no reading that can be denied."""
 
 import shlex
 from collections.abc import Iterator

@@ -5,7 +5,7 @@ import runpy
 import shlex
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import fields
 from importlib import import_module
 from pathlib import Path
@@ -19,10 +19,14 @@ from tests.soaking import scaled
 
 ROOT = Path(__file__).parent.parent
 README = (ROOT / "README.md").read_text(encoding="utf-8")
-SESSIONS = re.findall(
-    r"^```sh\n((?:(?!```).*\n)*)```\n\n```text\n((?:(?!```).*\n)*)```$", README, re.M
-)
-"""The shell commands of the README whose output it shows, each with that output."""
+
+
+def list_sessions(page: str) -> list[tuple[str, str]]:
+    """Return the shell commands of a page whose output it shows, each with that output."""
+    text = (ROOT / page).read_text(encoding="utf-8")
+    return re.findall(
+        r"^```sh\n((?:(?!```).*\n)*)```\n\n```text\n((?:(?!```).*\n)*)```$", text, re.M
+    )
 
 
 def without_times(text: str) -> str:
@@ -36,42 +40,58 @@ def is_shown(printed: str, shown: str) -> bool:
     return re.fullmatch(pattern, without_times(printed).strip(), re.S) is not None
 
 
-def run_as_shown(command: str, folder: Path, monkeypatch, capsys) -> tuple[list[int], str]:
-    """Run the README's session that begins with ``command``; return its statuses and output."""
-    ((commands, shown),) = [one for one in SESSIONS if one[0].startswith(command)]
-    monkeypatch.chdir(folder)
-    monkeypatch.setenv("COLUMNS", "100")
-    statuses = [main(shlex.split(line)[1:]) for line in commands.splitlines()]
-    printed = capsys.readouterr()
-    assert not printed.err, printed.err
-    assert is_shown(printed.out, shown), f"{commands}{printed.out}"
-    return statuses, printed.out
+@pytest.fixture
+def run_as_shown(tmp_path: Path, monkeypatch, capsys) -> Callable[..., list[int]]:
+    """Return a function that runs a page's session that begins with a command, for its statuses."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("COLUMNS", "80")
+
+    def run(command: str, page: str = "README.md") -> list[int]:
+        ((commands, shown),) = [one for one in list_sessions(page) if one[0].startswith(command)]
+        statuses = [main(shlex.split(line)[1:]) for line in commands.splitlines()]
+        printed = capsys.readouterr()
+        assert not printed.err, printed.err
+        assert is_shown(printed.out, shown), f"{commands}{printed.out}"
+        return statuses
+
+    return run
+
+
+def assert_is_drawn_as(picture: str) -> None:
+    assert Path("slide.svg").read_bytes() == (ROOT / "docs" / picture).read_bytes(), (
+        f"draw it again: poqi show --svg docs/{picture} out.itf.json"
+    )
 
 
 def test_each_session_of_the_readme_has_a_test() -> None:
-    assert [commands.split()[1] for commands, _ in SESSIONS] == ["compare", "certify"]
+    commands = [commands.split()[1] for commands, _ in list_sessions("README.md")]
+    assert commands == ["compare", "check", "trace", "evaluate"]
 
 
-def test_the_readme_shows_the_four_properties(tmp_path: Path, monkeypatch, capsys) -> None:
-    statuses, _ = run_as_shown("poqi compare", tmp_path, monkeypatch, capsys)
-    assert statuses == [0]
-    assert f"&& {SESSIONS[0][0]}```" in README.split("\n## ")[0], "it is the first command"
+@pytest.mark.slow  # Proves the repaired protocol.
+def test_the_readme_shows_the_four_properties(run_as_shown) -> None:
+    assert run_as_shown("poqi compare") == [0]
+    first_command = list_sessions("README.md")[0][0]
+    assert f"&& {first_command}```" in README.split("\n## ")[0]
 
 
-def test_the_readme_shows_an_attack_under_both_protocols(
-    tmp_path: Path, monkeypatch, capsys
-) -> None:
-    statuses, _ = run_as_shown("poqi certify", tmp_path, monkeypatch, capsys)
-    assert statuses == [1, 0, 0]
+def test_the_readme_shows_a_counterexample(run_as_shown) -> None:
+    assert run_as_shown("poqi check") == [1]
+    assert run_as_shown("poqi trace replay") == [0]
+    (drawing,) = re.findall(r"`poqi (show .*?)`", README)
+    assert main(shlex.split(drawing)) == 0
+    assert_is_drawn_as("counterexample.svg")
 
 
-def test_the_readme_shows_a_counterexample(tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.chdir(tmp_path)
-    attack, *others = (shlex.split(line)[1:] for line in SESSIONS[1][0].splitlines())
-    assert [*map(main, ([*attack, "--profile", "paper"], *others))] == [1, 0, 0]
-    assert Path("slide.svg").read_bytes() == (ROOT / "docs" / "witness.svg").read_bytes(), (
-        "draw it again: poqi show --svg docs/witness.svg out.itf.json"
-    )
+@pytest.mark.slow  # Simulates 10,000 samples.
+def test_the_readme_shows_an_evaluation(run_as_shown) -> None:
+    assert run_as_shown("poqi evaluate") == [0]
+
+
+@pytest.mark.slow  # Attacks two protocols on real outputs.
+def test_the_guide_shows_a_witness_under_both_protocols(run_as_shown) -> None:
+    assert run_as_shown("poqi certify -f 2 --witness", "docs/guide/certifying.md") == [1, 0, 0]
+    assert_is_drawn_as("witness.svg")
 
 
 def test_the_page_of_tables_has_what_the_command_prints(tmp_path: Path, capsys) -> None:

@@ -366,11 +366,11 @@ def blocks(page: str) -> list[tuple[str, str]]:
     return re.findall(r"^```python\n(.*?)^```$(?:\n\n```text\n(.*?)^```$)?", text, re.M | re.S)
 
 
-@pytest.mark.parametrize("page", ["docs/guide/voting.md", "README.md"])
-def test_the_examples_of_a_page_print_what_it_shows(
-    page: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+def test_the_examples_of_the_guide_on_voting_print_what_it_shows(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
+    page = "docs/guide/voting.md"
     names: dict[str, object] = {"probabilities": FOUR_NODES}
     assert blocks(page)
     for program, shown in blocks(page):
