@@ -42,13 +42,13 @@ class Certification:
         faults: f, the number of models that lie.
         nodes: the number of models.
         profile: the protocol.
-        vote: the vote without liars, for the report; None in results of earlier releases.
+        vote: the vote without liars, for the report.
         certified_if_named: for the published protocol, ``certified`` if messages name their sample
             (the reading ``name_sample=yes``); otherwise None.
         known_to_break: those of these samples that a run over all samples has broken.
         faulty_nodes: the names of the models that lie; None if any ``faults`` of them may.
         right_without_liars: true for samples that a vote gets right if nobody lies; liars *spoil*
-            those of them that are ``breakable``.  None in results of earlier releases.
+            those of them that are ``breakable``.
         quorum: how many identical messages a node waits for; None for ``synchronous``.
         samples_in_step: for the published protocol, for how many samples from the first the nodes
             are sure to stay in step; otherwise None.

@@ -20,6 +20,7 @@ from poqi.evaluating.sample_run import EvaluatedSample
 from poqi_common.core_edits import describe_edits, edited_rules
 from poqi_common.terminal import columns, printable, table
 from poqi_core.messages.prediction import ABSTAINS, Label
+from poqi_core.version import format_fields
 from poqi_runner.simulation.excerpt import SampleInput
 from poqi_traces import Origin, Trace
 from poqi_traces.text.explanation import explanation
@@ -86,6 +87,7 @@ def explanation_as_json(sample: EvaluatedSample) -> dict[str, object]:
     place = sample.number - run.start_sample
     labels, told = sample.found.inputs[place]
     return {
+        **format_fields(1, "schema"),
         "sample": sample.number,
         "name": run.names.samples[place],
         "violated": breach and breach.property,

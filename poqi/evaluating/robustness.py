@@ -75,7 +75,7 @@ class Robustness:
         readings: the variant of the protocol that was evaluated.
         rows: one row without liars, one for each model as the only liar, and one for the worst
             pair.
-        vote: the vote without liars, for the report; None in results of earlier releases.
+        vote: the vote without liars, for the report.
         undetermined: why ``guaranteed`` is only an estimate, which happens only with edited rules;
             None if it is certified.
         code_proved: at which N and f the protocol's code is proved; None for an estimate.

@@ -48,7 +48,7 @@ def test_a_pickled_result_has_what_it_had(release: str, name: str, tmp_path: Pat
         assert result.counterexample.trace.run.config.readings == LITERAL
         assert poqi_traces.replay(result.counterexample.trace)
         result.counterexample.save(tmp_path / "run.json")
-    if release in ("2c0ba706", "32c361e1", "838adc8a", "8ac3017c") and name not in (
+    if release in ("2c0ba706", "32c361e1", "838adc8a", "8ac3017c", "0dd53e5f") and name not in (
         "numbers",
         "check",
     ):
