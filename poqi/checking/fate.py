@@ -13,7 +13,7 @@ from poqi_traces.other_rules import NotViolatedError, with_other_rules
 
 
 @dataclass(frozen=True)
-class Fate:
+class RunFate:
     """What the events of ``trace`` do under other rules.
 
     Attributes:
@@ -63,7 +63,7 @@ def find_fate(
     name: str | None,
     profile: str | None = None,
     readings: Mapping[str, str] | None = None,
-) -> Fate:
+) -> RunFate:
     """Replay ``trace`` with the options of :func:`poqi_traces.replay`; ``name`` is the property.
 
     Raises:
@@ -78,7 +78,7 @@ def find_fate(
         departure = error
     else:
         again = record(replace(run, deliveries=tuple(one.delivery for one in steps)), judged)
-    return Fate(trace, judged, profile or trace.origin.profile, run, again, departure)
+    return RunFate(trace, judged, profile or trace.origin.profile, run, again, departure)
 
 
 def _spell_search(run: Run, profile: str, name: str) -> str:

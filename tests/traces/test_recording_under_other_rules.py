@@ -35,7 +35,7 @@ def test_a_property_that_fits_the_run_ends_the_replay_at_its_violation() -> None
     )
     locked = by_name()["no lock"].trace()
     assert len(replay(locked, property="evidence-agreement")) == locked.steps
-    with pytest.raises(NotViolatedError, match="same as in the record, but integrity is not"):
+    with pytest.raises(NotViolatedError, match="same as in the trace, but integrity is not"):
         replay(locked, property="integrity")
 
 

@@ -229,6 +229,8 @@ class TestReplay:
         assert capsys.readouterr().out == (
             f"{path} differs from the protocol at step 9: "
             "nodes[2].log.commits[0].senders is 14 in the file and 6 in the replay\n"
+            "the run still violates decided-validity, after 11 steps\n"
+            "node 2 decided label C for sample 0, which no honest node predicted\n"
             "it was edited, or the protocol has changed since it was recorded\n"
         )
 
