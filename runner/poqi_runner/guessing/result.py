@@ -16,6 +16,7 @@ from poqi_runner.guessing.plain import plain_schemas
 from poqi_runner.guessing.proposal import propose
 from poqi_runner.guessing.questions import as_question, asked
 from poqi_runner.guessing.rivals import crowd_in, is_turned, other_fields
+from poqi_runner.guessing.shared_names import different_names
 from poqi_runner.kinds.assembly import Found, assembled
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.answers import ModelAnswers
@@ -81,6 +82,11 @@ def _offers(
             else:
                 found, _ = _inferred(files, own, choice=rival.choice)
             reading = assembled(found, own)
+            # A key that was guessed for this reading must pass the same test as any other.
+            doubts = different_names(found, reading) if not (schemas or own.parts[0].sample) else ()
+            if better := next((one.schemas for doubt in doubts for one in doubt.rivals), None):
+                found = Found(*select(better, files.tables, files.failed), files, better)
+                reading = assembled(found, own)
             pairs = (product(one.sample, one.model) for one in reading.schemas)
             if "answer" in map(found.used.get, keys) or any(starmap(is_turned, chain(*pairs))):
                 continue

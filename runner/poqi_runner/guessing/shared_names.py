@@ -6,7 +6,7 @@ sorted by class, these rows even agree, and only their names show the mistake.
 
 import re
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cache, partial
 from itertools import takewhile
 from typing import NamedTuple
@@ -41,6 +41,7 @@ class _Names(NamedTuple):
     """A model's first cells in one column, and the sample that the guess gives each row, or -1."""
 
     model: ModelAnswers
+    header: str
     texts: Sequence[str]
     samples: Sequence[int]
 
@@ -53,14 +54,15 @@ class _Names(NamedTuple):
 class _Cell(NamedTuple):
     """A row of a model that has a name."""
 
-    model: ModelAnswers
+    names: _Names
     row: int
 
-    def describe(self, column: str) -> str:
+    def describe(self) -> str:
         """Say what the cell has, as it is written, and where."""
-        cells = self.model.field(path_of(column))
+        model = self.names.model
+        cells = model.field(path_of(self.names.header))
         assert cells is not None
-        return f"{texts_of(cells, self.row + 1)[-1][:60]!r} in {self.model.title}"
+        return f"{texts_of(cells, self.row + 1)[-1][:60]!r} in {model.title}"
 
 
 class _Clash(NamedTuple):
@@ -73,7 +75,7 @@ class _Clash(NamedTuple):
     def describe(self, column: str, key: Sequence[str]) -> str:
         """Say which rows the ``key`` joins."""
         return (
-            f"{self.one.describe(column)} and {self.other.describe(column)} are one sample by "
+            f"{self.one.describe()} and {self.other.describe()} are one sample by "
             f"{', '.join(key) or POSITION}, although they differ in {column}"
         )
 
@@ -86,14 +88,18 @@ def different_names(found: Found, reading: LoadedAnswers) -> Iterator[Objection]
         sources = [*{one.path: one for one in models}.values()]  # A file's models share its rows.
     tables = {(*table.scalars,): table for table in found.files.tables}.values()
     columns = dict.fromkeys(name for table in tables for name in key_columns(table, found.used))
+    unused = [name for name in columns if not found.used.get(name)]
     samples = cache(partial(_samples_of_rows, models))
     for name in columns if len(sources) > 1 else ():
         is_key = reading.schemas[0].sample == paths_of(name)
         if found.used.get(name) and not is_key:
             continue
         texts = {one: own for one in sources if (own := _varied_cells(one, name))}
-        if 2 * len(texts) > len(sources) and _can_be_names(name, [*texts.values()]):
-            column = [_Names(one, own, samples().get(one.name, ())) for one, own in texts.items()]
+        lacking = [one for one in sources if one.field(path_of(name)) is None]
+        if 2 * len(texts) > len(sources) - len(lacking) and _can_be_names(name, [*texts.values()]):
+            cells = [(one, name, own) for one, own in texts.items()]
+            cells += _under_other_headers(lacking, unused, texts.values())
+            column = [_Names(*own, samples().get(own[0].name, ())) for own in cells]
             if is_key:
                 yield from _other_folders(name, column)
             else:
@@ -116,6 +122,19 @@ def _varied_cells(model: ModelAnswers, name: str) -> list[str]:
         return []
     first = cells.take(slice(ROWS))
     return texts_of(first) if 2 * len(first.used) >= len(first.codes) else []
+
+
+def _under_other_headers(
+    models: Sequence[ModelAnswers], headers: Sequence[str], known: Iterable[Sequence[str]]
+) -> Iterator[tuple[ModelAnswers, str, list[str]]]:
+    """Yield ``(model, header, cells)`` for each model with ``known`` names in a column."""
+    names = set[str]().union(*known) if models else set()
+    for model in models:
+        for header in headers:
+            texts = _varied_cells(model, header)
+            if texts and most(text in names for text in texts):
+                yield model, header, texts
+                break
 
 
 def _can_be_names(name: str, texts: Sequence[Sequence[str]]) -> bool:
@@ -159,6 +178,9 @@ def _objections(
     key = guess[0].sample
     if not is_sure:
         yield _suspicion(clash, name, key)
+        return
+    if len({one.header for one in column}) > 1:  # One schema does not fit all files.
+        yield Objection(clash.describe(name, key), is_fatal=True)
         return
     is_whole_name = most(len({*one.texts}) == len(one.texts) for one in column)
     paths = paths_of(name) if is_whole_name else (*key, *paths_of(name))
@@ -241,12 +263,12 @@ def _find_clash(column: Sequence[_Names], *, are_files: bool, is_marked: bool) -
         return None
     row, text, sample = rows[0]
     cells = (
-        _Cell(one.model, at)
+        _Cell(one, at)
         for one in column
         for at, *theirs in one.rows()
         if theirs == [usual[sample], sample]
     )
-    return _Clash(next(cells), _Cell(ours.model, row), is_shared(text, sample))
+    return _Clash(next(cells), _Cell(ours, row), is_shared(text, sample))
 
 
 def _pairs_worse(ours: _Names, column: Sequence[_Names], *, are_files: bool) -> bool:

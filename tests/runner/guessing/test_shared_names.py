@@ -68,10 +68,29 @@ def test_the_folds_of_a_model_are_not_one(header, shuffles, tmp_path):
         assert samples == FOLDS * ROWS, seed
 
 
+@pytest.mark.slow
 def test_the_offered_schema_keeps_the_true_labels(tmp_path):
     write(tmp_path, folds(0, "image_path", NAMES["image_path"]))
     offer = refusal_of(tmp_path).partition("# if image_path")[2].partition("# as guessed")[0]
     assert 'truth = "truth"' in offer
+
+
+@pytest.mark.slow
+def test_models_can_have_the_names_under_different_headers(tmp_path):
+    tables = folds(0, "imagename", NAMES["image_path"])
+    for name in [name for name in tables if name.startswith("resnet")]:
+        tables[name] = tables[name].rename(columns={"imagename": "stimulus"})
+    offered_for(write(tmp_path, tables), "are one sample by idx, although they differ in imagename")
+
+
+@pytest.mark.slow
+def test_an_offer_in_another_question_has_a_tested_key(tmp_path):
+    random = np.random.default_rng(0)
+    tables = folds(0, "imagename", NAMES["image_path"])
+    for number, table in enumerate(tables.values()):
+        table["rt"], table["sent"] = random.random(ROWS), times(100 * number)
+    offers = offered_for(write(tmp_path, tables))
+    assert [one["sample"] for one in offers if one.get("answer") == "prediction"] == ["imagename"]
 
 
 def test_a_key_that_the_user_gives_is_not_tested(tmp_path):
