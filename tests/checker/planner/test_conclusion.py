@@ -52,8 +52,7 @@ def test_a_fallback_counts_only_without_another_verdict(result, verdict) -> None
     [
         ("auto", None, {}, "holds", 10),
         ("auto", None, {"agreement": 10}, "violated", 10),
-        ("auto", Resource.CTRL_C, {}, "holds", 10),
-        ("auto", Resource.CTRL_C, {"agreement": 10}, "violated", 10),
+        ("auto", Resource.CTRL_C, {}, "holds", 0),
         ("full", None, {"agreement": 1}, "holds", 0),
     ],
 )
@@ -66,12 +65,13 @@ def test_a_holds_with_reductions_must_survive_runs(engine, end, violate, verdict
     assert (verdicts(conclude(answer)), runs.played["agreement"]) == (verdict, played)
 
 
-def test_a_second_ctrl_c_ends_the_last_runs_and_nothing_holds_without_them(runs) -> None:
+def test_a_holds_says_if_ctrl_c_has_ended_its_runs(runs) -> None:
     answer = begun(asked())
     answer.take_untested([HOLDS])
     runs.is_interrupted = True
     whole = conclude(answer)
-    assert (verdicts(whole), whole.exhausted) == ("undetermined", Resource.CTRL_C)
+    assert (verdicts(whole), whole.exhausted) == ("holds", Resource.CTRL_C)
+    assert whole.results[0].reason == conclusion.UNTESTED
 
 
 def test_nothing_holds_if_a_rule_raises_in_the_last_runs(runs) -> None:

@@ -118,7 +118,8 @@ def test_ctrl_c_ends_the_search_and_keeps_its_results(monkeypatch: pytest.Monkey
     assert found.exhausted.value == "patience"
     assert found.finished == 2
     assert found.verdict.value in ("violated", "undetermined")
-    assert all(result.verdict.value != "holds" for result in found.results)
+    # Only an argument for all cases can have settled a property before the search.
+    assert {result.method.name for result in found.results if result} == {"SINGLE_VIEWS"}
 
 
 @pytest.mark.parametrize("engine", ["full", "reduced"])

@@ -28,7 +28,6 @@ QUESTION = asked("validity,agreement,termination", labels=3, byzantine=(0,))
 def test_what_is_known_is_kept(handling, module, name, expected, monkeypatch, tmp_path) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     monkeypatch.setattr("poqi_checker.budget._SECONDS_BETWEEN_CHECKS", 0)
-    monkeypatch.setattr("poqi_checker.poqi_protocol.planner.partial_answer._GRACE", 60)
     original = getattr(module, name)
 
     def press_once(*arguments):

@@ -25,6 +25,9 @@ _WITH_PREMISES = (
 )
 """The methods whose premises are checked with fewer nodes, if a question has over ten."""
 
+UNTESTED = "not tested by random runs, as Ctrl-C was pressed"
+"""What a ``holds`` then says of itself."""
+
 _WITHOUT_TESTS = CheckMethod.ASSUMED, CheckMethod.VACUOUS
 
 
@@ -60,25 +63,25 @@ def _test_what_holds(answer: PartialAnswer, question: Question) -> None:
     """Let random runs try each ``holds`` that has not met them, and say if nothing happens."""
     if question.unreduced:
         answer.untested.clear()
-    runs = RandomRuns(question, [one for one in question.properties if one.name in answer.untested])
-    if not answer.is_interrupted:
-        _play_last_runs(answer, question, runs)
-    if answer.is_interrupted:  # Also if Ctrl-C has come during these runs.
-        _play_last_runs(answer, question, runs)
-    answer.take(PropertyResult(name, Verdict.UNDETERMINED) for name in answer.untested)
+    if answer.untested and not answer.is_interrupted:
+        asked = [entry for entry in question.properties if entry.name in answer.untested]
+        runs = RandomRuns(question, asked)
+        with answer.up_to_a_limit():
+            answer.play(question, runs, runs_of_a_holds(question), is_last=True)
+            if runs.error is not None:
+                raise runs.error
+            answer.untested.clear()
+    untested = [result for result in answer.found.results if result.name in answer.untested]
+    if answer.is_interrupted:  # Its search is complete, and the user wants what is known now.
+        answer.take(
+            replace(result, reason="; ".join(filter(None, [result.reason, UNTESTED])))
+            for result in untested
+        )
+    else:
+        answer.take(PropertyResult(result.name, Verdict.UNDETERMINED) for result in untested)
     if question.config.uses_evidence:
         with answer.up_to_a_limit():
             answer.take(_vacuous_without_decisions(question, _results(answer, question)))
-
-
-def _play_last_runs(answer: PartialAnswer, question: Question, runs: RandomRuns) -> None:
-    if not answer.untested:
-        return
-    with answer.up_to_a_limit():
-        answer.play(question, runs, runs_of_a_holds(question), is_last=True)
-        if runs.error is not None:
-            raise runs.error
-        answer.untested.clear()
 
 
 def _vacuous_without_decisions(

@@ -8,7 +8,6 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
-from math import inf
 from typing import TypeAlias
 
 from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
@@ -33,7 +32,7 @@ Applies: TypeAlias = Callable[[Question, Property], bool]
 """Whether a method takes a property; the table passes it to whoever must know of a later method."""
 
 _GRACE = 3.0
-"""Seconds for the last random runs after the time limit or Ctrl-C.  A search that was stopped on
+"""Seconds for the last random runs after the time limit.  A search that has used up its time on
 one property would otherwise lose the ``holds`` of another."""
 
 _NO_LIMIT = None, Resource.PROPERTIES
@@ -271,19 +270,13 @@ class PartialAnswer:
         return replace(limits, states=max(0, limits.states - self._found.states))
 
     def working_on(self, activity: str, grace: float = 0.0) -> AbstractContextManager[None]:
-        """Show ``activity`` during a block, and bound that by the time limit plus ``grace``.
-
-        After Ctrl-C, a block has only its ``grace``.
-        """
+        """Show ``activity`` during a block, and bound that by the time limit plus ``grace``."""
 
         def tell(*_: int) -> None:
             self._tell(replace(self._progress, kibibytes=occupied_kibibytes(), activity=activity))
 
         seconds = None if self.limits.seconds is None else self.limits.seconds + grace
         self.budget = Budget(seconds=seconds, started=self._started, progress=tell)
-        if self.is_interrupted and grace > 0:
-            self.budget.seconds = min(self.seconds + grace, inf if seconds is None else seconds)
-            self.budget.heeds_ctrl_c = False
         return bounded_by(self.budget)
 
     @contextmanager
