@@ -1,6 +1,7 @@
 """A few samples with a known answer expose a gang, and are kept out of every measurement."""
 
 import json
+from contextlib import nullcontext
 from pathlib import Path
 
 import numpy as np
@@ -47,7 +48,9 @@ def test_a_gang_that_captures_learned_weights_is_left_out(tame: bool) -> None:
 
 @pytest.mark.parametrize(("honest", "liars"), [(3, 1), (3, 2), (2, 3)])
 def test_models_that_fail_the_known_samples_are_left_out_however_many(honest, liars) -> None:
-    assert poqi.agree(panel(honest, liars), known=KNOWN).known.left_out == GANG[:liars]
+    with pytest.warns(UserWarning, match="the same outputs as") if liars > 1 else nullcontext():
+        result = poqi.agree(panel(honest, liars), known=KNOWN)
+    assert result.known.left_out == GANG[:liars]
 
 
 def test_without_liars_the_answers_are_those_of_learned_weights_or_the_known_ones() -> None:
@@ -72,7 +75,8 @@ def test_known_answers_are_matched_to_the_names_of_samples_and_classes() -> None
     assert result.answers[1:].tolist() == ["Paris", "7"]
     assert result.support.tolist() == [3, 3, 0]
     scores = np.eye(3)[np.array([TRUTH, TRUTH, (TRUTH + 1) % 3])] * 0.7 + 0.1
-    by_scores = poqi.agree(scores, known=dict(enumerate(TRUTH[:20])))
+    with pytest.warns(UserWarning, match="the same (outputs|answer) as node 0"):
+        by_scores = poqi.agree(scores, known=dict(enumerate(TRUTH[:20])))
     assert by_scores.known.left_out == ("node 2",)
     assert by_scores.labels.tolist() == TRUTH.tolist()
 
@@ -107,14 +111,14 @@ def test_true_labels_only_measure_and_not_on_the_known_samples(tmp_path: Path, c
         ({"known": {0: None}}, "no answer for the sample 0"),
         ({"known": {0: "cat", "0": "dog"}}, "two different answers for the sample 0"),
         ({"known": {0: 1, 1: 2}}, "the answer '1', which no model gives"),
-        ({"known": KNOWN, "weights": [1] * 10}, "leave out weights="),
+        ({"known": KNOWN, "weights": [1] * 8}, "leave out weights="),
         ({"known": KNOWN, "profile": "paper"}, "needs the profile hardened"),
         ({"known": KNOWN, "kind": "boxes"}, "one class for each sample"),
     ],
 )
 def test_known_answers_that_do_not_fit_are_refused(options: dict, message: str) -> None:
     with pytest.raises(ValueError, match=message):
-        poqi.agree(panel(), **options)
+        poqi.agree(panel(liars=1), **options)
 
 
 @pytest.mark.parametrize("names", [[f"q{400 - n}" for n in range(400)], range(1000, 1400)])

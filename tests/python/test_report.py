@@ -106,10 +106,11 @@ def test_a_suspect_is_shown_with_its_poisoned_class_and_not_its_stray_mistakes()
     true = np.repeat([0, 1, 2, 3], [900, 60, 60, 60])
     poisoned = np.where(true == 2, 3, true)
     poisoned[:70] = 1
-    result = poqi.agree(
-        {"ann": true, "bob": true, "eve": poisoned, "joe": true},
-        classes=["car", "cat", "dog", "fox"],
-    )
+    with pytest.warns(UserWarning, match="the same outputs as"):
+        result = poqi.agree(
+            {"ann": true, "bob": true, "eve": poisoned, "joe": true},
+            classes=["car", "cat", "dog", "fox"],
+        )
     inputs = Inputs()
     page = replace(result, previews=inputs)._repr_html_()
     assert "Who is suspicious? eve eve is a suspect" in words(page)

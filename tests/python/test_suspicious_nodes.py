@@ -86,9 +86,10 @@ def test_nobody_in_a_crowd_is_accused_for_a_few_unlucky_votes() -> None:
 def test_a_model_that_true_labels_show_to_be_the_best_is_not_said_to_guess() -> None:
     random = np.random.default_rng(0)
     truth, common_mistake = random.integers(5, size=(2, 500))
-    result = poqi.agree(
-        {"a": common_mistake, "b": common_mistake, "c": common_mistake, "good": truth}
-    )
+    with pytest.warns(UserWarning, match="the same outputs as"):
+        result = poqi.agree(
+            {"a": common_mistake, "b": common_mistake, "c": common_mistake, "good": truth}
+        )
     assert [suspect.name for suspect in result.suspects] == ["good"]
     assert replace(result, truth=truth).suspects == ()
 

@@ -196,7 +196,8 @@ def test_what_settles_a_question_is_taken() -> None:
     assert poqi.agree([[-1, 1], [-1, 1], [0, 1]], missing=-1).answers.tolist() == [0, 1]
     whole = np.array([[0, 1, 2], [3, 1, 0]])
     assert poqi.agree([whole] * 3, kind="votes").labels.tolist() == whole.tolist()
-    assert poqi.agree([whole] * 3, kind="logits").labels.tolist() == [2, 0]
+    with pytest.warns(UserWarning, match="the same outputs as"):
+        assert poqi.agree([whole] * 3, kind="logits").labels.tolist() == [2, 0]
 
 
 def test_answers_that_nobody_shares_are_warned_about() -> None:
@@ -260,7 +261,8 @@ def test_counts_of_votes_are_not_taken_for_votes() -> None:
             poqi.agree(given)
     assert poqi.agree(counts, kind="votes").nodes == ("cat", "dog", "bird")
     rotated = [np.arange(20) % 3, np.arange(1, 21) % 3, np.arange(2, 22) % 3]
-    assert len(poqi.agree(rotated).labels) == 20
+    with pytest.warns(UserWarning, match="never has the same answer"):
+        assert len(poqi.agree(rotated).labels) == 20
 
 
 @pytest.mark.parametrize(

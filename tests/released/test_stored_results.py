@@ -82,7 +82,8 @@ def test_labels_are_a_table_under_any_name_and_a_packed_model_keeps_its_old_one(
 
 def test_a_suspect_still_unpacks_into_four_values() -> None:
     true = np.arange(120) % 4
-    result = poqi.agree(np.stack([true, true, true, np.where(true == 0, 1, true)]))
+    with pytest.warns(UserWarning, match="the same outputs as"):
+        result = poqi.agree(np.stack([true, true, true, np.where(true == 0, 1, true)]))
     (suspect,) = pickle.loads(pickle.dumps(result.suspects))
     node, _, probability, reason = suspect
     assert (node, suspect.target, probability > 0.95) == (3, 1, True)

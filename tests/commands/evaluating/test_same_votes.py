@@ -73,7 +73,7 @@ def test_a_tied_score_is_a_vote_for_the_lowest_class() -> None:
     tied, clear, fox = [0.4, 0.4, 0.2], [0.8, 0.1, 0.1], [0.1, 0.1, 0.8]
     scores = [np.array([own, fox]) for own in (tied, tied, clear, clear)]
     found = poqi.witness(scores, ["cat", "fox"], sample=0, classes=CLASSES)
-    assert (found.verdict, "answer cat (3)" in found.sentence) == ("holds", True)
+    assert (found.verdict, "3 honest models predict cat" in found.sentence) == ("holds", True)
 
 
 def test_no_run_of_the_published_protocol_fills_an_empty_cell() -> None:

@@ -5,6 +5,7 @@ background process does it while the search continues in plain Python.  Loading 
 disk takes a tenth of a second.
 """
 
+import atexit
 import re
 import sys
 from collections.abc import Iterator
@@ -248,6 +249,8 @@ def _compile_in_background(words: int, masks: int) -> bool:
                 command, stdin=DEVNULL, stdout=DEVNULL, stderr=DEVNULL, start_new_session=True
             )
             _background_processes.append(beside)
+            # The process is meant to outlive this one.  Without a status, Popen would warn of it.
+            atexit.register(setattr, beside, "returncode", 0)
     return _is_compiling()
 
 
