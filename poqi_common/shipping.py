@@ -24,7 +24,7 @@ from poqi_common.terminal import fitted
 TESTS_FILE = "tests/shipping.toml"
 
 _IMPORT_ROOTS = ".", "checker", "traces", "runner", "cluster"
-_COPIED = "poqi", "poqi_common", "poqi_core", "tests", *_IMPORT_ROOTS[1:]
+_COPIED = "docs", "poqi", "poqi_common", "poqi_core", "tests", *_IMPORT_ROOTS[1:]
 _WRITE_DIGESTS = """\
 import json, pathlib, sys
 from poqi_common.core_edits import digest_core

@@ -78,6 +78,16 @@ def has_old_digests(clone: Path) -> bool:
     return (clone / DIGESTS).read_bytes() == (ROOT / DIGESTS).read_bytes()
 
 
+@pytest.mark.slow  # Runs pytest.
+def test_the_copy_has_every_file_that_the_listed_tests_load(clone: Path) -> None:
+    listed = clone / TESTS_FILE
+    stages = tomllib.loads(listed.read_text(encoding="utf-8"))["stage"]
+    words = ["--collect-only", *(test for stage in stages for test in stage["tests"])]
+    listed.write_text(f'[[stage]]\nclaim = "they load"\ntests = {words!r}\n')
+    ran = ship(clone)
+    assert ran.returncode == 0, ran.stdout
+
+
 @pytest.mark.slow  # Runs the first stage.
 def test_a_quorum_that_is_right_only_for_3f_plus_1_nodes_is_refused(clone: Path) -> None:
     edit(clone / RULES, "(self.nodes + self.faults) // 2 + 1", "2 * self.faults + 1")
