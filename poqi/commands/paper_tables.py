@@ -123,7 +123,8 @@ def _report_reading(data: TableSource, variants: Mapping[str, Readings]) -> None
     if description := describe_reading(data.source, data.reading).strip():
         print(f"{description}\n", file=sys.stderr)
     # The first variant is the paper's, which has no abstention.
-    missing = warnings_about_missing_votes(data.reading, next(iter(variants.values())))
+    remedy = "give these outputs to poqi evaluate --profile hardened"
+    missing = warnings_about_missing_votes(data.reading, next(iter(variants.values())), remedy)
     print_warnings("paper tables", [*data.warnings, *missing])
 
 

@@ -18,8 +18,13 @@ _MINUTE = 400_000
 """About a minute of simulation, in pairs of nodes times samples; each liar adds as many pairs."""
 
 
-def warnings_about_missing_votes(reading: LoadedAnswers, readings: Readings) -> Iterator[str]:
-    """Yield a warning if votes are missing and the protocol does not support abstentions."""
+def warnings_about_missing_votes(
+    reading: LoadedAnswers, readings: Readings, remedy: str = "add --profile hardened"
+) -> Iterator[str]:
+    """Yield a warning if votes are missing and the protocol does not support abstentions.
+
+    ``remedy`` says how the user's command gets a protocol that does.
+    """
     if readings.agree_on != "label":
         return
     # Equal scores alone are worth no warning: the paper says what becomes of them.
@@ -27,7 +32,7 @@ def warnings_about_missing_votes(reading: LoadedAnswers, readings: Readings) -> 
     if is_told and (reading.answers.labels < 0).any():
         yield (
             "the published protocol has no abstention, so missing answers count as votes for the "
-            "first class; to count them as missing, add --profile hardened"
+            f"first class; to count them as missing, {remedy}"
         )
 
 

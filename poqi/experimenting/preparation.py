@@ -52,7 +52,9 @@ def conduct_experiment(
     most_liars = max(design.placements, key=len)
     for protocol in filter(None, map(find_protocol, design.methods)):
         _check_protocol(protocol, ensemble)
-        warnings += warnings_about_missing_votes(reading, protocol.readings)
+        warnings += warnings_about_missing_votes(
+            reading, protocol.readings, "use the method hardened"
+        )
         warnings += protocol.make_rules(ensemble, most_liars).warnings(outputs.nodes)
     warnings += warn_of_repeated_samples(reading)
     warnings += warn_of_design(ensemble, design)

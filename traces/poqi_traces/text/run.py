@@ -304,7 +304,7 @@ def _steps(shown: list[Step], total: int, run: Run, style: Style) -> Iterator[st
 def _omitted(omitted: int) -> Iterator[str]:
     if omitted:
         steps = counted(omitted, "step")
-        yield f"  (left out: {steps} that the violation does not need; see --all)"
+        yield f"  (left out: {steps} that the violation does not need; see poqi show --all)"
 
 
 def _ending(trace: Trace, style: Style) -> Iterator[str]:
