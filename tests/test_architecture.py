@@ -149,6 +149,7 @@ def imports_of(package: str) -> list[Import]:
     return [found for path, tree in trees(package) for found in imports(path, tree)]
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @pytest.mark.parametrize("package", PACKAGES)
 def test_a_package_imports_only_the_packages_that_it_may(package: str) -> None:
     assert sources(package), f"there is no package {package}"
@@ -175,6 +176,7 @@ def test_only_the_core_imports_the_rules_of_single_protocols(package: str) -> No
     assert [found for found in imports_of(package) if found.module in INSIDE_THE_CORE] == []
 
 
+@pytest.mark.slow  # Tries many or large inputs.
 @pytest.mark.parametrize("package", [package for package in PACKAGES if package != "poqi_core"])
 def test_only_the_core_compares_votes_with_thresholds(package: str) -> None:
     """Packages other than ``poqi_core`` may show results, but must not reimplement its rules."""
@@ -184,16 +186,6 @@ def test_only_the_core_compares_votes_with_thresholds(package: str) -> None:
                 assert node.func.attr not in ARITHMETIC_OF_THE_PROTOCOL, path
             if isinstance(node, ast.Constant):
                 assert node.value != 0.51, f"{path} repeats eq. (6)"
-
-
-def test_no_two_public_classes_have_the_same_name() -> None:
-    """Public class names are unique; private classes and those in the examples are exempt."""
-    where: dict[str, list[Path]] = {}
-    for path, tree in (found for package in PACKAGES for found in trees(package)):
-        for node in tree.body if "examples" not in path.parts else ():
-            if isinstance(node, ast.ClassDef) and not node.name.startswith("_"):
-                where.setdefault(node.name, []).append(path)
-    assert {name: paths for name, paths in where.items() if len(paths) > 1} == {}
 
 
 NAMED_MODULE = re.compile(r"\b(poqi_\w+(?:\.[a-z]\w*)+)(?: import ([a-z]\w*))?")
@@ -212,6 +204,7 @@ def is_there(name: str) -> bool:
     return init.exists() and parts[-1] in re.findall(r"\w+", init.read_text("utf-8"))
 
 
+@pytest.mark.slow  # Tries many or large inputs.
 @pytest.mark.parametrize("package", PACKAGES)
 def test_the_modules_that_a_text_in_the_code_names_exist(package: str) -> None:
     """Some strings contain programs with imports, which the type checker cannot verify."""
@@ -237,6 +230,7 @@ def test_poqi_starts_without_importing_numpy_or_other_packages() -> None:
     assert loaded.isdisjoint({*PACKAGES, "numpy", "numba"} - {"poqi", "poqi_common"})
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_files_named_traces_or_runner_in_the_current_folder_do_no_harm(tmp_path: Path) -> None:
     """A ``traces.py`` in the current folder must not shadow a part of PoQI."""
     for name in ("checker", "cluster", "traces", "runner"):

@@ -60,6 +60,7 @@ def forged_relays(run, steps) -> Iterator[Received]:
                 yield event
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_the_runs_give_the_authors_no_easy_objection(tmp_path, capsys, monkeypatch) -> None:
     monkeypatch.setenv("COLUMNS", "1000")
     assert main(["compare", "--paper", "--verbose"]) == 0
@@ -96,6 +97,7 @@ def images() -> tuple[list[tuple], np.ndarray]:
     return [(None, None, *row[2:]) for row in votes], stored["labels"]
 
 
+@pytest.mark.slow  # Replays runs.
 @pytest.mark.parametrize("profile", ["paper", "experiments"])
 def test_the_witness_has_timely_liars_and_survives_other_rules(profile: str) -> None:
     found = poqi.witness(faults=2, sample=88, profile=profile, samples=92, workers=1)
@@ -128,6 +130,7 @@ def test_nodes_that_obey_have_the_same_witness(images) -> None:
     assert [*mistimed_lies(played.run)] == []
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize("name", RULES)
 def test_one_node_gets_most_images_wrong_under_all_rules(name: str, images) -> None:
     """The figures of the guide need all images, so only a soak compares them."""

@@ -13,6 +13,7 @@ from typing import NamedTuple
 import pytest
 
 from tests.changed_cores import run_with
+from tests.selection import as_slow
 from tests.test_edited_rules import CORE, copy_with
 
 ROOT = Path(__file__).parent.parent
@@ -361,9 +362,12 @@ def expected(question: str) -> dict[str, str]:
     return {question: PASSES} if question.startswith("test_") else verdicts(ROOT, question)
 
 
+(CHEAPEST,) = (one for one in MUTANTS if "one commit fewer than a quorum" in one.meaning)
+
+
 @pytest.mark.parametrize(
     "mutant",
-    MUTANTS,
+    [CHEAPEST, *as_slow(*(one for one in MUTANTS if one is not CHEAPEST))],  # Each starts Python.
     ids=lambda mutant: mutant.meaning,
 )
 def test_a_mistake_in_the_core_is_noticed(mutant: Mutant, tmp_path: Path) -> None:
@@ -372,6 +376,7 @@ def test_a_mistake_in_the_core_is_noticed(mutant: Mutant, tmp_path: Path) -> Non
     assert verdicts(tmp_path, mutant.question) != expected(mutant.question)
 
 
+@pytest.mark.slow  # Tries many or large inputs.
 def test_a_core_that_is_only_copied_gives_the_same_answers(tmp_path: Path) -> None:
     shutil.copytree(CORE, tmp_path / CORE.name)
     assert verdicts(tmp_path, PUBLISHED) == expected(PUBLISHED)

@@ -94,6 +94,7 @@ def test_the_guide_shows_a_witness_under_both_protocols(run_as_shown) -> None:
     assert_is_drawn_as("witness.svg")
 
 
+@pytest.mark.slow  # Runs experiments.
 def test_the_page_of_tables_has_what_the_command_prints(tmp_path: Path, capsys) -> None:
     """Our own figures need all samples, so only a soak compares them."""
     few = scaled(ci="--samples 10 --seeds 1 --workers 1", soak="").split()
@@ -122,6 +123,7 @@ def test_the_files_that_a_page_names_exist(page: str) -> None:
     assert [name for name in named if not (ROOT / name).exists()] == []
 
 
+@pytest.mark.slow  # Tries many or large inputs.
 def test_files_and_names_of_the_code_on_pages_exist() -> None:
     """The files, functions and fields that the pages mention exist in the code.
 
@@ -194,6 +196,7 @@ def test_the_pages_that_the_code_names_exist() -> None:
     assert [name for name in sorted(named) if not (ROOT / name).exists()] == []
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_the_site_builds_without_a_broken_link_or_a_lost_page(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "mkdocs", "build", "--site-dir", str(tmp_path)]
     ran = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
@@ -208,6 +211,7 @@ def test_the_figures_of_the_readme_are_those_of_table_i() -> None:
     assert [row for row in rows if f"| {row} |" not in tables] == []
 
 
+@pytest.mark.slow  # Tries many or large inputs.
 @pytest.mark.parametrize("page", ["commands.md", "python.md"])
 def test_the_references_are_those_of_the_code(page: str) -> None:
     text_of = runpy.run_path(str(ROOT / "docs" / "reference.py"))["PAGES"][page]

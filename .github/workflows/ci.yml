@@ -15,6 +15,10 @@ concurrency:
 
 jobs:
   tests:
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [readme, custom, slow, newest, torch]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     env:
@@ -28,7 +32,8 @@ jobs:
         with:
           python-version: "3.11"
       - uses: mamba-org/setup-micromamba@v2 # .ci/newest-python fetches its Python with it.
+        if: matrix.stage == 'newest'
         with:
           init-shell: none
           generate-run-shell: false
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.stage }}

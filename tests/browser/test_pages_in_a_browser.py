@@ -10,6 +10,8 @@ import poqi_traces
 from tests.traces.helpers.served_explorer import exploring
 from tests.traces.helpers.trace_runs import by_name
 
+pytestmark = pytest.mark.slow  # Drives a browser.
+
 CONTRASTS = """
 () => {
   const channel = (value) => {

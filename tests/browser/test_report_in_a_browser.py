@@ -12,6 +12,8 @@ from playwright.sync_api import Page, expect
 
 import poqi
 
+pytestmark = pytest.mark.slow  # Drives a browser.
+
 MODELS = ["<script>alert(1)</script>", "\"'><img src=x>", "\u202eevil \u05e9\u05dc", "x" * 5000]
 CLASSES = ["</style><img src=y>", "y" * 900, "\u0645\u0631\u062d\u0628\u0627"]
 

@@ -43,6 +43,7 @@ def test_the_digests_hold_in_this_python_also_where_a_comment_has_changed() -> N
     assert running == shipped
 
 
+@pytest.mark.slow  # Tries many or large inputs.
 @pytest.mark.parametrize(
     ("old", "new", "places"),
     [
@@ -114,6 +115,7 @@ CHANGES_IN_MEMORY = {
 }
 
 
+@pytest.mark.slow  # Tries many or large inputs.
 @pytest.mark.parametrize("kind", CHANGES_IN_MEMORY)
 def test_a_change_in_memory_is_an_edit_until_it_is_undone(kind, monkeypatch) -> None:
     change, places = CHANGES_IN_MEMORY[kind]
@@ -166,20 +168,24 @@ def site(tmp_path: Path) -> Path:
     return tmp_path / "site"
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_the_rules_are_the_shipped_ones_in_a_zip_file(site: Path) -> None:
     assert is_shipped_in(Path(shutil.make_archive(str(site), "zip", site)))
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_the_rules_are_the_shipped_ones_without_docstrings(site: Path) -> None:
     assert is_shipped_in(site, "-OO")
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_the_rules_are_the_shipped_ones_with_the_bytecode_of_another_compiler(site: Path) -> None:
     command = [sys.executable, "-X", "no_debug_ranges", "-m", "compileall", "-q", site]
     subprocess.run(command, check=True)
     assert is_shipped_in(site)
 
 
+@pytest.mark.slow  # Starts other programs.
 @pytest.mark.parametrize("mode", ["TIMESTAMP", "UNCHECKED_HASH"])
 def test_stale_bytecode_does_not_pass_for_its_source(mode: str, site: Path) -> None:
     """Python runs the bytecode of an unsafe edit, which was undone within the same second."""
@@ -205,6 +211,7 @@ def test_no_data_class_with_slots_has_a_method_that_an_early_python_would_replac
                 assert not (has_slots and has_method), f"{node.name} needs poqi_core.pickles"
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_a_comment_is_no_edit_of_an_imported_file(site: Path) -> None:
     file = site / "poqi_core" / RULES
     file.write_text(f"# A first line moves all others.\n{file.read_text()}")
@@ -222,6 +229,7 @@ def test_a_new_version_number_is_no_edit(name, value, is_shipped, site: Path) ->
     assert is_shipped_in(site) == is_shipped
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_a_module_that_cannot_be_imported_is_an_edit(site: Path) -> None:
     (site / "poqi_core/ledger.py").unlink()
     assert not is_shipped_in(site)

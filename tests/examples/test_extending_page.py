@@ -34,6 +34,7 @@ def code() -> str:
     return text
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_the_code_of_the_page_prints_what_the_page_says(tmp_path: Path) -> None:
     program = tmp_path / "election.py"
     program.write_text(code(), encoding="utf-8")
@@ -50,6 +51,7 @@ def test_the_code_of_the_page_prints_what_the_page_says(tmp_path: Path) -> None:
     assert re.fullmatch(pattern, ran.stdout, re.S), ran.stdout
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_the_code_of_the_page_keeps_to_the_types(tmp_path: Path) -> None:
     program = tmp_path / "election.py"
     program.write_text(code(), encoding="utf-8")

@@ -6,10 +6,13 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 PAGE = Path(__file__).parent.parent.parent / "docs" / "guide" / "custom-protocols.md"
 BLOCKS = re.findall(r"^```(\w+)\n(.*?)^```$", PAGE.read_text("utf-8"), re.DOTALL | re.MULTILINE)
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_the_commands_of_the_page_print_what_it_shows(tmp_path: Path) -> None:
     printed, outputs = "", 0
     for kind, block in BLOCKS:

@@ -27,6 +27,7 @@ def test_liars_lie_where_they_can_tie_or_where_a_trial_shows_harm():
     assert mislead_protocol(outputs, (4,), simulate).tolist() == [0, 2, 0, 1]
 
 
+@pytest.mark.slow  # Runs experiments.
 @pytest.mark.parametrize("seed", seed_range(ci=1, soak=30))
 def test_adaptive_leaves_no_more_than_liars_who_always_lie_or_wait_for_a_tie(
     seed, drawn, experiment
@@ -103,6 +104,7 @@ def draw_outputs(random, are_votes):
     return LabelledScores((*"abcdefg"[:models],), scores, truth, votes, are_votes=are_votes)
 
 
+@pytest.mark.slow  # Runs experiments.
 @pytest.mark.parametrize("seed", seed_range(ci=6, soak=300))
 def test_a_few_trials_on_a_baseline_do_the_harm_of_all_labels(seed):
     random = np.random.default_rng(seed)

@@ -42,6 +42,7 @@ def write_votes(folder, layout, names):
     return folder / "votes.csv"
 
 
+@pytest.mark.slow  # Runs experiments.
 @pytest.mark.parametrize("rows", [1, 3])
 @pytest.mark.parametrize(
     ("layout", "options"),
@@ -143,6 +144,7 @@ def find_subjects(result):
     return [caveat.partition(":")[0] for caveat in result.caveats]
 
 
+@pytest.mark.slow  # Runs experiments.
 def test_the_notes_name_the_methods_that_adaptive_flatters(experiment):
     methods = ["majority", surest, trusted, "experiments", "literal", "hardened", "synchronous"]
     result = experiment(methods=methods)
@@ -155,6 +157,7 @@ def test_without_adaptive_liars_there_is_no_note_on_them(options, experiment):
     assert experiment(methods=[trusted, "experiments"], **options).caveats == ()
 
 
+@pytest.mark.slow  # Runs experiments.
 def test_a_note_tells_where_probabilities_break_the_ties_of_a_protocol(experiment):
     scores = 0.1 + 0.7 * np.eye(3)[[[0, 1], [0, 1], [0, 2], [0, 2]]]
     truth = [0, 1]
@@ -165,6 +168,7 @@ def test_a_note_tells_where_probabilities_break_the_ties_of_a_protocol(experimen
     assert experiment(np.eye(3)[[truth] * 4] * 0.7 + 0.1, truth, **options).caveats == ()
 
 
+@pytest.mark.slow  # Runs experiments.
 @pytest.mark.parametrize(("profile", "warns"), [("experiments", False), ("paper", True)])
 def test_three_liars_of_seven_are_tolerated_by_the_profile_experiments(
     profile, warns, drawn, warned, recwarn

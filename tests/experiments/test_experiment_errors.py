@@ -57,6 +57,7 @@ class Demanding(poqi.Attack):
         pass
 
 
+@pytest.mark.slow  # Runs experiments.
 @pytest.mark.parametrize("method", ["mean", "hardened"])
 @pytest.mark.parametrize(
     ("attack", "expected"),
@@ -107,6 +108,7 @@ def test_a_wrong_argument_is_refused(options: dict, expected: str, experiment) -
         experiment(**options)
 
 
+@pytest.mark.slow  # Runs experiments.
 def test_more_liars_than_a_protocol_tolerates_get_a_warning(experiment) -> None:
     with pytest.warns(UserWarning, match="2 of 4 models are faulty, but the protocol tolerates"):
         experiment(methods="hardened", liars=[1, 2])

@@ -33,6 +33,7 @@ def accuracies(found: poqi.Experiment) -> list[float]:
     return [row.accuracy for row in found.rows]
 
 
+@pytest.mark.slow  # Runs experiments.
 @pytest.mark.parametrize("seed", seed_range(ci=3, soak=60))
 def test_adaptive_is_the_enumeration_and_no_attack_ends_below_a_certificate(
     seed: int, drawn, experiment
@@ -74,6 +75,7 @@ def test_adaptive_finds_the_only_label_that_misleads(trigger: int, drawn, experi
     assert accuracies(experiment(methods=with_a_trigger, liars=[0, 1])) == [1, 0]
 
 
+@pytest.mark.slow  # Runs experiments.
 def test_against_a_protocol_adaptive_sends_the_strongest_honest_rival(experiment) -> None:
     # Two liars win the first sample only with label 2; their own answers must not count.
     votes = np.array([[0, 0], [0, 0], [2, 0], [2, 0], [1, 1], [1, 1], [1, 1]])
@@ -83,6 +85,7 @@ def test_against_a_protocol_adaptive_sends_the_strongest_honest_rival(experiment
     assert found.runs["hardened", "adaptive", (5, 6)][0].decided_by["consensus"] == 1
 
 
+@pytest.mark.slow  # Simulates nodes.
 @pytest.mark.parametrize("attack", ["equivocating", "experts"])
 def test_the_figures_are_those_of_evaluate(attack, drawn, experiment, tmp_path, capsys) -> None:
     scores, truth = drawn(1, 4, 30, 3)
@@ -99,6 +102,7 @@ def test_the_figures_are_those_of_evaluate(attack, drawn, experiment, tmp_path, 
         assert row.differ == report["differing"][row.method]
 
 
+@pytest.mark.slow  # Runs experiments.
 def test_a_function_gets_probabilities_as_they_are_in_the_file(experiment) -> None:
     """Rescaling the bundled float16 rows would let a liar's 1 win every tie, and leave 0.3 %."""
     found = experiment(None, methods=[surest], liars=[0, 1])
@@ -113,6 +117,7 @@ def test_other_scores_become_probabilities(drawn, experiment) -> None:
         assert seen[-1] == pytest.approx(scores)
 
 
+@pytest.mark.slow  # Runs experiments.
 def test_certified_is_what_certify_says_of_these_liars(drawn, experiment) -> None:
     scores, truth = drawn(2, 4, 20)
     methods = ["hardened", "hardened,outcome=vote", "median"]
@@ -129,6 +134,7 @@ def test_a_sample_that_the_published_protocol_can_block_is_not_certified(experim
     assert [row.certified for row in found.rows] == [1, 0]
 
 
+@pytest.mark.slow  # Runs experiments.
 def test_without_a_promise_the_column_is_empty_and_says_why(experiment, monkeypatch) -> None:
     def refusing(*_, attacks):
         raise QuestionError("the rules leave the proof")
@@ -138,6 +144,7 @@ def test_without_a_promise_the_column_is_empty_and_says_why(experiment, monkeypa
         assert experiment(methods="hardened").rows[0].certified is None
 
 
+@pytest.mark.slow  # Runs experiments.
 def test_an_estimate_is_not_certified(experiment, monkeypatch) -> None:
     monkeypatch.setattr("poqi.evaluating.certificates.why_estimated", lambda *_: "it is untested")
     with pytest.warns(UserWarning, match="hardened is not certified: it is untested"):
@@ -225,6 +232,7 @@ def test_a_function_and_a_class_can_make_the_same_attack(experiment) -> None:
     assert calls == [[1]], "all methods face the same lies"
 
 
+@pytest.mark.slow  # Runs experiments.
 def test_a_users_attack_sees_the_rewards(experiment) -> None:
     class Mine(Experts):
         pass

@@ -67,6 +67,7 @@ def test_the_printed_table_is_in_per_cent_and_rounds_a_bound_down(found: poqi.Ex
     assert repr(pickle.loads(pickle.dumps(found))) == repr(found)
 
 
+@pytest.mark.slow  # Draws pictures.
 def test_the_figure_has_a_panel_for_each_attack_and_dashed_bounds(found: poqi.Experiment) -> None:
     figure = found.figure()
     assert [axes.get_title() for axes in figure.axes] == ["* x", "b"]
@@ -101,6 +102,7 @@ def asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return ["experiment", "--samples", "30", "--workers", "1", "--store", "runs"]
 
 
+@pytest.mark.slow  # Runs experiments.
 @pytest.mark.filterwarnings("ignore:2 of 4 models are faulty")
 def test_the_command_has_the_rows_of_the_function(asked: list[str], capsys) -> None:
     options = (
@@ -125,6 +127,7 @@ def test_the_command_has_the_rows_of_the_function(asked: list[str], capsys) -> N
     assert found.rows[3].method == "surest"
 
 
+@pytest.mark.slow  # Draws pictures.
 def test_the_command_writes_each_format_and_replaces_only_its_own(asked, capsys) -> None:
     files = [f"out.{ending}" for ending in ("csv", "json", "md", "tex", "pdf", "svg", "png")]
     arguments = [*asked, "--methods", "majority", "--attacks", "adaptive", "--save", *files]
@@ -171,6 +174,7 @@ GUIDE = (ROOT / "docs" / "guide" / "experiments.md").read_text("utf-8")
 EXAMPLES = re.findall(r"^```python\n(.*?)^```$", GUIDE, re.M | re.S)
 
 
+@pytest.mark.slow  # Runs experiments.
 @pytest.mark.filterwarnings("ignore:the true labels of the first")
 def test_the_examples_of_the_guide_run(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr(poqi, "experiment", partial(poqi.experiment, samples=10))
@@ -179,7 +183,7 @@ def test_the_examples_of_the_guide_run(tmp_path: Path, monkeypatch) -> None:
     assert {"table.tex", "figure.pdf"} <= {file.name for file in tmp_path.iterdir()}
 
 
-@pytest.mark.slow
+@pytest.mark.slow  # Runs experiments.
 def test_the_first_example_of_the_guide_prints_what_it_shows(tmp_path, monkeypatch, capsys) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("COLUMNS", "80")

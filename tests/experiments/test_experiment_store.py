@@ -31,6 +31,7 @@ def made(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return titles
 
 
+@pytest.mark.slow  # Runs experiments.
 def test_after_ctrl_c_only_the_missing_runs_are_made(
     experiment, made, monkeypatch, tmp_path
 ) -> None:
@@ -50,6 +51,7 @@ def test_after_ctrl_c_only_the_missing_runs_are_made(
     assert resumed.rows == experiment(**options, store=tmp_path / "other", workers=2).rows
 
 
+@pytest.mark.slow  # Runs experiments.
 def test_each_change_of_a_setting_makes_a_new_run(drawn, experiment, made, monkeypatch) -> None:
     scores, truth = drawn()
     changes = [
@@ -105,6 +107,7 @@ def test_only_a_folder_that_the_user_names_must_be_writable(
         experiment(store=tmp_path / "file")
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_a_rule_that_is_replaced_in_memory_is_followed(experiment, monkeypatch) -> None:
     options = {"methods": "hardened,support=1", "liars": 0}
     before = experiment(**options).rows
@@ -114,6 +117,7 @@ def test_a_rule_that_is_replaced_in_memory_is_followed(experiment, monkeypatch) 
     assert experiment(**options).rows == before
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_an_edited_file_of_the_core_is_followed(tmp_path: Path) -> None:
     options = {"methods": "experiments", "liars": 0, "samples": 40, "store": str(tmp_path / "runs")}
     assert poqi.experiment(**options).rows[0].accuracy > 0.9

@@ -68,6 +68,7 @@ def test_four_attacks_make_two_even_rows_across_the_page():
     assert (figure.get_figwidth(), texts_of(figure.legends[0].texts)) == (7, ["mean", BARS])
 
 
+@pytest.mark.slow  # Draws pictures.
 @pytest.mark.parametrize(
     ("name", "columns"), [("median", 3), ("a method with a title that is very long", 2)]
 )
@@ -78,6 +79,7 @@ def test_the_legend_has_as_many_columns_as_fit(name, columns):
     assert len(edges) == columns
 
 
+@pytest.mark.slow  # Draws pictures.
 def test_an_svg_has_its_words_as_text():
     assert b">accuracy in %</text>" in drawing.rendered(draw([row()]), ".svg")
 
@@ -109,6 +111,7 @@ LONG = "geometric median of the calibrated scores, as Weiszfeld's smoothed itera
 NAMES = ["microsoft/resnet-50", "google/vit-base-patch16-224", "vgg11", "vgg16", "convnext-tiny"]
 
 
+@pytest.mark.slow  # Draws pictures.
 @pytest.mark.parametrize(
     ("methods", "attacks", "choices"),
     [
@@ -157,7 +160,7 @@ def test_no_line_joins_choices_of_liars_that_have_no_order():
     assert_allclose(bounds.get_xdata(), [-0.09, 0, 0.09, np.nan, 0.91, 1, 1.09, np.nan])
 
 
-@pytest.mark.slow
+@pytest.mark.slow  # Draws pictures.
 @pytest.mark.parametrize("name", ["dark_background", "seaborn-v0_8-poster", "classic"])
 def test_a_style_of_matplotlib_changes_nothing_but_the_typeface(name):
     rows = [row(liars=liars, certified=0.45) for liars in ("", "a")]

@@ -49,6 +49,7 @@ def test_the_plurality_inside_has_the_certificate_of_the_profile(profile, run):
     assert bounds[::2] == {"hardened": [0.75, 0.5], "synchronous": [1, 0.5]}[profile]
 
 
+@pytest.mark.slow  # Runs experiments.
 @pytest.mark.parametrize("seed", seed_range(ci=2, soak=100))
 def test_inside_synchronous_attack_and_certificate_meet(seed, run):
     random = np.random.default_rng(seed)

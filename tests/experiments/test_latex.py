@@ -48,6 +48,7 @@ def test_a_table_warns_of_what_pdflatex_cannot_print(title, count):
     assert len(warnings) == count
 
 
+@pytest.mark.slow  # Starts other programs.
 @pytest.mark.skipif(not shutil.which("pdflatex"), reason="needs Debian's texlive-latex-base")
 def test_pdflatex_compiles_a_table_with_any_character_in_its_titles(tmp_path):
     blocks = range(0x20, 0x400), range(0x1E00, 0x2300), range(0x4E00, 0x4E10)
@@ -62,7 +63,7 @@ def test_pdflatex_compiles_a_table_with_any_character_in_its_titles(tmp_path):
     assert ran.returncode == 0, ran.stdout[-1000:]
 
 
-@pytest.mark.slow
+@pytest.mark.slow  # Starts other programs.
 @pytest.mark.skipif(not shutil.which("pdflatex"), reason="needs Debian's texlive-latex-base")
 def test_a_table_fits_the_width_of_an_article(tmp_path):
     liars = ", ".join(["google/vit-base-patch16-224"] * 5)

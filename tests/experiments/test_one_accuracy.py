@@ -48,6 +48,7 @@ def write_scores(folder, random, models, classes, gaps):
     return ["--outputs", str(folder / "all.npz")]
 
 
+@pytest.mark.slow  # Runs experiments.
 @pytest.mark.parametrize("seed", seed_range(ci=1, soak=40))
 @pytest.mark.parametrize(
     ("write", "models", "classes", "gaps", "profile"),

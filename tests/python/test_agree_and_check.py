@@ -82,6 +82,7 @@ def test_arrays_lists_and_tensors_give_the_same() -> None:
     assert poqi.agree([Tensor(node) for node in FOUR_NODES]).histories == expected
 
 
+@pytest.mark.slow  # Simulates nodes.
 @pytest.mark.parametrize("profile", scaled(ci=["paper", "hardened"], soak=PROFILES))
 def test_the_command_evaluate_finds_the_same(profile: str, capsys) -> None:
     with np.load(ROOT / "runner/poqi_runner/data/cifar10.npz") as shipped:
@@ -310,6 +311,7 @@ def test_without_time_check_answers_neither_yes_nor_no() -> None:
     assert result.verdicts == {"agreement": "undetermined"}
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_a_counterexample_is_shown_and_saved(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -340,6 +342,7 @@ def test_import_poqi_loads_no_other_package() -> None:
     assert ran.stdout == f"set() {poqi.__all__}\n"
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize(
     "name",
     [
@@ -366,6 +369,7 @@ def blocks(page: str) -> list[tuple[str, str]]:
     return re.findall(r"^```python\n(.*?)^```$(?:\n\n```text\n(.*?)^```$)?", text, re.M | re.S)
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_the_examples_of_the_guide_on_voting_print_what_it_shows(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -45,6 +45,7 @@ def test_ties_go_to_the_lowest_class(evaluated) -> None:
     assert evaluated(vectors, [1, 2])["accuracy"]["majority"] == 1
 
 
+@pytest.mark.slow  # Simulates nodes.
 def test_under_equivocation_each_receiver_aggregates_something_else(evaluated) -> None:
     """The honest nodes disagree, so the faulty one picks the winner at each receiver."""
     vectors = np.eye(3)[[[0] * 30, [1] * 30, [2] * 30, [0] * 30]]
@@ -95,6 +96,7 @@ def test_two_against_two_are_a_tie_for_the_geometric_median(evaluated, high: flo
     assert evaluated(alone(*vectors), [1])["accuracy"]["geometric_median"] == 1
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @settings(max_examples=25)
 @given(seed=st.integers(0, 10**6), nodes=st.integers(3, 7), scale=st.sampled_from([1.0, 50.0]))
 @example(seed=1240, nodes=5, scale=50.0)

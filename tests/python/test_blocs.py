@@ -52,6 +52,7 @@ def suspects(result: poqi.Agreement) -> set[str]:
     return {one.name for one in result.suspects}
 
 
+@pytest.mark.slow  # Runs whole votes.
 @pytest.mark.parametrize(
     "options",
     [
@@ -89,6 +90,7 @@ def test_samples_that_become_undecided_do_not_count_as_changed() -> None:
     assert result.bloc_evidence.changed == (own != others).sum()
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 def test_evaluate_names_the_bloc_in_the_terminal_in_json_and_on_the_page(
     tmp_path: Path, capsys
 ) -> None:
@@ -109,6 +111,7 @@ def test_evaluate_names_the_bloc_in_the_terminal_in_json_and_on_the_page(
     assert "suspect" not in alert
 
 
+@pytest.mark.slow  # Runs whole votes.
 @pytest.mark.parametrize("tasks", [3000, 90_000])
 def test_a_bloc_makes_no_suspects_of_the_others(tasks: int) -> None:
     guesses = np.random.default_rng(1).integers(2, size=tasks)
@@ -123,6 +126,7 @@ def test_a_bloc_makes_no_suspects_of_the_others(tasks: int) -> None:
     assert suspects(result) == beside_the_gang & {*GANG, "guesser"}
 
 
+@pytest.mark.slow  # Runs whole votes.
 @pytest.mark.parametrize(
     ("tasks", "workers", "votes"), [(600, 40, 9), (100, 400, 5), (300, 1000, 3), (20, 12, 3)]
 )

@@ -70,6 +70,7 @@ def test_a_table_is_decided_by_the_rule_of_the_core_in_any_order_of_the_models(s
         assert result.tied.tolist() == [rule == "tie-break" for _, rule in wanted]
 
 
+@pytest.mark.slow  # Simulates nodes.
 @pytest.mark.parametrize("nodes", [1, 2, 4, 5, 7])
 def test_nodes_that_exchange_all_messages_decide_the_same(nodes: int, tmp_path, capsys) -> None:
     votes = np.random.default_rng(nodes).integers(-1, 3, size=(nodes, 60))

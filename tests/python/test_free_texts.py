@@ -150,6 +150,7 @@ STATED = {
 }
 
 
+@pytest.mark.slow  # Runs whole votes.
 def test_each_type_of_answer_is_read_or_left_in_doubt() -> None:
     stated = {text: poqi.agree([text] * 4, kind="texts").answers[0] for text in STATED}
     assert stated == STATED
@@ -205,6 +206,7 @@ EQUAL_ANSWERS = [
 ]
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 def test_numbers_and_formulas_are_equal_if_their_values_are() -> None:
     texts = [f"\\boxed{{{one}}}" for group in EQUAL_ANSWERS for one in group]
     labels = iter(labels_of(*texts))
@@ -255,6 +257,7 @@ def test_no_text_changes_how_the_others_are_read(lie: str | None) -> None:
     assert (result.answers.tolist(), result.support.tolist()) == (["Paris"], [3])
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 @pytest.mark.parametrize(
     "piece",
     ["\n", "a\n", "<think>", "answer is ", "not ", "1,", "1", "(", "*", "$", "a is ", "A. ", "{'a"],

@@ -60,6 +60,7 @@ def agreed_masks(*models: object) -> poqi.AgreedMasks:
     return result
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @settings(max_examples=60)
 @given(st.lists(DETECTIONS | ANYTHING, min_size=2, max_size=2) | ANYTHING, st.integers(0, 3))
 def test_whatever_boxes_one_model_gives_the_others_agree_as_before(lie: object, liar: int) -> None:
@@ -75,6 +76,7 @@ def test_whatever_boxes_one_model_gives_the_others_agree_as_before(lie: object, 
         ]
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @settings(max_examples=60)
 @given(
     st.dictionaries(st.sampled_from([*MASKS, "other"]), PICTURES | ANYTHING) | PICTURES | ANYTHING,
@@ -120,6 +122,7 @@ def test_detections_of_libraries_meet_by_the_names_of_their_pictures() -> None:
     )
 
 
+@pytest.mark.slow  # Runs whole votes.
 def test_many_boxes_of_one_model_need_little_memory() -> None:
     def found(count: int) -> list[dict[str, object]]:
         corners = np.random.default_rng(count).random((count, 2)) * 4000

@@ -98,6 +98,7 @@ def test_what_is_no_box_is_refused() -> None:
         poqi.agree([[boxes(("car", 0))]] * 3)
 
 
+@pytest.mark.slow  # Runs whole votes.
 def test_boxes_are_matched_as_by_trying_each_box_anew() -> None:
     """The groups are those of a slow search, which takes the box with most matches each time."""
     random = np.random.default_rng(5)

@@ -160,6 +160,7 @@ NASTY = st.lists(
 ).map("".join)
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @settings(max_examples=20)
 @given(NASTY)
 def test_no_name_or_text_changes_the_structure_of_the_page(text: str) -> None:
@@ -182,6 +183,7 @@ def test_names_are_shown_as_they_are() -> None:
     assert cards(result._repr_html_()) == ["sample 0 <i> agreed 2 <b>&amp;, eve 'x\" 1 \\u200fbob"]
 
 
+@pytest.mark.slow  # Runs whole votes.
 @pytest.mark.parametrize("is_sparse", [False, True])
 def test_the_page_stays_small_with_many_models_and_classes(is_sparse: bool) -> None:
     random = np.random.default_rng(0)

@@ -108,6 +108,7 @@ QUESTIONS = [
 ]
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize(("command", "options", "named"), QUESTIONS)
 def test_a_check_has_the_verdicts_and_warnings_of_its_command(
     command, options, named, capsys, tmp_path
@@ -144,6 +145,7 @@ def table(tmp_path):
     return file
 
 
+@pytest.mark.slow  # Computes certificates.
 @pytest.mark.parametrize(
     ("command", "options", "named"),
     [
@@ -238,6 +240,7 @@ class Light(poqi.Process):
         self.on = True
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_a_result_is_true_only_if_all_holds():
     small = {"predictions": "?AAB", "views": 1}
     lit = poqi.Protocol([Light], never={"dark": lambda all: all[0].on})
@@ -277,6 +280,7 @@ def decides(records, predicted):
 IDLE = Property("idle", "no node <ever> decides", Facet.HISTORY, decides)
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize(
     ("function", "named"), [("check", {}), ("simulate", {"runs": 9, "seed": 0})]
 )

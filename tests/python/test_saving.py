@@ -31,6 +31,7 @@ def rows_in(path: Path) -> list[list[str]]:
         return [*csv.reader(stream)]
 
 
+@pytest.mark.slow  # Runs whole votes.
 @pytest.mark.parametrize("ending", READERS)
 def test_the_ending_is_the_format_in_python_and_in_the_command(tmp_path: Path, ending: str) -> None:
     path, votes = tmp_path / f"agreed{ending}", tmp_path / "votes.csv"
@@ -53,6 +54,7 @@ def test_the_ending_is_the_format_in_python_and_in_the_command(tmp_path: Path, e
         assert READERS[ending](path).agreed_label.tolist() == VOTES["ann"]
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 def test_the_command_writes_a_page_and_refuses_unknown_endings(tmp_path: Path) -> None:
     command = ["evaluate", "--samples", "5", "--profile", "hardened", "--save-labels"]
     for name in ("report.html", "who.svg") * 2:
@@ -117,6 +119,7 @@ def keyed_votes(random: Random, role: str) -> tuple[pd.DataFrame, pd.DataFrame]:
     return votes.sample(frac=1, random_state=random.randrange(99)).reset_index(drop=True), samples
 
 
+@pytest.mark.slow  # Runs whole votes.
 @pytest.mark.parametrize(
     ("role", "agreed"),
     [("answer", "agreed_label"), ("tags", "agreed_labels"), ("number", "agreed_number")],

@@ -24,6 +24,7 @@ from poqi.sklearn import RobustVotingClassifier
 SMALL = [("linear", LogisticRegression()), ("tree", DecisionTreeClassifier(random_state=0))]
 
 
+@pytest.mark.slow  # Fits estimators.
 @pytest.mark.filterwarnings("ignore")
 @parametrize_with_checks([RobustVotingClassifier([*SMALL, ("bayes", GaussianNB())])])
 def test_it_passes_the_checks_of_scikit_learn(
@@ -41,6 +42,7 @@ class Poisoned(KNeighborsClassifier):
         return self
 
 
+@pytest.mark.slow  # Fits estimators.
 @pytest.mark.filterwarnings("ignore:self.within_class_std_dev_")  # Some pixels are always blank.
 def test_it_holds_although_a_model_is_poisoned() -> None:
     images, labels = load_digits(return_X_y=True)
@@ -107,6 +109,7 @@ def test_the_most_probable_class_is_the_predicted_one() -> None:
     assert not probabilities.argmax(axis=1).any()
 
 
+@pytest.mark.slow  # Tries many or large inputs.
 def test_fitting_waits_for_another_thread_that_imports_polars(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

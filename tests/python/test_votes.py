@@ -211,6 +211,7 @@ def test_a_node_that_uses_two_spellings_is_taken_at_its_word() -> None:
         assert poqi.agree([["a", "A"], ["a", "A"], ["a", "A"]]).answers.tolist() == ["a", "A"]
 
 
+@pytest.mark.slow  # Simulates nodes.
 def test_open_questions_can_have_any_number_of_answers() -> None:
     """Here 20,000 questions get 40,000 different answers.
 
@@ -224,6 +225,7 @@ def test_open_questions_can_have_any_number_of_answers() -> None:
     assert result.histories[0] == poqi.agree(votes).histories[0]
 
 
+@pytest.mark.slow  # Simulates nodes.
 def test_classes_without_votes_change_no_figure_of_a_simulation(tmp_path, capsys) -> None:
     """With more than a hundred classes, each sample keeps scores for only a few."""
     names = [f"c{number:03}" for number in range(120)]
@@ -240,6 +242,7 @@ def test_classes_without_votes_change_no_figure_of_a_simulation(tmp_path, capsys
     assert figures[0]["majority"] > 0
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 def test_votes_whose_scores_would_not_fit_into_memory_are_refused_at_once() -> None:
     with pytest.raises(ValueError, match="pass fewer samples at a time"):
         poqi.agree(np.tile(np.arange(100), (5, 5400)), faulty=[0], attack="random")
@@ -293,6 +296,7 @@ def test_a_long_table_can_have_the_index_that_pandas_saves() -> None:
     assert poqi.agree(saved).answers.tolist() == ["cat", "dog"]
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 def test_a_table_beyond_the_limit_is_refused_before_it_is_built() -> None:
     votes = np.zeros(700_000, np.int8)
     with pytest.raises(ValueError, match="200 models and 700,000 samples are too large"):

@@ -84,6 +84,7 @@ def test_learned_weights_know_which_label_a_model_favours() -> None:
     assert (learned.labels == truth).mean() > (poqi.agree(votes).labels == truth).mean() + 0.08
 
 
+@pytest.mark.slow  # Runs whole votes.
 def test_a_large_table_is_learned_from_an_excerpt_that_lacks_a_label() -> None:
     truth, votes = crowd([0.95, 0.6, 0.6, 0.6], 4, samples=120_000)
     votes[:, :20] = np.arange(100, 120) + np.c_[[0, 0, 0, 100]]

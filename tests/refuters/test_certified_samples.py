@@ -19,13 +19,14 @@ from poqi_core.readings import HARDENED, PAPER, Readings
 from poqi_core.runs.possible_events import Execution
 from poqi_runner.experiments.methods import BaselineMethod, Ensemble
 from poqi_runner.kinds.outputs import LabelledScores
+from tests.selection import as_slow
 from tests.soaking import in_soak
 
 SIZES = pytest.mark.parametrize(
     ("nodes", "faults"),
     [
         (4, 1),
-        (5, 1),
+        *as_slow((5, 1)),  # Plays many more runs.
         *in_soak((7, 2)),
     ],
 )
@@ -81,6 +82,7 @@ def drawn(random: np.random.Generator, nodes: int, faults: int) -> Table:
     return Table(votes, truth, faults)
 
 
+@pytest.mark.slow  # Computes certificates.
 @SIZES
 @pytest.mark.parametrize("row", ["certified", "certified_if_named"])
 def test_no_run_of_the_published_protocol_spoils_a_certified_sample(

@@ -40,6 +40,7 @@ def test_what_the_guide_says_of_numbers(trials) -> None:
         assert (np.median(honest, axis=0) <= result.highest + 1e-12).all()
 
 
+@pytest.mark.slow  # Runs whole votes.
 def test_what_the_guide_says_of_the_rule_and_of_weights(trials) -> None:
     promises(
         "voting.md",
@@ -75,6 +76,7 @@ def test_what_the_guide_says_of_the_spelling_of_texts(trials) -> None:
             assert said.count(answer) == max(map(said.count, said))
 
 
+@pytest.mark.slow  # Runs whole votes.
 def test_what_the_guide_says_of_the_best_model(trials) -> None:
     promises("report.md", "whether the best model beats the vote on the samples that it answers")
     for random in trials(10):

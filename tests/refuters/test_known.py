@@ -7,6 +7,7 @@ import pytest
 import poqi
 
 
+@pytest.mark.slow  # Runs whole votes.
 @pytest.mark.filterwarnings("ignore:.*only by chance")
 def test_an_honest_model_gave_each_answer_if_at_most_f_of_the_remaining_lie(trials) -> None:
     checked = 0

@@ -44,6 +44,7 @@ def in_form(form: str, sets: list, tags: list[str]) -> object:
     return {"sets": sets, "array": marks, "frame": pd.DataFrame(marks, columns=tags)}[form]
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 def test_a_tag_withstands_as_many_liars_as_it_says(trials) -> None:
     for random in trials(25):
         form, true = one_of(random, "sets", "array", "frame"), tag_sets(random, 6, TAGS)
@@ -86,6 +87,7 @@ def shares_in(result) -> list[float]:
     return [int(part.replace(",", "")) / int(whole.replace(",", "")) for part, whole in counts]
 
 
+@pytest.mark.slow  # Runs whole votes.
 def test_stray_tags_raise_no_figure(trials) -> None:
     for random in trials(4):
         models = {f"m{number}": tag_sets(random, 8, TAGS) for number in range(7)}
@@ -99,6 +101,7 @@ def test_stray_tags_raise_no_figure(trials) -> None:
         assert repr(after).split(".")[0] == repr(before).split(".")[0]
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 def test_the_median_stays_where_the_result_says(trials) -> None:
     for random in trials(25):
         is_named = random.random() < 0.5
@@ -149,6 +152,7 @@ def masks_by_name(result, shapes: dict) -> dict[str, tuple[np.ndarray, np.ndarra
     return dict(zip(result.samples or shapes, zip(labels, liars, strict=True), strict=False))
 
 
+@pytest.mark.slow  # Runs whole votes.
 def test_a_pixel_withstands_as_many_liars_as_it_says(trials) -> None:
     for random in trials(30):
         shapes = {"a": (3, 4), "b": one_of(random, (3, 4), (4, 2)), "c": (3, 4)}
@@ -206,6 +210,7 @@ def street(random: Generator) -> dict[str, list[dict]]:
     return models
 
 
+@pytest.mark.slow  # Runs whole votes.
 def test_a_box_that_holds_stays_whatever_one_detector_sends(trials) -> None:
     for random in trials(30):
         models = street(random)

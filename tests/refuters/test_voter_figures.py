@@ -88,6 +88,7 @@ def wrong_in_pairs(page: str, votes: pd.DataFrame) -> Iterator[str]:
             yield f"{first} and {second}"
 
 
+@pytest.mark.slow  # Simulates nodes.
 @pytest.mark.parametrize(
     ("seed", "has_truth", "options"),
     [

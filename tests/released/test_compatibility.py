@@ -146,6 +146,7 @@ def orders(parser: Parser) -> Iterator[list[list[str]]]:
         yield whole
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @pytest.mark.parametrize("command", COMMANDS)
 def test_options_and_files_can_stand_in_any_order(command: str) -> None:
     parser = Parser(command, "", 80)

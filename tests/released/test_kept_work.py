@@ -27,6 +27,7 @@ def unpickled(release: str, name: str):
         return pickle.loads(archive.read(f"{name}.pickle"))
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("release", [RELEASE_0_9, RELEASE_0_10])
 def test_cached_and_pickled_answers_are_reused(release, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

@@ -81,6 +81,7 @@ def test_a_pickle_finds_the_classes_that_moved_into_folders(module: str, name: s
     assert moved.__module__ != f"poqi_runner.models.{module}"
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_a_program_of_the_first_release_finds_its_modules(tmp_path: Path) -> None:
     """After ``import poqi``, old modules such as ``checker.question`` can be imported as well.
 

@@ -39,6 +39,7 @@ def test_replies_count_for_the_alias_that_has_got_them() -> None:
         assert said("first", "first", "b") == "first on b"
 
 
+@pytest.mark.slow  # Runs models.
 def test_an_estimator_answers_a_table_again_and_a_function_does_not() -> None:
     asked = poqi.ask(["mine:estimator", "mine:function"], "table.csv")
     assert asked.cached == {"mine.estimator": 0, "mine.function": 2}

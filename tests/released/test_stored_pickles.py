@@ -55,6 +55,7 @@ def test_a_pickled_result_has_what_it_had(release: str, name: str, tmp_path: Pat
         result.save(tmp_path / "report.html")
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_a_program_need_not_import_poqi_first() -> None:
     program = (
         "import pickle, sys, zipfile\n"

@@ -51,6 +51,7 @@ def test_a_run_of_the_tables_gives_its_figures_unless_the_rules_are_edited(
     assert [file.read_text() for file in tmp_path.iterdir()] == [marked]
 
 
+@pytest.mark.slow  # Runs experiments.
 def test_a_folder_of_an_earlier_release_goes_on_with_the_rows_that_it_had(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -37,6 +37,7 @@ def promised(file: Path) -> str | None:
     return None if found[1] == "nothing" else found[1]
 
 
+@pytest.mark.slow  # Runs TLC.
 @needs_tlc
 @pytest.mark.parametrize(
     "file",
@@ -51,7 +52,7 @@ def test_tlc_finds_what_the_file_says(file: Path, tmp_path: Path) -> None:
 
 
 @needs_tlc
-@pytest.mark.slow
+@pytest.mark.slow  # Starts other programs.
 def test_the_first_command_of_the_page_finds_the_violation_of_agreement(tmp_path: Path) -> None:
     """The command runs in a folder that is like a clone after the README's test command."""
     page = (tlc.SPEC / "README.md").read_text(encoding="utf-8")
@@ -140,6 +141,7 @@ def test_every_file_about_what_must_happen_is_asked() -> None:
     assert about == {asked.file for asked in ASKED} | {"HardenedHolds"}
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize(
     "asked",
     ASKED,

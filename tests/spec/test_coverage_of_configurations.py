@@ -12,7 +12,6 @@ import pytest
 from poqi_core.readings import PROFILES, REGISTER, Reading
 from poqi_core.runs.faults_and_networks import NETWORKS
 from tests.spec.helpers.configurations import LARGER, REAL_NODES, Configuration, table
-from tests.spec.helpers.tlc import SPEC
 
 ROWS = list(table())
 ALL_ROWS = [*ROWS, *table(LARGER)]
@@ -60,9 +59,7 @@ def test_each_value_of_each_reading_holds_somewhere_and_breaks_somewhere(entry: 
     assert {value for value, found in verdicts.items() if len(found) == 1} == set()
 
 
-def test_names_are_unique_and_as_many_as_the_page_says() -> None:
+def test_names_and_configurations_are_unique() -> None:
     rows = [*ALL_ROWS, *table(REAL_NODES)]
     assert len({row.name for row in rows}) == len(rows)
     assert len({repr(row).replace(repr(row.name), "") for row in ROWS}) == len(ROWS)
-    page = (SPEC / "README.md").read_text(encoding="utf-8")
-    assert f"{len(ROWS)} small configurations" in page

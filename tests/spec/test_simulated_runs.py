@@ -19,6 +19,8 @@ from tests.spec.helpers.replayed_core import Core
 from tests.spec.helpers.tla_value import Function, Reader, Value, entries, field
 from tests.spec.helpers.translation import environment
 
+pytestmark = pytest.mark.slow  # Runs TLC.
+
 needs_tlc = pytest.mark.skipif(bool(tlc.missing()), reason=tlc.missing())
 
 LARGE = [

@@ -59,6 +59,7 @@ def of_the_specification(folder):
         )
 
 
+@pytest.mark.slow  # Runs TLC.
 @pytest.mark.skipif(bool(tlc.missing()), reason=tlc.missing())
 def test_both_reach_the_same_states_in_both_epochs(tmp_path):
     reached = set(of_the_core())

@@ -72,10 +72,14 @@ def found(row: Configuration) -> Explored | None:
     return explored(row.instance, row.network, MOST, row.inputs)
 
 
+SMALLEST = "P31", "H27", "RS05", "RS06", "B01", "B05"
+"""The rows of the default run; each other one is a long search."""
+
+
 @pytest.mark.parametrize(
     "row",
     [
-        pytest.param(row, id=row.name)
+        pytest.param(row, id=row.name, marks=() if row.name in SMALLEST else pytest.mark.slow)
         for row in EVERY_ROW
         if scaled(ci=row.name in IN_CI, soak=True)
     ],
@@ -98,6 +102,7 @@ def test_both_have_the_same_state_graph(
     note_pass(row.name, digest)
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_a_change_of_either_side_changes_the_digest_of_a_comparison(tmp_path: Path) -> None:
     row = next(row for row in ROWS if row.name == "P31")
     whole, spec = found(row), copytree(tlc.SPEC, tmp_path / "spec")
@@ -123,6 +128,7 @@ def test_a_change_of_either_side_changes_the_digest_of_a_comparison(tmp_path: Pa
 CHANGES = sorted({change for row in ROWS for change in row.changes.items()})
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize(("name", "value"), scaled(ci=[("support", "1")], soak=CHANGES))
 def test_each_change_of_a_reading_makes_a_difference(name: str, value: str) -> None:
     """Changing a reading changes the state graph of at least one configuration.
@@ -184,6 +190,7 @@ def random_partition(random: Random, nodes: int) -> Partition | None:
     return random.choice((Partition(groups), Partition(groups, 1, random.randint(1, 3))))
 
 
+@pytest.mark.slow  # Runs TLC.
 @pytest.mark.parametrize("part", range(PARTS))
 def test_both_have_the_same_state_graph_of_instances_drawn_at_random(
     part: int, tmp_path: Path, record_property: Recorder

@@ -142,6 +142,7 @@ def twins(config: Config, faulty: tuple[int, ...], random: Random) -> Run | None
     return None
 
 
+@pytest.mark.slow  # Plays many steps of the core.
 @pytest.mark.parametrize(
     ("nodes", "faulty"),
     [

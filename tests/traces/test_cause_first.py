@@ -57,6 +57,7 @@ ATTACKS = [
 ]
 
 
+@pytest.mark.slow  # Shrinks runs.
 @pytest.mark.parametrize(("profile", "nodes", "name"), ATTACKS)
 def test_the_lies_that_are_named_are_drawn(profile: str, nodes: int, name: str) -> None:
     trace = attack(profile, nodes, name)
@@ -89,6 +90,7 @@ def test_a_label_that_only_liars_signed_is_the_cause() -> None:
     )
 
 
+@pytest.mark.slow  # Shrinks runs.
 def test_evidence_needs_no_legend() -> None:
     trace = attack("hardened", 4, "evidence-agreement")
     for text in poqi_traces.show(trace, everything=True), " ".join(texts(trace, "")):
@@ -96,6 +98,7 @@ def test_evidence_needs_no_legend() -> None:
         assert not re.search(r"(evidence|prediction) [A-Z]*[_-]|evidence [A-Z]{2}", text)
 
 
+@pytest.mark.slow  # Shrinks runs.
 @pytest.mark.parametrize("nodes", [7, 10])
 def test_nodes_that_act_alike_are_drawn_as_one(nodes: int) -> None:
     trace = poqi_traces.shrink(attack("paper", nodes, "view-consistency"))

@@ -66,6 +66,7 @@ def seven_nodes() -> poqi_traces.Trace:
     return poqi_traces.record(run, "agreement")
 
 
+@pytest.mark.slow  # Shrinks runs.
 def test_the_first_lines_have_a_sentence_for_each_view() -> None:
     story = " ".join(poqi_traces.show(seven_nodes()).partition("\n\n")[0].split())
     _, *views = story.split(" - ")
@@ -78,6 +79,7 @@ def test_the_first_lines_have_a_sentence_for_each_view() -> None:
     assert "Sample 0, view" in poqi_traces.html(seven_nodes()).replace("\u00a0", " ")
 
 
+@pytest.mark.slow  # Shrinks runs.
 def test_the_slide_keeps_its_letters_large() -> None:
     root = ElementTree.fromstring(poqi_traces.svg(seven_nodes()))
     smallest = min(float(text.get("font-size")) for text in root.iter(f"{SVG}text"))
@@ -93,12 +95,14 @@ def saved_drawings() -> list[str]:
     return [*drawn, poqi_traces.svg(seven_nodes()), poqi.agree([[0, 1], [0, 1], [1, 1]]).svg()]
 
 
+@pytest.mark.slow  # Shrinks runs.
 def test_a_saved_drawing_needs_no_style_sheet() -> None:
     for text in saved_drawings():
         assert "var(" not in text
         assert "<style" not in text
 
 
+@pytest.mark.slow  # Replays runs.
 def test_a_slide_is_light_outside_a_browser() -> None:
     resvg = pytest.importorskip("resvg_py")
     image = pytest.importorskip("PIL.Image")
@@ -113,12 +117,14 @@ def test_a_trace_is_read_from_a_path_given_as_text(tmp_path: Path) -> None:
     assert poqi_traces.read(str(file)) == poqi_traces.read(file)
 
 
+@pytest.mark.slow  # Shrinks runs.
 def test_a_conflict_that_nodes_decide_differently_is_explained() -> None:
     story = " ".join(poqi_traces.show(seven_nodes()).split())
     assert "node 0 had proposed C to node 2 and D to node 3." in story
     assert "Messages carry no sample number" not in story
 
 
+@pytest.mark.slow  # Shrinks runs.
 def test_a_commit_that_counts_for_another_sample_is_named_with_its_quorum(tmp_path: Path) -> None:
     file = tmp_path / "out.itf.json"
     question = "-n 4 -f 1 --network rounds --predictions B?BA,A?AB --property agreement --first"

@@ -153,6 +153,7 @@ def with_proposal(delivery: Delivery, label: int, trace: poqi_traces.Trace) -> D
     return delivery._replace(event=Received(delivery.event.sender, replace(message, label=label)))
 
 
+@pytest.mark.slow  # Shrinks runs.
 @pytest.mark.parametrize("question", QUESTIONS)
 def test_each_stated_cause_is_needed(question: Question) -> None:
     traces = counterexamples(question, scaled(ci=1, soak=30))
@@ -229,6 +230,7 @@ def test_a_run_on_real_data_is_told_in_its_names() -> None:
     assert ">decides A &lt;b&gt;<" in poqi_traces.svg(trace)
 
 
+@pytest.mark.slow  # Shrinks runs.
 def test_a_commit_stands_before_the_decision_that_counts_it_for_another_sample() -> None:
     text = " ".join(poqi_traces.show(counterexamples(QUESTIONS[3].values[0], 1)[0]).split())
     views = [int(view) for view in re.findall(r"- Sample \d, view (\d)", text)]
@@ -280,6 +282,7 @@ def test_a_deadlock_names_the_lost_message_that_it_waits_for_once() -> None:
     assert "never gets the pre-prepare of 0" in poqi_traces.svg(needless)
 
 
+@pytest.mark.slow  # Shrinks runs.
 def test_in_rounds_a_message_is_early_or_overtaken_but_never_late() -> None:
     trace = first_run("paper", "rounds", "participation", predictions="?ABA,?BAA")
     ((missing,),) = cause_of(recorded_steps(trace)).missing
@@ -292,6 +295,7 @@ def test_in_rounds_a_message_is_early_or_overtaken_but_never_late() -> None:
     assert f"reached node {missing.receiver} too early (in round {sent_in + 1})" in opening(trace)
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_a_label_that_all_predict_is_not_called_the_lie() -> None:
     told = [Delivery(1, Received(0, Decision(0, label, 0))) for label in (0, 1)]
     both = poqi_traces.record(in_view_0(*told), "integrity")

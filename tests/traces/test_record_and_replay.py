@@ -29,6 +29,7 @@ def survives(trace: poqi_traces.Trace, folder: Path) -> None:
     assert [step.delivery for step in poqi_traces.replay(again)] == list(trace.run.deliveries)
 
 
+@pytest.mark.slow  # Replays runs.
 @pytest.mark.parametrize(
     "found", [*by_name().values(), *at_random().values()], ids=lambda one: one.name
 )
@@ -57,6 +58,7 @@ FAULTS = {
 }
 
 
+@pytest.mark.slow  # Shrinks runs.
 @pytest.mark.parametrize("told", FAULTS)
 def test_a_counterexample_of_each_fault_and_network_survives_and_is_told(
     told: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]

@@ -98,6 +98,7 @@ READINGS = {
 }
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize("name", READINGS)
 def test_whatever_changes_is_told(name: str) -> None:
     told: set[str] = set()
@@ -226,6 +227,7 @@ def test_a_message_is_told_in_words(message: Message, words: str) -> None:
     assert told_at_node_1(Received(2, message)) == f"node 2 -> node 1: {words}"
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @given(
     st.dictionaries(
         st.integers(0, 9), st.integers(-1, 1000) | st.integers(ZERO - 100, ZERO + 10**9)

@@ -29,6 +29,7 @@ def numbers(element: ElementTree.Element, *names: str) -> tuple[float, ...]:
     return tuple(float(element.get(name, "")) for name in names)
 
 
+@pytest.mark.slow  # Shrinks runs.
 @pytest.mark.parametrize("name", RUNS)
 def test_every_step_is_drawn_with_its_message(name: str) -> None:
     trace = RUNS[name].trace()
@@ -52,6 +53,7 @@ def test_every_step_is_drawn_with_its_message(name: str) -> None:
         assert 0 <= min(y1, y2) <= max(y1, y2) <= height
 
 
+@pytest.mark.slow  # Replays runs.
 @pytest.mark.parametrize("name", RUNS)
 def test_a_message_goes_from_the_step_that_sent_it_to_the_step_that_received_it(name: str) -> None:
     trace = RUNS[name].trace()
@@ -77,6 +79,7 @@ def test_a_message_goes_from_the_step_that_sent_it_to_the_step_that_received_it(
         )
 
 
+@pytest.mark.slow  # Shrinks runs.
 @pytest.mark.parametrize("name", RUNS)
 def test_a_slide_has_an_arrow_with_a_label_for_each_message_that_matters(name: str) -> None:
     trace = RUNS[name].trace()
@@ -103,6 +106,7 @@ def test_a_slide_has_an_arrow_with_a_label_for_each_message_that_matters(name: s
     assert len(set(boxes)) == len(boxes), "no label hides another"
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_two_lies_look_different_and_fit_a_slide() -> None:
     result = poqi.check(nodes=5, faults=1, predictions="?AABB", views=1, properties="agreement")
     root = ElementTree.fromstring(result.counterexample.svg())

@@ -25,6 +25,7 @@ from poqi_traces.shrinking.renaming import Renaming
 from tests.traces.helpers.trace_runs import at_random, by_name
 
 
+@pytest.mark.slow  # Shrinks runs.
 @pytest.mark.parametrize("name", [*by_name(), *at_random()])
 def test_what_is_left_breaks_the_same_property_and_needs_every_delivery(name: str) -> None:
     trace = {**by_name(), **at_random()}[name].trace()
@@ -90,6 +91,7 @@ def long_attack() -> poqi_traces.Trace:
     return next(trace for trace in found_at_random("obedience") if trace.steps > 50)
 
 
+@pytest.mark.slow  # Shrinks runs.
 @pytest.mark.parametrize(
     ("name", "known"),
     [
@@ -112,6 +114,7 @@ def test_a_long_random_run_comes_within_twice_the_known_length(name: str, known:
         assert poqi_traces.shrink(shrunk) == shrunk
 
 
+@pytest.mark.slow  # Shrinks runs.
 @pytest.mark.parametrize(
     ("command", "keeps_predictions"),
     [
@@ -132,6 +135,7 @@ def test_what_the_command_has_fixed_stays(command: str, keeps_predictions: bool)
     assert shrunk.run.predicted == trace.run.predicted or not keeps_predictions
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_a_check_shows_a_run_with_the_predictions_that_were_asked(tmp_path: Path) -> None:
     """Shrinking renames nodes to drop a view, which must not move their predictions."""
     path = tmp_path / "run.itf.json"
@@ -142,6 +146,7 @@ def test_a_check_shows_a_run_with_the_predictions_that_were_asked(tmp_path: Path
     assert poqi_traces.shrink(trace).run.predicted == trace.run.predicted
 
 
+@pytest.mark.slow  # Shrinks runs.
 def test_liars_with_few_labels_get_no_new_message() -> None:
     trace = long_attack()
     origin = trace.origin._replace(command="poqi check --adversary-labels 1")
@@ -157,6 +162,7 @@ def test_liars_with_few_labels_get_no_new_message() -> None:
     assert after <= before
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_a_run_that_only_uses_up_its_views_does_not_become_the_deadlock() -> None:
     question = asked("termination", 4, 1, network="rounds", views=1)
     (entry,) = question.properties
@@ -174,6 +180,7 @@ def test_a_run_that_only_uses_up_its_views_does_not_become_the_deadlock() -> Non
         assert all(one.view == 0 for one in poqi_traces.shrink(trace).snapshots[-1].nodes.values())
 
 
+@pytest.mark.slow  # Shrinks runs.
 def test_ctrl_c_leaves_a_counterexample() -> None:
     trace, before = long_attack(), signal.getsignal(signal.SIGINT)
     try:

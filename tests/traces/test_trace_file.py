@@ -32,6 +32,7 @@ st.register_type_strategy(float, st.floats(allow_nan=False, allow_infinity=False
 st.register_type_strategy(int, st.integers(-(10**40), 10**40))
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @pytest.mark.parametrize(
     "kind",
     [
@@ -85,6 +86,7 @@ def _with_each_leaf_changed(value: Json) -> Iterator[Json]:
             yield [0]
 
 
+@pytest.mark.slow  # Replays runs.
 def test_no_edit_of_a_state_goes_unnoticed() -> None:
     for snapshot in by_name()["two words with vectors"].trace().snapshots:
         for changed in _with_each_leaf_changed(encode(poqi_traces.Snapshot, snapshot)):
@@ -92,6 +94,7 @@ def test_no_edit_of_a_state_goes_unnoticed() -> None:
                 assert decode(poqi_traces.Snapshot, changed, "state") != snapshot
 
 
+@pytest.mark.slow  # Replays runs.
 def test_another_library_reads_the_files_and_what_it_saves_again_replays() -> None:
     for found in (by_name()["two words with vectors"], at_random()["total-order"]):
         trace = found.trace()

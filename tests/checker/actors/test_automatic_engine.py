@@ -11,6 +11,8 @@ from poqi_checker.actors.search import engines
 from poqi_checker.budget import Budget
 from poqi_checker.shares import Shares
 
+pytestmark = pytest.mark.slow  # Runs the checker.
+
 
 @pytest.fixture(params=["with numba", "without numba"])
 def numba(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -12,6 +12,8 @@ from random import Random
 from types import SimpleNamespace
 from typing import Any, NamedTuple
 
+import pytest
+
 from poqi import Process, Protocol, timer
 from tests.soaking import seed_range
 
@@ -129,6 +131,7 @@ def content(held: dict[str, Any]) -> str:
     return str([written(held[name], known) for known in [{}] for name in sorted(held)])
 
 
+@pytest.mark.slow  # Runs the checker.
 def test_every_state_is_that_of_a_plain_program() -> None:
     for seed in seed_range(ci=40, soak=400):
         first = Random(seed).choices(MAKERS, k=3)

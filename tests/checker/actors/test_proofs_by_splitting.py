@@ -11,6 +11,8 @@ from poqi_checker.budget import Budget
 from poqi_checker.model import ModelError
 from poqi_checker.shares import Shares
 
+pytestmark = pytest.mark.slow  # Runs searches of the checker.
+
 
 @pytest.fixture(autouse=True)
 def at_once(monkeypatch: pytest.MonkeyPatch) -> None:

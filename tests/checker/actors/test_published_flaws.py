@@ -17,6 +17,7 @@ def protocol(file: str, name: str) -> Protocol:
     return runpy.run_path(str(MODELS / f"{file}.py"))[name]
 
 
+@pytest.mark.slow  # Runs the checker.
 @pytest.mark.parametrize(
     ("file", "name"),
     [
@@ -36,6 +37,7 @@ def test_a_check_finds_a_flaw_whose_run_replays(file: str, name: str) -> None:
     protocol(file, name).replay(result.run, result.name)
 
 
+@pytest.mark.slow  # Plays many random runs.
 @pytest.mark.parametrize("file", sorted(path.stem for path in MODELS.glob("*.py")))
 def test_random_runs_find_nothing_in_a_repaired_protocol(file: str) -> None:
     runs = scaled(ci=10, soak=300)

@@ -68,6 +68,7 @@ def after(*steps):
     return SimpleNamespace(**variables)
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize(
     ("steps", "result"),
     [

@@ -8,6 +8,8 @@ import pytest
 from poqi import Process, Protocol, timer
 from poqi_checker.model import ModelError
 
+pytestmark = pytest.mark.slow  # Runs the checker.
+
 
 class Agreement(Process):
     """The abstract process that a consensus protocol refines: it chooses one value, once."""

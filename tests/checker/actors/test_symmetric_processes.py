@@ -88,6 +88,7 @@ class FewRecords:
         assert len(self.voters) < 4
 
 
+@pytest.mark.slow  # Runs the checker.
 @pytest.mark.parametrize("voter", [Voter, Spoiler])
 @pytest.mark.parametrize(
     "more",

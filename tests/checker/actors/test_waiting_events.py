@@ -16,6 +16,7 @@ def searched(table: str):
     return result
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize(
     "table",
     [

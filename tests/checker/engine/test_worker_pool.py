@@ -28,6 +28,7 @@ def nothing_is_left():
     assert set(threading.enumerate()) <= before[1]
 
 
+@pytest.mark.slow  # Starts worker processes.
 @pytest.mark.parametrize("seed", range(6))
 def test_a_pool_that_is_closed_at_any_moment_has_given_the_right_results(seed):
     random = Random(seed)
@@ -46,6 +47,7 @@ def test_a_pool_that_is_closed_at_any_moment_has_given_the_right_results(seed):
     assert sorted(pairs) == sorted((item, item.hex()) for item in items)
 
 
+@pytest.mark.slow  # Starts worker processes.
 def test_a_fresh_process_knows_no_earlier_item():
     seen = []
 
@@ -58,6 +60,7 @@ def test_a_fresh_process_knows_no_earlier_item():
     assert seen == []
 
 
+@pytest.mark.slow  # Starts worker processes.
 def test_endless_items_are_taken_only_a_little_ahead():
     items = count()
     results = in_order(lambda item: time.sleep(0.3 * (item == 0)), items, 2)
@@ -66,6 +69,7 @@ def test_endless_items_are_taken_only_a_little_ahead():
     assert next(items) < 50
 
 
+@pytest.mark.slow  # Starts worker processes.
 def test_an_error_does_not_wait_for_busy_workers():
     with suppress(LookupError):
         for _ in in_order(time.sleep, [0, 3600, 3600], 2):
@@ -98,6 +102,7 @@ def test_an_error_that_cannot_be_sent_keeps_its_message():
         list(in_processes(fail, [1], 2))
 
 
+@pytest.mark.slow  # Starts worker processes.
 def test_a_worker_that_is_killed_while_it_sends_is_reported():
     def die_while_sending(_):
         threading.Timer(0.05, os.kill, (os.getpid(), signal.SIGKILL)).start()

@@ -93,6 +93,7 @@ def test_too_many_cases_are_refused_only_if_no_property_has_a_verdict(passes) ->
     assert (answer.found.exhausted, still_open(answer), passes) == (Resource.CASES, "", [])
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize(("spare", "is_refused"), [(0, False), (-1, True)])
 def test_the_last_number_of_cases_that_is_searched(spare, is_refused, monkeypatch) -> None:
     question = asked("agreement", HARDENED)

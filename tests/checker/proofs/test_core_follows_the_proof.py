@@ -36,6 +36,7 @@ from poqi_core.protocols import broadcast, hardened, median, outcome_from_eviden
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 from poqi_core.step import step
 from tests.checker.helpers.edited_functions import edit
+from tests.selection import as_slow
 from tests.soaking import in_soak
 
 BALLOTS = Config(4, 1, HARDENED)
@@ -62,12 +63,14 @@ def refutation(found) -> str:
 @pytest.mark.parametrize(
     "config",
     [
-        BALLOTS,
         Config(3, 1, SYNCHRONOUS),
-        Config(1, 0, HARDENED),
-        Config(1, 0, SYNCHRONOUS),
-        replace(BALLOTS, proofs=2),
-        Config(100, 33, HARDENED),
+        *as_slow(  # Each runs a further proof.
+            BALLOTS,
+            Config(1, 0, HARDENED),
+            Config(1, 0, SYNCHRONOUS),
+            replace(BALLOTS, proofs=2),
+            Config(100, 33, HARDENED),
+        ),
         *in_soak(Config(40, 19, SYNCHRONOUS), *(Config(n, 1, HARDENED) for n in (5, 6, 7))),
     ],
     ids=lambda config: f"{config.readings.agree_on}-{config.nodes}-{config.proofs}",
@@ -93,6 +96,7 @@ def test_a_quorum_of_2f_plus_1_is_refused_beyond_the_proved_size(monkeypatch) ->
     assert "waits for 5 signers in a quorum, where the proof needs 9" in step_in_words(found)
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_the_check_fails_if_an_action_is_never_taken(monkeypatch) -> None:
     edit(
         monkeypatch, hardened, "_count_prepare", "prepares.bit_count() < node.config.quorum", "True"
@@ -101,6 +105,7 @@ def test_the_check_fails_if_an_action_is_never_taken(monkeypatch) -> None:
     assert "never takes the action commit" in step_in_words(forbidden_step(Config(2, 0, HARDENED)))
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_a_relay_whose_signatures_are_not_verified_is_refused(monkeypatch) -> None:
     edit(monkeypatch, quoted_signatures, "quoted", "in nodes_of(signers)", "in [prediction.node]")
     assert "that `quoted` omits" in refutation(of_steps(ROUNDS, Relay))
@@ -109,6 +114,7 @@ def test_a_relay_whose_signatures_are_not_verified_is_refused(monkeypatch) -> No
 SENDS = "node.send(Relay(state.node, prediction, signers), but=author)"
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize(
     "sends",
     [
@@ -272,6 +278,7 @@ UNSAFE_BROADCASTS = {
 }
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize("name", UNSAFE_BALLOTS)
 def test_an_unsafe_edit_of_the_ballots_is_refuted(name: str, monkeypatch) -> None:
     change, form, reason = UNSAFE_BALLOTS[name]
@@ -279,6 +286,7 @@ def test_an_unsafe_edit_of_the_ballots_is_refuted(name: str, monkeypatch) -> Non
     assert reason in refutation(of_steps(BALLOTS, form))
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize("name", UNSAFE_BROADCASTS)
 def test_an_unsafe_edit_of_the_broadcast_is_refuted(name: str, monkeypatch) -> None:
     change, reason = UNSAFE_BROADCASTS[name]
@@ -316,6 +324,7 @@ UNSAFE_OUTCOMES = {
 }
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize("name", UNSAFE_OUTCOMES)
 def test_an_unsafe_edit_of_the_outcome_is_refuted(name: str, monkeypatch) -> None:
     change, readings = UNSAFE_OUTCOMES[name]
@@ -325,6 +334,7 @@ def test_an_unsafe_edit_of_the_outcome_is_refuted(name: str, monkeypatch) -> Non
     assert "for the evidence" in refutation(in_all_votes(config, 3, 0, WORK))
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize("votes", [3, 4])
 def test_the_outcome_is_proved_for_each_number_of_votes(votes: int, monkeypatch) -> None:
     """No random vote has so large a label, so only the proof for that many votes can find it."""
@@ -334,6 +344,7 @@ def test_the_outcome_is_proved_for_each_number_of_votes(votes: int, monkeypatch)
     assert "for the evidence" in refutation(wrong_outcome(BALLOTS))
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_python_outside_the_subset_is_named_with_its_line(monkeypatch) -> None:
     edit(monkeypatch, hardened, "_repeat_messages", "    log = ", "    import os\n    log = ")
     found = of_steps(BALLOTS, BallotTimeOut)
@@ -343,11 +354,13 @@ def test_python_outside_the_subset_is_named_with_its_line(monkeypatch) -> None:
     )
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_a_replaced_function_is_read_and_not_its_file(monkeypatch) -> None:
     monkeypatch.setattr(hardened, "is_quorum", lambda config, signers: signers == 1)
     assert "quorum has committed" in refutation(of_steps(BALLOTS, DecisionProof))
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_a_mistake_in_the_retry_of_kept_messages_is_refuted(monkeypatch) -> None:
     module, kept = sys.modules[step.__module__], replace(BALLOTS, keep_early=True)
     restores = "state = node.state; reason = _handle(node, kept); node.state = state"
@@ -355,12 +368,14 @@ def test_a_mistake_in_the_retry_of_kept_messages_is_refuted(monkeypatch) -> None
     assert "as it retries" in refutation(of_steps(kept, DecisionProof, is_retry=True))
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_an_initial_state_must_have_its_declared_types(monkeypatch) -> None:
     assert isinstance(check_start(BALLOTS, True, WORK), Proved)
     edit(monkeypatch, state, "initial", "opened=view", "opened=None")
     assert "not of its declared type" in refutation(check_start(BALLOTS, True, WORK))
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_the_printed_events_lead_to_the_forbidden_step(monkeypatch) -> None:
     edit(monkeypatch, *UNSAFE_BALLOTS["the first lock stays"][0])
     found = of_steps(BALLOTS, EvidencePrepare)
@@ -373,6 +388,7 @@ def test_the_printed_events_lead_to_the_forbidden_step(monkeypatch) -> None:
     assert len(step_in_words(found).splitlines()) == 1 + len(found.events)
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_a_rule_about_progress_alone_keeps_the_proof(monkeypatch) -> None:
     edit(monkeypatch, hardened, "_follow_others", "len(later) >= enough", "False")
     assert of_steps(BALLOTS, BallotChange).actions == set()
@@ -382,6 +398,7 @@ def backwards(config: Config, sample: int, ballot: int) -> int:
     return -ballot % config.nodes
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_another_order_of_leaders_keeps_the_proof(monkeypatch) -> None:
     """With this remainder z3 would not end, if it knew more than its range."""
     monkeypatch.setattr(Config, "leader", backwards)
@@ -389,6 +406,7 @@ def test_another_order_of_leaders_keeps_the_proof(monkeypatch) -> None:
     assert isinstance(check(kind, WORK // 30), Proved)
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_a_search_of_one_sample_needs_no_locks_but_separate_samples(monkeypatch) -> None:
     config = replace(BALLOTS, readings=replace(HARDENED, lock="none"))
     assert isinstance(of_steps(config, Proposal, agrees=False), Proved)
@@ -397,6 +415,7 @@ def test_a_search_of_one_sample_needs_no_locks_but_separate_samples(monkeypatch)
     assert refutation(of_steps(config, EvidenceCommit, agrees=False))
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_a_size_that_takes_too_much_work_gives_way_to_a_smaller_one(tmp_path, monkeypatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     steps = f"{check.__module__}.check"
@@ -414,6 +433,7 @@ def test_no_proof_is_used_if_the_time_ends_during_the_check(tmp_path, monkeypatc
     assert not found.rests_on_proof
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_the_line_and_a_remedy_are_told_before_any_random_run(monkeypatch) -> None:
     told = []
 
@@ -430,6 +450,7 @@ def test_the_line_and_a_remedy_are_told_before_any_random_run(monkeypatch) -> No
     assert told[-1] == "a run"
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_above_ten_nodes_the_scope_draws_no_conclusion() -> None:
     """``test_broadcast_in_rounds.py`` has the real answer for seven nodes, and shares its proof."""
 

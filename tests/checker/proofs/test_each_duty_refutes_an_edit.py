@@ -409,6 +409,7 @@ def test_each_duty_has_an_edit():
     assert {*BESIDE_THE_MODEL, *OF_A_FIRST_STATE} == {*others}
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize("duty", OF_THE_MODEL | BESIDE_THE_MODEL)
 def test_a_duty_of_the_rules_refutes_its_edit(duty, monkeypatch):
     config, event_type, change = (OF_THE_MODEL | BESIDE_THE_MODEL)[duty]
@@ -429,6 +430,7 @@ def always_node_0(config, sample, ballot):
     return 0
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_the_leaders_must_take_turns(monkeypatch):
     monkeypatch.setattr(Config, "leader", always_node_0)
     notice_edits()
@@ -442,6 +444,7 @@ def test_termination_is_about_all_labels(monkeypatch):
     assert "ignores its input" in missed_duty(Config(4, 1, HARDENED)).reason
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize("name", OF_STEP)
 def test_a_duty_of_step_refutes_its_edit(name, monkeypatch):
     event_type, change, words = OF_STEP[name]
@@ -449,6 +452,7 @@ def test_a_duty_of_step_refutes_its_edit(name, monkeypatch):
     assert words in check_buffer(BufferKind(FOUR, event_type), WORK).reason
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize("name", OF_THE_RETRIES)
 def test_a_duty_of_the_retries_refutes_its_edit(name, monkeypatch):
     old, new, words = OF_THE_RETRIES[name]
@@ -456,12 +460,14 @@ def test_a_duty_of_the_retries_refutes_its_edit(name, monkeypatch):
     assert words in check_retries(FOUR, WORK).reason
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize("name", HARMLESS_RETRIES)
 def test_a_harmless_edit_of_the_retries_is_proved(name, monkeypatch):
     edit(monkeypatch, STEP, "_retry_kept", *HARMLESS_RETRIES[name])
     assert isinstance(check_retries(FOUR, WORK), Proved)
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize(
     ("statement", "words"),
     [

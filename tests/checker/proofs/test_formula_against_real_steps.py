@@ -113,6 +113,7 @@ def check_steps(config, form, steps) -> None:
         assert not solver.model(and_(given, or_(stuck, not_(is_real)))), taken
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize(
     ("profile", "forms"),
     [

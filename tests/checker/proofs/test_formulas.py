@@ -6,11 +6,14 @@ Both are evaluated on random states of the model, with three nodes, three ballot
 from itertools import product
 from random import Random
 
+import pytest
 import z3
 
 from poqi_checker.poqi_protocol.conformance.guards import GUARDS, is_true
 from poqi_checker.poqi_protocol.proofs import agreement
 from tests.soaking import scaled
+
+pytestmark = pytest.mark.slow  # Runs a proof.
 
 SIZES = {"Node": 3, "Ballot": 3, "Value": 2}
 SORTS = {

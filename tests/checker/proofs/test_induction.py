@@ -59,6 +59,7 @@ def test_a_tick_keeps_what_is_true_of_a_node_but_not_of_the_clock():
     assert not is_proved(induction(of_all=lambda state: [state.now() < 7]), "time passes")
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize(
     ("part", "duty"),
     [

@@ -123,6 +123,7 @@ def test_a_damaged_file_counts_as_no_proof(rules, tmp_path) -> None:
         file.write_bytes(whole)
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_no_test_is_kept_for_rules_that_import_a_module_from_elsewhere(monkeypatch) -> None:
     monkeypatch.setattr(broadcast, "tuning", ModuleType("tuning"), raising=False)
     notice_edits()
@@ -130,6 +131,7 @@ def test_no_test_is_kept_for_rules_that_import_a_module_from_elsewhere(monkeypat
     assert not has_passed("runs")
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_an_edit_of_one_rule_repeats_only_the_kinds_that_reach_it(monkeypatch) -> None:
     config, proved, check = Config(2, 0, SYNCHRONOUS), [], refutation.check
     assert forbidden_step(config) is None

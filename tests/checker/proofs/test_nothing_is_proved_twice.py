@@ -51,6 +51,7 @@ def prove_afresh(nodes=4, proofs=0, with_buffer=True) -> None:
     assert check.forbidden_step(config, with_buffer=with_buffer) is None
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize(
     ("first", "second", "serves"),
     [
@@ -100,6 +101,7 @@ def takes_the_lock(key: str, seconds: float) -> bool:
         return False
 
 
+@pytest.mark.slow  # Starts worker processes.
 @pytest.mark.parametrize(("first", "second"), [(1, 0), (1, 1), (0, 1)])
 def test_a_second_process_waits_for_a_proof_that_serves_it(
     first, second, formulas, monkeypatch

@@ -35,6 +35,7 @@ def _no_verdict_outlasts_an_edit(monkeypatch):
     notice_edits()
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_a_log_call_that_raises_is_refuted_and_steers_no_run(monkeypatch):
     monkeypatch.setattr(hardened, "logging", logging, raising=False)
     logs = "if ballot >= 3: logging.getLogger().error('late', ballot=ballot)\n    node.send(own)"
@@ -50,6 +51,7 @@ def test_the_shipped_functions_are_pure():
     assert impure_function(BALLOTS) is None
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_a_tie_must_not_depend_on_the_log_level(monkeypatch):
     monkeypatch.setattr(plurality, "logging", logging, raising=False)
     edit(
@@ -59,6 +61,7 @@ def test_a_tie_must_not_depend_on_the_log_level(monkeypatch):
     assert "where it depends on the log level" in wrong_outcome(BALLOTS).reason
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_an_outcome_that_the_executor_does_not_read_must_be_pure_too(monkeypatch):
     edit(monkeypatch, rules, "most_honest", "-node)", "hash(str(node)))")
     notice_edits()
@@ -83,6 +86,7 @@ def test_all_nodes_must_take_the_same_labels(monkeypatch):
     assert "log level" in impure_function(BALLOTS).reason
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_a_broadcast_needs_nodes_that_ask_for_their_input(monkeypatch):
     config = Config(2, 0, SYNCHRONOUS)
     stops = "if state.sample > 99:\n        return None\n    if state.decided:"
@@ -103,6 +107,7 @@ def test_an_outcome_is_proved_however_many_proofs_a_node_keeps(monkeypatch):
     assert in_all_votes(BALLOTS, 3, 0, WORK).reason
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_all_nodes_must_begin_with_the_same_rewards(monkeypatch):
     edit(monkeypatch, state, "initial", "Fraction(EARNED)", "Fraction(EARNED + node)")
     assert "other rewards than node 0" in check_start(BALLOTS, True, WORK).reason
@@ -115,6 +120,7 @@ def test_a_stored_threshold_must_be_the_computed_one():
         Executor(4).lift(config)
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize(
     ("function", "old", "new", "words"),
     [
@@ -128,6 +134,7 @@ def test_termination_needs_messages_that_peers_can_verify(function, old, new, wo
     assert words in missed_duty(Config(2, 0, HARDENED)).reason
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_a_broadcast_needs_relays_that_peers_can_verify(monkeypatch):
     edit(monkeypatch, quoted_signatures, "quoted", "nodes_of(signers)", "nodes_of(signers | 1)")
     notice_edits()

@@ -108,6 +108,7 @@ def test_a_certificate_names_the_sizes_of_its_proofs(config: Config, sizes: str)
     assert sizes_of_certificate(config) == sizes
 
 
+@pytest.mark.slow  # Computes certificates.
 def test_a_certificate_runs_no_proof_of_the_shipped_rules(tmp_path, monkeypatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     monkeypatch.setattr(start, "check_start", lambda *_: pytest.fail("a proof was begun"))
@@ -120,6 +121,7 @@ def test_a_certificate_proves_other_readings() -> None:
     assert forbidden_step_if_edited(replace(config, nodes=13)) is not None
 
 
+@pytest.mark.slow  # Computes certificates.
 def test_a_certificate_proves_edited_rules(monkeypatch) -> None:
     edit(monkeypatch, plurality, "plurality", "votes < max(1, support)", "votes < 1")
     with pytest.raises(QuestionError, match="lacks support"):

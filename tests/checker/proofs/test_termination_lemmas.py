@@ -76,6 +76,7 @@ NEEDED_BY = {
 NEEDS = [(duty, name) for name, duties in NEEDED_BY.items() for duty in duties]
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_the_duties_lead_to_a_decision():
     for lemma in TERMINATION_THEOREM.lemmas:
         result = lemma.answer(None)
@@ -86,12 +87,14 @@ def test_every_duty_is_dropped_below():
     assert sorted(duty for duty, _ in NEEDS) == sorted(all_duties())
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize(("duty", "name"), NEEDS)
 def test_a_lemma_fails_without_the_duty(duty, name):
     (query,) = queries(dropped=duty, named=name)
     assert query.answer(None).verdict is not ProofVerdict.PROVED
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_no_query_is_proved_from_premises_that_contradict_each_other():
     for query in queries():
         if isinstance(query, QuantifiedLemma):

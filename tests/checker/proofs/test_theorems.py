@@ -12,14 +12,18 @@ from poqi_checker.poqi_protocol.proofs.solver import ProofVerdict, Query, worst
 from poqi_checker.poqi_protocol.proofs.theorems import THEOREMS
 from poqi_core import Config
 from poqi_core.readings import HARDENED
+from tests.selection import as_slow
 
 
 @pytest.mark.parametrize(
     "name",
     [
-        theorem.name
-        for theorem in THEOREMS
-        if theorem.name not in ("core-keeps-to-relation", "termination-lemmas")
+        *(
+            theorem.name
+            for theorem in THEOREMS
+            if theorem.name not in ("agreement", "core-keeps-to-relation", "termination-lemmas")
+        ),
+        *as_slow("agreement"),  # A long proof.
     ],
 )
 def test_a_theorem_is_proved(name: str) -> None:
@@ -59,6 +63,7 @@ def test_a_false_or_vacuous_lemma_is_refuted(query: Query, reason: str) -> None:
     assert (answer.verdict, answer.reason) == (ProofVerdict.REFUTED, reason)
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize("valid", [True, False])
 def test_a_lemma_is_undetermined_if_z3_runs_out_of_time(valid: bool) -> None:
     answer = replace(HARD, valid=valid).answer(0.2)
@@ -83,6 +88,7 @@ def test_the_worst_outcome_of_a_theorem_counts() -> None:
     assert worst([proved, proved]) is proved
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_a_protocol_that_does_not_keep_to_the_relation_is_refuted() -> None:
     answer = ConformanceLemma(Config(4, 1, replace(HARDENED, lock="none"))).answer(None)
     assert answer.verdict is ProofVerdict.REFUTED

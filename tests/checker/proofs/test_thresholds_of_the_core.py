@@ -104,6 +104,7 @@ def test_the_plurality_of_the_core_is_that_of_the_formulas(nodes: int, faults: i
         assert true(must_win(*counts)) == (rule is DecisionRule.CONSENSUS)
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize(("nodes", "faults"), [(1, 0), (4, 1), (5, 1), (7, 2)])
 def test_the_median_of_the_core_is_that_of_the_formulas(nodes: int, faults: int) -> None:
     config = Config(nodes, faults, replace(HARDENED, outcome="median"))

@@ -108,6 +108,7 @@ UNSAFE = {
 }
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize("name", UNSAFE)
 def test_an_unsafe_use_of_the_buffer_is_not_proved(name: str, monkeypatch) -> None:
     change, kind = UNSAFE[name]
@@ -131,12 +132,14 @@ SAFE = {
 }
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize("name", SAFE)
 def test_the_proof_does_not_depend_on_what_is_kept_or_tried_first(name: str, monkeypatch) -> None:
     edit(monkeypatch, *SAFE[name])
     assert all(isinstance(of_rounds(Relay, way), Proved) for way in (DIRECT, RETRIED))
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize(
     ("old", "new", "reason"),
     [
@@ -156,6 +159,7 @@ def test_a_first_state_is_proved_for_every_sample(monkeypatch) -> None:
     assert "in its initial state" in check_start(BALLOTS, True, WORK).reason
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_a_step_is_proved_from_the_state_in_which_a_node_resumes(monkeypatch) -> None:
     resets = "if known is None: _log(node, BallotLog())\n        _hand_in(node)"
     edit(monkeypatch, hardened, "on_sample", "_hand_in(node)", resets)
@@ -164,6 +168,7 @@ def test_a_step_is_proved_from_the_state_in_which_a_node_resumes(monkeypatch) ->
     assert (found.start.prediction, found.start.ballots.ballot) == (None, 1)
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_the_outcome_of_a_batch_is_proved(monkeypatch) -> None:
     """No random vote has so large a label, and a single input has no earlier one."""
     reuses = "next((one for one in clear.values() if one[0] > 1_000_000), clear.get(labels))"

@@ -42,6 +42,7 @@ def question(
     )
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize(
     "asked",
     [

@@ -34,6 +34,7 @@ def verdicts(recovers, *asked):
     return {result.name: result.verdict.value for result in found.results}
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize("recovers", [True, *in_soak(False)])
 def test_heads_extend_each_other_and_every_gap_is_filled(recovers):
     assert verdicts(recovers) == dict.fromkeys(("append-only", "complete", "available"), "holds")
@@ -72,6 +73,7 @@ ABLATIONS = {
 """Name in the specification -> (rule, what replaces it, the property that must then fail)."""
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize("name", ["gap", "signatures", "origin", "commits"])
 def test_the_checker_finds_what_breaks_without_a_rule(monkeypatch, name):
     rule, replacement, broken = ABLATIONS[name]
@@ -85,6 +87,7 @@ def specification(recovers, ablation, *invariants, definitions=""):
     return tlc.Model("Ledger, TLC", constants, statements, definitions)
 
 
+@pytest.mark.slow  # Runs TLC.
 @needs_tlc
 @pytest.mark.parametrize("name", scaled(ci=["signers"], soak=["signers", *ABLATIONS]))
 def test_tlc_finds_what_breaks_without_a_rule(tmp_path, name):
@@ -118,6 +121,7 @@ def node_of_the_specification(node):
     return epoch, sample, origin, names, len(held), has_crashed
 
 
+@pytest.mark.slow  # Runs TLC.
 @needs_tlc
 @pytest.mark.parametrize("recovers", [True, *in_soak(False)])
 def test_the_code_and_the_specification_reach_the_same_states(tmp_path, recovers):

@@ -29,6 +29,7 @@ def verdict(question: Question) -> tuple[str, int | None]:
     return result.verdict.value, result.steps
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize(
     ("nodes", "readings", "network"),
     [
@@ -49,6 +50,7 @@ def test_a_decided_number_lies_between_honest_ones_whatever_one_node_says(
     assert verdict(question) == ("holds", None)
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_a_liar_decides_alone_if_one_number_is_enough(monkeypatch) -> None:
     # This would take a proof for each set of readings; test_evidence.py has tests with it.
     monkeypatch.setattr(evidence_engine, "treats_samples_alone", lambda config: True)

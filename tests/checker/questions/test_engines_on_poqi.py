@@ -22,6 +22,8 @@ from tests.checker.helpers.random_questions import random_question
 from tests.checker.helpers.replayed_counterexamples import assert_replays
 from tests.soaking import scaled, seed_range
 
+pytestmark = pytest.mark.slow  # Runs searches of the checker.
+
 
 def assert_same_answers(question: Question, one: QuestionResult, other: QuestionResult) -> None:
     for mine, theirs in zip(one.results, other.results, strict=True):

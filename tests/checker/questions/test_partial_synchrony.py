@@ -72,12 +72,14 @@ def play(run, deliveries):
         execution.perform(delivery)
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_the_shipped_rules_decide():
     (result,) = answer(QUESTION).results
     assert (result.verdict, result.engine) == (Verdict.HOLDS, "proof")
     assert "in time" in result.reason
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_every_random_run_of_the_shipped_rules_ends_and_replays():
     for number in range(10):
         drawn = random_run(DRAWN, 1, number)
@@ -126,6 +128,7 @@ def test_a_message_that_quotes_a_missing_signature_never_arrives(monkeypatch):
     assert not arrives()
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_timely_runs_vary_the_delays_and_fill_buffers():
     delays = set()
     most_kept = 0
@@ -143,6 +146,7 @@ def test_timely_runs_vary_the_delays_and_fill_buffers():
     assert (delays, most_kept) == ({0, DELAY}, 5)
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_a_loop_is_tested_on_each_of_its_first_thousand_repetitions(monkeypatch):
     """The leader waits for all predictions, except in one ballot; its timer is not in the run."""
     old = "    if not is_valid_evidence("
@@ -166,6 +170,7 @@ def test_a_loop_is_tested_on_each_of_its_first_thousand_repetitions(monkeypatch)
     repeats.cache_clear()
 
 
+@pytest.mark.slow  # Plays many steps of the core.
 def test_a_loop_ends_where_peers_can_verify_its_messages(monkeypatch):
     """Proposals quote a signature that does not exist, but only in the low ballots."""
     quotes = (
@@ -183,6 +188,7 @@ def test_a_loop_ends_where_peers_can_verify_its_messages(monkeypatch):
     assert confirmed_shift(run, 50) is None
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_steps_that_do_not_repeat_are_no_loop():
     run = timely_run()
     begun = tuple(one for one in run.deliveries if one.round < 10)
@@ -211,6 +217,7 @@ def test_another_protocol_is_told_its_network():
         Question(4, 1, PAPER, PARTIALLY_SYNCHRONOUS)
 
 
+@pytest.mark.slow  # Replays runs.
 def test_an_edit_that_stalls_has_a_loop_with_higher_ballots(tmp_path):
     old = "    if not is_valid_evidence(config, state.sample, evidence):"
     new = old.replace("if not", "if len(log.collected) < config.nodes or not")
@@ -231,6 +238,7 @@ def test_an_edit_that_stalls_has_a_loop_with_higher_ballots(tmp_path):
         poqi_traces.replay(poqi_traces.read(Path(file)))
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_an_edit_that_stalls_beyond_all_runs_names_its_duty():
     with pytest.MonkeyPatch.context() as patch:
         edit(patch, hardened, "on_time_out", "if begun:", "if begun and event.ballot < 1_000_000:")

@@ -16,6 +16,8 @@ from poqi_core.protocols import broadcast, rules
 from poqi_core.readings import SYNCHRONOUS
 from tests.checker.helpers.edited_functions import edit
 
+pytestmark = pytest.mark.slow  # Runs searches of the checker.
+
 
 @pytest.fixture
 def empty_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

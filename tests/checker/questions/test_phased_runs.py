@@ -19,6 +19,8 @@ from poqi_core.readings import HARDENED, SYNCHRONOUS
 from poqi_traces import read, record, replay, show, write
 from tests.checker.helpers.edited_functions import edit
 
+pytestmark = pytest.mark.slow  # Runs searches of the checker.
+
 
 def asking(name: str, nodes: int = 4, faults: int = 1, **options) -> Question:
     options = {"readings": HARDENED, "drawn": True, **options}

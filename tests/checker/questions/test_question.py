@@ -41,6 +41,7 @@ def renamings(pattern: Pattern, groups: list[int]) -> set[Pattern]:
     return {tuple(None if label is None else name[label] for label in pattern) for name in names}
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @settings(max_examples=60)
 @given(nodes=st.integers(1, 5), groups=st.lists(st.integers(1, 3), max_size=2), data=st.data())
 def test_each_pattern_up_to_renaming_labels_comes_once(
@@ -61,6 +62,7 @@ def test_each_pattern_up_to_renaming_labels_comes_once(
         assert tuple(node for node, label in enumerate(pattern) if label is None) == placement
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @settings(max_examples=60)
 @given(nodes=SMALL, faults=st.integers(0, 3), labels=SMALL, samples=st.integers(1, 2))
 def test_the_instances_are_as_many_as_the_formula_says(
@@ -128,6 +130,7 @@ def test_a_sample_has_no_more_views_than_lead_to_a_conflict() -> None:
     assert Question(4, 1, views=9).views_a_sample == 4
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @given(st.lists(st.lists(st.sampled_from([None, *range(MOST_LABELS)]), min_size=1), min_size=1))
 def test_a_pattern_reads_as_it_is_written(rows: list[list[int | None]]) -> None:
     patterns = tuple(tuple(row) for row in rows)

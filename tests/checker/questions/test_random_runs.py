@@ -53,6 +53,7 @@ def passes_on_honest_part(message: object, evidence: int | None) -> bool:
     return isinstance(message, BallotChange) and message.lock is not None and evidence is not None
 
 
+@pytest.mark.slow  # Plays many random runs.
 @pytest.mark.parametrize(
     ("profile", "network"),
     [
@@ -103,6 +104,7 @@ def small_questions() -> Iterator[Question]:
             yield next(source)
 
 
+@pytest.mark.slow  # Plays many random runs.
 def test_random_runs_never_contradict_the_exhaustive_search() -> None:
     """If a random run violates a property, the exhaustive search finds a run at most as long."""
     asked = compared = violated = 0
@@ -138,6 +140,7 @@ def occurring(run: Run) -> set[str]:
     return occurs
 
 
+@pytest.mark.slow  # Plays many random runs.
 @pytest.mark.parametrize("network", NETWORKS)
 def test_everything_that_a_fault_and_a_network_can_do_occurs(network: str) -> None:
     asked = 0
@@ -167,6 +170,7 @@ def simulated(capsys: Capture, options: str, workers: int = 1) -> dict[str, Any]
     return report
 
 
+@pytest.mark.slow  # Plays many random runs.
 def test_five_nodes_are_split_by_a_random_run(capsys: Capture) -> None:
     options = "-n 5 -f 1 --property agreement --predictions ?AABB --seed 1 --runs 100"
     (result,) = simulated(capsys, options)["results"]
@@ -174,6 +178,7 @@ def test_five_nodes_are_split_by_a_random_run(capsys: Capture) -> None:
     assert result["steps"] >= 20
 
 
+@pytest.mark.slow  # Plays many random runs.
 @pytest.mark.parametrize(
     ("profile", "network"),
     [("hardened", "asynchronous"), ("hardened", "rounds"), ("synchronous", "rounds")],
@@ -199,6 +204,7 @@ def test_a_partition_delays_messages_if_it_ends_and_loses_them_if_not(capsys: Ca
         assert report["verdict"] == verdict
 
 
+@pytest.mark.slow  # Plays many random runs.
 def test_the_report_does_not_depend_on_the_number_of_workers(
     capsys: Capture, tmp_path: Path
 ) -> None:
@@ -212,6 +218,7 @@ def test_the_report_does_not_depend_on_the_number_of_workers(
     assert alone[0]["runs"] == 40
 
 
+@pytest.mark.slow  # Plays many random runs.
 @pytest.mark.parametrize("network", ["lossy", *in_soak("asynchronous")])
 def test_a_hundred_nodes(network: str) -> None:
     losses = 50 if network == "lossy" else 0

@@ -18,6 +18,8 @@ from poqi_checker.question import Question, properties_named
 from poqi_core.readings import HARDENED, PAPER
 from tests.soaking import in_soak
 
+pytestmark = pytest.mark.slow  # Starts other programs.
+
 CLOCKS = "monotonic", "perf_counter", "process_time", "thread_time"
 
 

@@ -9,6 +9,7 @@ from tests.soaking import in_soak
 pytestmark = pytest.mark.filterwarnings("ignore:2 nodes are faulty")
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize(
     ("nodes", "options", "most"),
     [

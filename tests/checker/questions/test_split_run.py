@@ -43,6 +43,7 @@ def drawn(seed: int, samples: int, rules=PAPER) -> tuple[Config, tuple, int]:
     return Config(nodes, faults, rules), tuple(predicted), random.randrange(nodes)
 
 
+@pytest.mark.slow  # Plays many steps of the core.
 @under_all_rules
 @pytest.mark.parametrize("split", Split, ids=lambda split: split.name)
 @pytest.mark.parametrize("seed", seed_range(ci=3, soak=300))
@@ -67,6 +68,7 @@ def test_each_step_is_possible_in_rounds_and_liars_relay_only_what_was_sent(
     assert split is Split.AHEAD or [*mistimed_lies(run)] == []
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize("split", Split, ids=lambda split: split.name)
 @pytest.mark.parametrize("seed", seed_range(ci=4, soak=80))
 def test_repeated_outcomes_give_the_decisions_of_the_plain_run(seed: int, split: Split) -> None:
@@ -152,6 +154,7 @@ def test_the_predictions_on_which_a_node_falls_behind(nodes: int, faults: int, p
     assert (found and ",".join(map(pattern_text, found))) == patterns
 
 
+@pytest.mark.slow  # Shrinks runs.
 @under_all_rules
 def test_the_first_run_of_a_check_has_timely_liars(rules) -> None:
     predictions, entries = parse_patterns("AAB?,BBB?"), properties_named(["agreement,total-order"])

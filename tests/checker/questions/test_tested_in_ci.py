@@ -68,6 +68,7 @@ def name_runs(played) -> str:
     return f"{question.readings.agree_on}-{question.network}-{question.samples}"
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize("played", RUNS, ids=name_runs)
 def test_each_listed_run_is_played_and_survived(played, monkeypatch) -> None:
     monkeypatch.setattr(tested_in_ci, "RUNS", ())
@@ -76,6 +77,7 @@ def test_each_listed_run_is_played_and_survived(played, monkeypatch) -> None:
     assert (runs.violations, runs.error) == ({}, None)
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize(
     ("name", "index"), [(name, index) for name in PREMISES for index in range(len(PREMISES[name]))]
 )
@@ -157,6 +159,7 @@ def test_a_premise_is_tested_for_other_readings_sizes_and_rules(monkeypatch) -> 
     assert not meets_premises(LISTED.config)
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_the_scope_says_that_runs_were_left_out(judged) -> None:
     for nodes, is_left_out in (4, True), (3, False):
         question = replace(LISTED, nodes=nodes, byzantine=None if is_left_out else ())
@@ -165,6 +168,7 @@ def test_the_scope_says_that_runs_were_left_out(judged) -> None:
         assert ("random runs found" in table) != is_left_out
 
 
+@pytest.mark.slow  # Computes certificates.
 def test_the_premises_of_a_certificate_for_the_stored_models_are_listed(monkeypatch) -> None:
     answers = {}
 

@@ -58,6 +58,7 @@ def in_view_0(pattern: Pattern) -> WorstCase:
     return PUBLISHED.worst_case_from_view_0(plain).renamed(names)
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @settings(max_examples=30)
 @given(
     labels=LABELS,
@@ -91,6 +92,7 @@ def test_a_quorum_of_honest_nodes_with_the_same_label_certifies_it() -> None:
     assert attained.blocked, "a silent primary without a timeout"
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_in_a_conflict_the_core_decides_what_a_faulty_node_has_proposed() -> None:
     """After a conflict, a faulty node can make others decide a label that nobody predicted.
 
@@ -173,6 +175,7 @@ def labels_by_brute_force(pattern: Pattern) -> set[int]:
     return decided
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @settings(max_examples=10)
 @given(labels=LABELS, faulty=st.integers(0, 3))
 def test_the_worst_case_of_evidence_equals_brute_force(labels: list[int], faulty: int) -> None:
@@ -212,6 +215,7 @@ def test_a_label_is_safe_if_it_leads_without_f_of_its_votes_and_against_all_liar
     assert (worst.labels, worst.every_label, worst.conflict) == (labels, False, conflict)
 
 
+@pytest.mark.slow  # Computes certificates.
 def test_settings_that_cannot_be_certified_are_refused() -> None:
     with pytest.raises(QuestionError, match="needs N >= 3f\\+1, but 5 < 7"):
         RepairedProtocol(5, 2)

@@ -14,6 +14,7 @@ from collections import Counter
 from random import Random
 from typing import NamedTuple
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -146,6 +147,7 @@ def assert_alike_for_ever(here: Situation, one: NodeState, other: NodeState) -> 
         assert mine.view == theirs.view
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @settings(max_examples=400)
 @given(SEEDS)
 def test_a_message_of_another_view_has_no_effect(seed: int) -> None:
@@ -159,6 +161,7 @@ def test_a_message_of_another_view_has_no_effect(seed: int) -> None:
                 assert step(here.config, here.state, event)[0] == here.state
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @settings(max_examples=500)
 @given(SEEDS)
 def test_a_node_acts_the_same_if_two_validators_swap_their_messages(seed: int) -> None:

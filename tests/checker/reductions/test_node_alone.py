@@ -15,6 +15,7 @@ from poqi_core.protocols import published
 from poqi_core.readings import PAPER
 from poqi_core.runs.faults_and_networks import CRASH
 from tests.checker.helpers.single_methods import holding_in_all_cases
+from tests.selection import as_slow
 from tests.soaking import in_soak
 
 
@@ -42,7 +43,9 @@ TIMERS = replace(PAPER, timeout="vote")
     "question",
     [
         question_of("AAA,ABA", network="rounds"),
-        question_of("AA?,AB?", network="rounds", fault=CRASH, readings=TIMERS, views=2),
+        *as_slow(  # A long search.
+            question_of("AA?,AB?", network="rounds", fault=CRASH, readings=TIMERS, views=2)
+        ),
         *in_soak(
             question_of("AAA,ABB,AAA"),
             question_of("A?A,A?B", views=1, adversary_labels=1),
@@ -59,20 +62,24 @@ def test_the_plain_search_agrees(question: Question) -> None:
     assert replace(alone, method=plain.method) == plain
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_where_nobody_decides_integrity_stays_vacuous() -> None:
     question = question_of("ABC,ABC")
     assert not holds_alone(question)
     assert answer(question).results[0].vacuous
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_liars_that_follow_the_protocol_complete_a_quorum_of_all_nodes() -> None:
     assert holds_alone(question_of("AA???,AB???", faults=2, network="rounds"))
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_liars_decide_nothing_for_honest_nodes_that_disagree() -> None:
     assert not holds_alone(question_of("AB?,AB?"))
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_three_samples_and_seven_nodes_need_no_search_of_all_nodes() -> None:
     for nodes, faults, samples in (4, 1, 3), *in_soak((7, 2, 2)):
         found = answer(Question(nodes, faults, samples=samples, properties=(INTEGRITY,)))
@@ -92,6 +99,7 @@ def _if_the_primary_has_most(node: Node) -> bool:
     return node.state.rewards[node.primary] == max(node.state.rewards) >= Fraction(1)
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize(
     "keeps",
     [

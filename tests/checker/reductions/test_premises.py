@@ -5,6 +5,8 @@
 
 from random import Random
 
+import pytest
+
 from poqi_checker.poqi_protocol.compositional.premises import broken_premise
 from poqi_core.config import Config
 from poqi_core.readings import PAPER, with_changes
@@ -12,6 +14,7 @@ from tests.checker.helpers.random_questions_for_views import VARIED, random_valu
 from tests.soaking import scaled, seed_range
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_no_reading_breaks_a_premise() -> None:
     for random in map(Random, seed_range(ci=4, soak=60)):
         changes = random_values(random, random.sample(VARIED, random.randrange(len(VARIED))))

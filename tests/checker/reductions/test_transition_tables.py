@@ -25,6 +25,7 @@ from poqi_core.node.step_outputs import Send
 from poqi_core.properties import Property
 from poqi_core.readings import LITERAL, PAPER, Readings
 from poqi_core.step import step
+from tests.selection import as_slow
 
 
 class Sent(NamedTuple):
@@ -100,10 +101,12 @@ NEVER = Property(
         ("ABA", PAPER, 2),
         ("AAA", PAPER, 1),
         ("AAB", LITERAL, 1),
-        ("A?", replace(PAPER, check_final="no"), 2),
-        ("?A,?A", PAPER, 1),
-        ("?AB", PAPER, 1),
-        ("A?B", replace(PAPER, timeout="vote"), 1),
+        *as_slow(  # With a liar, the search is long.
+            ("A?", replace(PAPER, check_final="no"), 2),
+            ("?A,?A", PAPER, 1),
+            ("?AB", PAPER, 1),
+            ("A?B", replace(PAPER, timeout="vote"), 1),
+        ),
     ],
 )
 def test_a_search_without_tables_counts_the_same_states_and_steps(

@@ -144,6 +144,7 @@ def test_random_programs_do_what_they_do_in_cpython(monkeypatch) -> None:
     assert seen["raises"]
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_random_sorts_chains_and_inversions_do_what_they_do_in_cpython() -> None:
     source = """
         s = t = list(chain((~a, b), [k for k in (c, a) if k > 0]))

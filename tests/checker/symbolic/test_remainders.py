@@ -3,6 +3,8 @@
 from itertools import product
 from random import Random
 
+import pytest
+
 from poqi_checker.symbolic.solver import Solver
 from poqi_checker.symbolic.terms import add, and_, eq, forget_terms, fresh, le, times
 from poqi_checker.symbolic.values import divided
@@ -21,6 +23,7 @@ def has_remainders(x, y, equations):
     )
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_equations_with_remainders_have_a_model_only_if_some_numbers_solve_them() -> None:
     answers = set()
     for random in map(Random, seed_range(ci=15, soak=300)):

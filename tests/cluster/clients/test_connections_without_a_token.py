@@ -3,6 +3,8 @@
 import asyncio
 from contextlib import suppress
 
+import pytest
+
 from poqi_cluster.config import host_and_port
 from poqi_cluster.network import strangers
 from poqi_cluster.network.tls import client_context
@@ -32,6 +34,7 @@ async def until_closed(reader, writer):
     return said
 
 
+@pytest.mark.slow  # Runs nodes, or their parts.
 def test_only_a_connection_with_a_token_stays_open(tmp_path, monkeypatch):
     monkeypatch.setattr(strangers, "SECONDS_TO_SHOW_TOKEN", 2.0)
 

@@ -26,6 +26,8 @@ from tests.cluster.helpers.cluster_world import PATIENCE, free_port
 from tests.cluster.helpers.histories import edit
 from tests.soaking import in_soak, scaled
 
+pytestmark = pytest.mark.slow  # Runs nodes, or their parts.
+
 KILLS = scaled(ci=1, soak=5)
 """The number of kills before, between and after the changes."""
 ROOT, WITHOUT_HISTORY, WITHOUT_TIMES = Path(__file__).parents[3], "7d2d6f3d", "2c0ba706"

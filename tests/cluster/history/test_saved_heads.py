@@ -8,9 +8,13 @@ import sys
 from pathlib import Path
 from random import Random
 
+import pytest
+
 from poqi.main import main
 from tests.cluster.helpers.histories import create_single
 from tests.cluster.helpers.operators import run_with_operators
+
+pytestmark = pytest.mark.slow  # Runs nodes, or their parts.
 
 PAGE = Path(__file__).parents[3] / "docs/guide/history.md"
 

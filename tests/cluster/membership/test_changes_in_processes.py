@@ -5,6 +5,8 @@ import shutil
 import subprocess
 import time
 
+import pytest
+
 from poqi.client import Cluster
 from poqi_cluster.certificate import verify
 from poqi_cluster.membership.epochs import cluster_of
@@ -12,6 +14,7 @@ from tests.cluster.helpers.clients_without_pause import POQI, Clients
 from tests.cluster.helpers.cluster_world import free_port
 
 
+@pytest.mark.slow  # Runs nodes, or their parts.
 def test_seven_processes_lose_no_answer_while_nodes_are_replaced_killed_and_moved(tmp_path):
     (tmp_path / "quick.py").write_text(
         "def first(inputs):\n    return [int(i[0]) for i in inputs]\n"

@@ -8,6 +8,8 @@ import threading
 import time
 from random import Random
 
+import pytest
+
 from poqi.client import Cluster
 from poqi_cluster.certificate import verify
 from poqi_cluster.config import read_cluster, read_node_file
@@ -134,6 +136,7 @@ class Cloud:
             process.wait()
 
 
+@pytest.mark.slow  # Runs nodes, or their parts.
 def test_no_answer_is_lost_in_many_changes_of_members_while_nodes_are_killed(tmp_path):
     (tmp_path / "quick.py").write_text(MODEL)
     lab, port = tmp_path / "lab", str(free_port(20))

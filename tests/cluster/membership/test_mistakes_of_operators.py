@@ -16,6 +16,8 @@ from tests.cluster.helpers.cluster_world import QuickModel, check_journals, inpu
 from tests.cluster.helpers.new_members import begun
 from tests.cluster.helpers.operators import run_with_operators
 
+pytestmark = pytest.mark.slow  # Runs nodes, or their parts.
+
 
 async def join(operators, number, folder):
     """Run a new node, which waits until it is a member, and then takes part in votes."""

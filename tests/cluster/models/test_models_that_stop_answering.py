@@ -13,6 +13,8 @@ from poqi_core.messages.prediction import ABSTAINS
 from tests.cluster.helpers.cluster_world import QuickModel, inputs
 from tests.cluster.helpers.simulated_cluster import run_simulated
 
+pytestmark = pytest.mark.slow  # Runs nodes, or their parts.
+
 MODEL = """
 import os
 open("starts", "a").write(".")

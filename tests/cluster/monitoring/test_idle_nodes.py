@@ -14,6 +14,8 @@ from tests.cluster.helpers.cluster_world import inputs, run_lab
 from tests.cluster.helpers.simulated_cluster import run_simulated
 from tests.soaking import seed_range
 
+pytestmark = pytest.mark.slow  # Runs nodes, or their parts.
+
 
 @pytest.fixture(autouse=True)
 def _quickly(monkeypatch):

@@ -5,6 +5,8 @@ import socket
 import time
 from contextlib import closing
 
+import pytest
+
 from poqi.client import Cluster
 from poqi_cluster.admin.create import create
 from poqi_cluster.client import https
@@ -12,6 +14,7 @@ from tests.cluster.helpers.cluster_world import PATIENCE, free_port
 from tests.cluster.helpers.operators import run_with_operators
 
 
+@pytest.mark.slow  # Runs nodes, or their parts.
 def test_a_slow_look_up_leaves_the_time_for_connecting(tmp_path, capsys, monkeypatch):
     create(tmp_path / "lab", ["localhost"] * 2, [""], 0, (), free_port(4))
     look_up, names = socket.getaddrinfo, []

@@ -41,6 +41,7 @@ def compare(
     )
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_an_edited_rule_beside_the_unchanged_one(tmp_path: Path) -> None:
     """The edited rule raises the quorum from one node to two, so neither node decides any more."""
     shutil.copytree(CORE, tmp_path / CORE.name)
@@ -60,6 +61,7 @@ def test_an_edited_rule_beside_the_unchanged_one(tmp_path: Path) -> None:
     assert "--trace" not in found.stdout, "compare refuses that option"
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_a_core_with_a_new_message_beside_the_last_commit(tmp_path: Path) -> None:
     """``poqi compare`` must run the old ``poqi_core`` with the old ``traces`` package.
 
@@ -84,12 +86,14 @@ def test_a_core_with_a_new_message_beside_the_last_commit(tmp_path: Path) -> Non
     assert "agreement  violated in 3 steps  violated in 3 steps" in found.stdout
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_without_a_change_there_is_nothing_to_compare(tmp_path: Path) -> None:
     found = compare(tmp_path)
     assert found.returncode == 2
     assert "nothing is changed" in found.stderr or "nothing to compare" in found.stderr
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_a_reading_is_compared_without_a_repository(tmp_path: Path) -> None:
     """Comparing readings must not need git: after ``pip install`` there is no repository."""
     shutil.copytree(CORE, tmp_path / CORE.name)
@@ -101,6 +105,7 @@ def test_a_reading_is_compared_without_a_repository(tmp_path: Path) -> None:
     assert "neither a commit nor a folder" in unknown.stderr
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_each_sentence_is_about_the_run_that_its_command_shows(tmp_path: Path) -> None:
     def poqi(*words: str) -> str:
         command = [sys.executable, "-m", "poqi", *words]
@@ -116,6 +121,7 @@ def test_each_sentence_is_about_the_run_that_its_command_shows(tmp_path: Path) -
     assert f"but: {sentence.removeprefix('agreement: ')}" in shown
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_a_plain_comparison_asks_the_four_properties_with_two_samples(tmp_path: Path) -> None:
     words = "compare -n 2 -f 0 --reading quorum=majority --workers 1 --max-seconds 600"
 

@@ -50,6 +50,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Explorer]:
         yield explorer
 
 
+@pytest.mark.slow  # Replays runs.
 @pytest.mark.parametrize("network", ["asynchronous", "rounds"])
 @pytest.mark.parametrize("profile", ["paper", *in_soak("literal", "hardened")])
 def test_a_choice_leads_to_the_step_that_its_text_describes(network: str, profile: str) -> None:
@@ -67,6 +68,7 @@ def test_a_choice_leads_to_the_step_that_its_text_describes(network: str, profil
                     assert not step.changes[0].startswith("ignores it")
 
 
+@pytest.mark.slow  # Plays many steps of the core.
 @pytest.mark.parametrize("profile", ["paper", "hardened"])
 @pytest.mark.parametrize("predictions", ["?AAB", "?AAB,?ABA"])
 def test_every_honest_step_is_offered_and_no_forged_name(predictions: str, profile: str) -> None:
@@ -84,6 +86,7 @@ def test_every_honest_step_is_offered_and_no_forged_name(predictions: str, profi
         run.take(chance.choice(offered))
 
 
+@pytest.mark.slow  # Replays runs.
 def test_a_violated_property_is_shown_at_the_step_that_breaks_it(
     server: Explorer, tmp_path: Path
 ) -> None:
@@ -113,6 +116,7 @@ def test_a_node_beyond_the_last_ballot_is_not_called_stuck() -> None:
         assert "Nothing is violated so far" in explorer.page(walk)
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_questions_too_large_to_explore_by_hand_are_refused(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -197,6 +201,7 @@ def test_a_client_that_sends_nonsense_does_not_block_others(
     assert capfd.readouterr().err == ""
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_the_command_says_where_it_serves_and_ends_with_ctrl_c() -> None:
     process = subprocess.Popen(
         [sys.executable, "-m", "poqi", "explore", "-n", "4", "-f", "1", "--predictions", "?AAB"],

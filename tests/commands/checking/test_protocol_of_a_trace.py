@@ -9,6 +9,8 @@ import pytest
 from poqi.main import main
 from tests.traces.helpers.served_explorer import exploring
 
+pytestmark = pytest.mark.slow  # Runs searches of the checker.
+
 PROTOCOL = """
 from poqi import Process, Protocol, timer
 

@@ -54,6 +54,7 @@ def test_the_list_states_every_theorem_and_proves_none(capsys: pytest.CaptureFix
         assert f"{theorem.name} {theorem.english} bound: {theorem.bound}" in text
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_json_holds_every_query_with_its_verdict(capsys: pytest.CaptureFixture[str]) -> None:
     document = json.loads(shown(capsys, *QUICK, "--json"))
     assert document["schema"] == 1
@@ -71,11 +72,13 @@ def test_what_is_not_decided_in_time_is_undetermined(capsys, monkeypatch) -> Non
     assert "0 of 1 theorems proved" in text
 
 
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize("seconds", ["inf", "1e300", "4294967.297"])
 def test_a_timeout_beyond_what_z3_can_count_is_none(seconds, capsys) -> None:
     assert "2 of 2 theorems proved" in shown(capsys, *QUICK, "--query-seconds", seconds)
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_ctrl_c_is_no_answer(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -89,6 +92,7 @@ def test_ctrl_c_is_no_answer(
     assert capsys.readouterr() == ("", "poqi prove: interrupted; nothing was written\n")
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_the_core_and_the_checker_do_without_z3() -> None:
     program = (
         "import sys; sys.modules['z3'] = None\n"

@@ -155,6 +155,7 @@ class TestShow:
             "node 2 decided label C for sample 0, which no honest node predicted"
         )
 
+    @pytest.mark.slow  # Runs searches of the checker.
     def test_a_page_and_a_picture_are_written(
         self, tmp_path: Path, capsys: pytest.CaptureFixture[str]
     ) -> None:
@@ -244,6 +245,7 @@ class TestReplay:
         assert main(["trace", "replay", "-"]) == 2
         assert "the standard input is not a trace" in capsys.readouterr().err
 
+    @pytest.mark.slow  # Starts other programs.
     def test_a_name_that_the_terminal_cannot_show_is_escaped(self, tmp_path: Path) -> None:
         path = tmp_path / "\udcff.itf.json"
         try:
@@ -257,6 +259,7 @@ class TestReplay:
 
 
 class TestShrink:
+    @pytest.mark.slow  # Runs searches of the checker.
     def test_what_is_left_is_written_and_shrinking_it_changes_nothing(
         self, tmp_path: Path, capsys: pytest.CaptureFixture[str]
     ) -> None:

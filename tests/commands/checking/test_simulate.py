@@ -30,6 +30,7 @@ def only_result(found: dict[str, object]) -> dict[str, object]:
     return result
 
 
+@pytest.mark.slow  # Plays many random runs.
 def test_a_violation_is_handed_over_as_a_trace_that_replays_and_shrinks(
     capsys: Capture, tmp_path: Path
 ) -> None:
@@ -54,6 +55,7 @@ def test_a_violation_is_handed_over_as_a_trace_that_replays_and_shrinks(
     assert 10 <= int(shrunk[1]) < result["steps"]
 
 
+@pytest.mark.slow  # Plays many random runs.
 @pytest.mark.parametrize("network", ["rounds", "lossy --losses 2"])
 def test_what_a_crash_breaks_is_handed_over_and_replays(
     capsys: Capture, tmp_path: Path, network: str
@@ -66,6 +68,7 @@ def test_what_a_crash_breaks_is_handed_over_and_replays(
     assert " is violated: " in capsys.readouterr().out
 
 
+@pytest.mark.slow  # Plays many random runs.
 def test_a_single_run_is_found_again_by_its_number(capsys: Capture) -> None:
     status, found = report(capsys, f"{BROKEN} --runs 100")
     assert status == 1
@@ -75,11 +78,13 @@ def test_a_single_run_is_found_again_by_its_number(capsys: Capture) -> None:
     assert only_result(again) == {**result, "violating_runs": 1}
 
 
+@pytest.mark.slow  # Plays many random runs.
 def test_a_forged_final_decision_needs_the_lax_reading(capsys: Capture) -> None:
     strict = BROKEN.replace("--reading check_final=no", "--workers 1")
     assert report(capsys, f"{strict} --runs 100")[1]["verdict"] == "undetermined"
 
 
+@pytest.mark.slow  # Plays many random runs.
 def test_finding_nothing_is_undetermined_whatever_was_tried(capsys: Capture) -> None:
     command = "simulate -n 4 -f 1 --property agreement --runs 20 --seed 3"
     assert main(command.split()) == 3
@@ -89,6 +94,7 @@ def test_finding_nothing_is_undetermined_whatever_was_tried(capsys: Capture) -> 
     assert out.endswith("Finding nothing in random runs proves nothing.\n1 undetermined.\n")
 
 
+@pytest.mark.slow  # Plays many random runs.
 def test_a_new_seed_is_drawn_and_told(capsys: Capture) -> None:
     _, one = report(capsys, "simulate -n 3 -f 0 --runs 1")
     _, other = report(capsys, "simulate -n 3 -f 0 --runs 1")
@@ -101,6 +107,7 @@ def test_a_premise_that_never_occurs_is_told(capsys: Capture) -> None:
     assert "5 random runs; its premise never occurred\n" in capsys.readouterr().out
 
 
+@pytest.mark.slow  # Plays many random runs.
 def test_a_run_that_no_trace_file_holds_is_told_by_its_number(
     capsys: Capture, tmp_path: Path
 ) -> None:

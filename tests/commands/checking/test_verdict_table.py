@@ -72,7 +72,7 @@ def test_any_row_has_one_line_and_no_reason_is_lost() -> None:
         assert sum(map(int, re.findall(r"\d+", text.splitlines()[-1]))) == len(rows)
 
 
-@pytest.mark.slow
+@pytest.mark.slow  # Shrinks runs.
 @pytest.mark.parametrize("options", [TAUGHT, "-n 4 -f 1"])
 def test_the_screen_has_room_and_the_trace_survives_obeying(options, capsys) -> None:
     assert main(["check", *options.split(), "--workers", "1", "--trace", "out.itf.json"]) == 1
@@ -124,7 +124,7 @@ def test_python_prints_the_table_of_the_command_and_json_has_its_states(check) -
         assert details[result["property"]].startswith(method)
 
 
-@pytest.mark.slow
+@pytest.mark.slow  # Runs searches of the checker.
 @pytest.mark.parametrize("name", ["agreement", "total-order", "unanimity"])
 def test_a_pass_that_a_second_sample_overturns_leads_with_the_violation(name, check) -> None:
     question = f"-n 4 -f 1 --property {name}"
@@ -143,7 +143,7 @@ def test_a_pass_that_a_second_sample_overturns_leads_with_the_violation(name, ch
     assert err == "no counterexample was found; other.json was not written"
 
 
-@pytest.mark.slow
+@pytest.mark.slow  # Shrinks runs.
 def test_python_warns_of_a_second_sample_and_keeps_its_fields() -> None:
     with pytest.warns(UserWarning, match="with samples=2, agreement, .* verdicts") as caught:
         result = poqi.check(4, 1)

@@ -14,6 +14,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.slow  # Starts other programs.
+
 SWEEP = (
     "check -n 4 -f 1 --samples 2 --views 1 --network rounds --property integrity --engine reduced "
     "--workers 2"

@@ -20,6 +20,7 @@ VIOLATED = (
 )
 
 
+@pytest.mark.slow  # Starts other programs.
 @pytest.mark.parametrize(
     "command", [(*PROGRAM, "paper", "readings"), (*PROGRAM, "--help"), VIOLATED]
 )
@@ -31,6 +32,7 @@ def test_a_full_disk_behind_standard_output(command: tuple[str, ...]) -> None:
     assert ended.stderr.count("\n") == 1
 
 
+@pytest.mark.slow  # Starts other programs.
 @pytest.mark.parametrize(
     ("command", "status"), [((*PROGRAM, "paper", "readings"), 0), (VIOLATED, 1)]
 )
@@ -74,6 +76,7 @@ def test_an_error_that_nobody_expected_is_one_line(
     assert printed.count("\n") == 1
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_workers_that_cannot_all_be_started() -> None:
     """If some workers fail to start, the others are stopped, and the command does not hang."""
     sweep = "check -n 3 -f 1 --network rounds --property integrity --engine reduced --workers 3"
@@ -89,6 +92,7 @@ def test_workers_that_cannot_all_be_started() -> None:
     assert ended.stderr.count("\n") == 1
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_a_budget_of_memory_does_not_count_the_program_that_started_it() -> None:
     """On Linux a process inherits its parent's peak memory, which ``--max-memory`` must ignore."""
     much = bytearray(b"1") * (300 << 20)
@@ -98,6 +102,7 @@ def test_a_budget_of_memory_does_not_count_the_program_that_started_it() -> None
     assert much
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_a_closed_standard_input_is_no_trace() -> None:
     """``poqi show -`` reads a trace from the standard input.
 

@@ -28,6 +28,7 @@ OPERATING = "add approve backup create keygen move prove recover remove replace 
 """Commands of ``poqi cluster`` that are for operators, and have no JSON output."""
 
 
+@pytest.mark.slow  # Tries many or large inputs.
 def test_every_help_begins_with_the_purpose_and_commands_to_copy(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -51,6 +52,7 @@ def test_every_help_begins_with_the_purpose_and_commands_to_copy(
     assert {name for name, text in helps.items() if "--json" not in text} == without
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_a_new_file_is_a_new_command(tmp_path: Path) -> None:
     copytree(Path(commands.__path__[0]).parent, tmp_path / "poqi")
     (tmp_path / "poqi" / "commands" / "hello.py").write_text(
@@ -78,10 +80,12 @@ def test_the_version_is_said(capsys: Capture) -> None:
     assert output_of(capsys, "--version") == f"poqi {poqi.__version__}\n"
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_a_trace_file_alone_is_shown(capsys: Capture) -> None:
     assert output_of(capsys, str(TRACE)) == output_of(capsys, "show", str(TRACE))
 
 
+@pytest.mark.slow  # Starts other programs.
 @pytest.mark.parametrize("module", ["argparse", "poqi.commands", "poqi_checker.question", "numpy"])
 def test_ctrl_c_while_python_imports_is_told_in_one_line(module: str) -> None:
     program = f"""
@@ -100,6 +104,7 @@ entry()
     assert ran.stderr == "poqi: interrupted; nothing was written\n"
 
 
+@pytest.mark.slow  # Starts other programs.
 @pytest.mark.parametrize(
     ("line", "offered"),
     [

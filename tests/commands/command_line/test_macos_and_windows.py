@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.slow  # Starts other programs.
+
 OTHER_SYSTEM = Path(__file__).parents[1] / "helpers" / "other_system.py"
 
 MAIN_JOB = """

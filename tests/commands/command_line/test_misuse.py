@@ -98,6 +98,7 @@ def test_misuse_is_told_in_one_line_with_exit_status_2(
     assert err.count("\n") == 1
 
 
+@pytest.mark.slow  # Starts other programs.
 @pytest.mark.parametrize(
     ("command", "package", "extra"),
     [

@@ -30,6 +30,7 @@ def trace(tmp_path: Path) -> str:
     return str(path)
 
 
+@pytest.mark.slow  # Starts worker processes.
 def test_a_command_replaces_its_own_output_and_no_other_file(
     tmp_path: Path, trace: str, capsys: Capture
 ) -> None:
@@ -66,12 +67,14 @@ def test_an_answer_whose_file_cannot_be_written_is_printed(capsys: Capture) -> N
     assert printed.err == "poqi check: cannot write /dev/full: No space left on device\n"
 
 
+@pytest.mark.slow  # Runs searches of the checker.
 def test_an_earlier_counterexample_is_called_that(trace: str, capsys: Capture) -> None:
     holds = [word.replace("?AAB", "AAAA") for word in CHECK]
     assert main([*holds, "--trace", trace]) == 0
     assert "no counterexample was found; " in capsys.readouterr().err
 
 
+@pytest.mark.slow  # Starts other programs.
 @pytest.mark.parametrize("closed", [">&-", "2>&-"])
 def test_a_verdict_needs_no_open_streams(closed: str) -> None:
     command = f'"{sys.executable}" -m poqi {" ".join(CHECK)} {closed}'.replace("?", "\\?")
@@ -80,6 +83,7 @@ def test_a_verdict_needs_no_open_streams(closed: str) -> None:
     assert "error" not in ran.stderr
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_a_trace_file_can_be_a_standard_stream() -> None:
     def poqi(*arguments: str, given: bytes = b"") -> "subprocess.CompletedProcess[bytes]":
         command = [sys.executable, "-m", "poqi", *arguments]

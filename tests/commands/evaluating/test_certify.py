@@ -39,6 +39,7 @@ def command(data: Path, *options: str) -> list[str]:
     return ["certify", *where, *options]
 
 
+@pytest.mark.slow  # Computes certificates.
 def test_every_method_has_a_row_and_the_last_lines_are_the_scope_and_a_witness(
     data: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -64,6 +65,7 @@ def test_every_method_has_a_row_and_the_last_lines_are_the_scope_and_a_witness(
     assert shown.out.splitlines()[-1].startswith("  poqi certify -f 1 --outputs ")
 
 
+@pytest.mark.slow  # Computes certificates.
 def test_the_figures_of_one_choice_of_faulty_nodes_as_json(
     data: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -87,6 +89,7 @@ def test_the_figures_of_one_choice_of_faulty_nodes_as_json(
     assert majority["placements"][0]["blocked"] is None
 
 
+@pytest.mark.slow  # Computes certificates.
 def test_nodes_are_called_by_their_names(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (data / "outputs" / "net0.npy").rename(data / "outputs" / "net10.npy")
     options = ("-f", "1", "--profile", "paper", "--faulty-nodes", "net10")
@@ -128,6 +131,7 @@ def certified_as_json(folder: Path, scores, truth, capsys, *options: str) -> dic
     return {entry["method"]: entry for entry in json.loads(capsys.readouterr().out)["methods"]}
 
 
+@pytest.mark.slow  # Computes certificates.
 @pytest.mark.parametrize(("nodes", "faults"), [(4, 1), (3, 0), (6, 1), (7, 2)])
 @pytest.mark.parametrize("profile", ["hardened", "synchronous"])
 def test_counting_gives_what_the_core_does_with_all_evidence(
@@ -144,6 +148,7 @@ def test_counting_gives_what_the_core_does_with_all_evidence(
     assert certified_as_json(tmp_path / "again", scores, truth, capsys, *options) == counted
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 @pytest.mark.parametrize(("nodes", "faults"), [(4, 1), (7, 0), (7, 1), (7, 2)])
 def test_the_baselines_lose_what_some_certain_outputs_of_liars_can_take(
     nodes: int, faults: int, tmp_path: Path, capsys
@@ -173,6 +178,7 @@ def test_the_baselines_lose_what_some_certain_outputs_of_liars_can_take(
         assert found[name]["every_placement"]["differ"] == differ
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 def test_a_hundred_models_are_certified_against_any_third_of_them(tmp_path: Path, capsys) -> None:
     scores = np.eye(2)[[[0, 1]] * 99 + [[0, 0]]]
     methods = certified_as_json(tmp_path, scores, [0, 1], capsys, "-f", "33")
@@ -219,6 +225,7 @@ def estimates(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(suggestion.Witnesses, "shows", lambda *_: False)
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 def test_estimates_are_marked_and_undetermined_in_each_output(data, estimates, capsys) -> None:
     asked = command(data, "-f", "1", "--profile", "paper")
     assert main(asked) == 3

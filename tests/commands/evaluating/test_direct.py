@@ -24,6 +24,7 @@ def votes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> pd.DataFrame:
     return table
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 @pytest.mark.parametrize(
     ("option", "weights"),
     [
@@ -49,6 +50,7 @@ def test_many_voters_get_the_labels_of_agree(votes, option, weights, capsys) -> 
     assert (overruled > 0) == (weights is not None)
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 @pytest.mark.parametrize(
     ("options", "message"),
     [
@@ -64,6 +66,7 @@ def test_bad_weights_are_refused(votes, options: str, message: str, capsys) -> N
     assert message in " ".join(capsys.readouterr().err.split())
 
 
+@pytest.mark.slow  # Simulates nodes.
 def test_scores_keep_the_protocol_of_the_paper_and_classes_have_names(capsys) -> None:
     assert main(["evaluate", "--samples", "100", "--verbose"]) == 0
     shown = capsys.readouterr().out

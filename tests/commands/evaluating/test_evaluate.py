@@ -72,6 +72,7 @@ def test_verbose_adds_the_lesser_tables(profile: str, data: Path, capsys) -> Non
         assert (f"\n{words}" in first, f"\n{words}" in verbose) == (False, True), words
 
 
+@pytest.mark.slow  # Simulates nodes.
 def test_nodes_with_equal_figures_share_a_row(capsys) -> None:
     command = ["evaluate", "--samples", "40", "--faulty-nodes", "3", "--attack", "equivocating"]
     main([*command, "--json"])
@@ -92,6 +93,7 @@ def test_nodes_with_equal_figures_share_a_row(capsys) -> None:
     assert any("-" in row for row in rows), rows
 
 
+@pytest.mark.slow  # Simulates nodes.
 def test_evaluate_prints_one_json_object(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     options = ("--json", "--faulty-nodes", "3", "--seed", "5", "--network", "asynchronous")
     assert main(_command(data, *options, "--samples", "12")) == 0
@@ -113,6 +115,7 @@ def test_readings_are_changed_by_name(data: Path, capsys: pytest.CaptureFixture[
     assert configuration["readings"]["collect"] == 2
 
 
+@pytest.mark.slow  # Simulates nodes.
 def test_numbers_in_names_sort_as_numbers_and_names_stand_for_nodes(
     data: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -148,6 +151,7 @@ def test_a_network_with_shifted_classes_gets_a_warning(
     assert shown.err == f"poqi evaluate: warning: {warning}\n"
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 def test_few_samples_of_large_files_take_little_memory(data: Path) -> None:
     """Each file has 80 MB, but only a few of its rows are needed."""
     for node in range(4):
@@ -164,6 +168,7 @@ def test_few_samples_of_large_files_take_little_memory(data: Path) -> None:
         tracemalloc.stop()
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_too_little_memory_is_no_damage(data: Path) -> None:
     large = np.lib.format.open_memmap(data / "outputs" / "net0.npy", "w+", "f4", (10**6, 1000))
     del large
@@ -187,6 +192,7 @@ def test_labels_that_do_not_fit_are_refused_and_such_a_model_has_no_vote(
     assert Path(name).name in capsys.readouterr().err
 
 
+@pytest.mark.slow  # Simulates nodes.
 def test_a_terminal_shows_progress_of_a_long_run(
     data: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

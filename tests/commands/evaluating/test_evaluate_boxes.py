@@ -90,6 +90,7 @@ def test_agreed_boxes_are_saved_as_detectors_save_theirs(
     assert "4 nodes agree on 3 boxes" in shown.out
 
 
+@pytest.mark.slow  # Runs whole votes.
 def test_true_boxes_tell_the_precision(capsys: pytest.CaptureFixture[str]) -> None:
     coco = pytest.importorskip("pycocotools.coco")
     annotations = {
@@ -158,6 +159,7 @@ def test_tables_with_corners_stay_tables_with_corners(models: Path) -> None:
     }
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 def test_what_a_box_means_is_asked_about(models: Path, capsys: pytest.CaptureFixture[str]) -> None:
     corner = [{"image_id": 1, "category_id": 3, "bbox": [10, 10, 50, 60], "score": 1}]
     (models / "yolo.json").write_text(json.dumps(corner), encoding="utf-8")
@@ -247,6 +249,7 @@ def test_misuse(options: list[str], message: str, capsys: pytest.CaptureFixture[
     assert message in capsys.readouterr().err
 
 
+@pytest.mark.slow  # Simulates nodes.
 def test_models_can_lie_by_an_attack(capsys: pytest.CaptureFixture[str]) -> None:
     lies = ["--faulty-nodes", "zeta", "--attack", "colluding"]
     assert main([*COMMAND, *lies]) == 0

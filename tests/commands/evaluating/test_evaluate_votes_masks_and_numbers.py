@@ -116,6 +116,7 @@ def test_what_liars_can_do_to_votes(votes: Path, capsys: pytest.CaptureFixture[s
     assert "PoQI, hardened" in capsys.readouterr().out
 
 
+@pytest.mark.slow  # Runs whole votes.
 def test_masks_and_numbers_have_a_file_each(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -156,6 +157,7 @@ def test_masks_and_numbers_have_a_file_each(
     assert "to agree on the numbers themselves, use --kind numbers" in capsys.readouterr().err
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 def test_questions_that_are_asked_again_are_no_model(
     votes: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -171,6 +173,7 @@ def test_questions_that_are_asked_again_are_no_model(
     assert "30 samples of 2 classes, 3 nodes" in capsys.readouterr().out
 
 
+@pytest.mark.slow  # Runs whole votes.
 def test_masks_can_be_pictures_in_a_folder_for_each_model(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -239,6 +242,7 @@ def test_pictures_differ_in_size_and_true_masks_are_matched_by_name(
     assert "the images differ in size; name an .npz file" in capsys.readouterr().err
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 def test_samples_can_have_several_labels(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -40,6 +40,7 @@ def report(printed):
     return run
 
 
+@pytest.mark.slow  # Simulates nodes.
 def test_perfect_networks_without_faults(report) -> None:
     result = report(PERFECT, TRUE)
     right = dict.fromkeys(METHODS, 1)
@@ -72,6 +73,7 @@ def test_without_any_decision_there_are_no_messages_for_each(report, printed) ->
     assert "for each decided sample" not in printed([[0], [1], [2], [3]], [0])
 
 
+@pytest.mark.slow  # Simulates nodes.
 @pytest.mark.parametrize("options", ["--profile paper", "--profile literal --network asynchronous"])
 def test_the_parts_of_a_faulty_run_fit_each_other(report, options: str) -> None:
     result = report(PERFECT, TRUE, f"--faulty-nodes 1,4 {options}")
@@ -88,6 +90,7 @@ def test_the_parts_of_a_faulty_run_fit_each_other(report, options: str) -> None:
     assert sum(sent["by_kind"].values()) == sent["total"] > sent["by_faulty_nodes"] > 0
 
 
+@pytest.mark.slow  # Simulates nodes.
 def test_only_an_amplitude_brings_the_average_down(report) -> None:
     """Six honest nodes outweigh a random vector that sums to 1, but not one that sums to 1000."""
     meek = report(PERFECT, TRUE, "--faulty-nodes 2")
@@ -97,6 +100,7 @@ def test_only_an_amplitude_brings_the_average_down(report) -> None:
     assert loud["decided_by"] == meek["decided_by"], "the protocol looks at labels alone"
 
 
+@pytest.mark.slow  # Simulates nodes.
 def test_a_run_can_be_repeated(report) -> None:
     options = "--samples 30 --faulty-nodes 0,6 --network asynchronous --seed"
     first, again, other = (report(PERFECT, TRUE, f"{options} {seed}") for seed in (3, 3, 4))
@@ -104,6 +108,7 @@ def test_a_run_can_be_repeated(report) -> None:
     assert first["messages"] != other["messages"]
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 @pytest.mark.parametrize("nodes", [1, 3, 4, 7])
 def test_counted_votes_are_reported_as_simulated_ones(report, nodes: int) -> None:
     random = np.random.default_rng(nodes)
@@ -130,6 +135,7 @@ def test_settings_that_make_no_sense(printed, options: str, complaint: str) -> N
     assert complaint in printed(PERFECT, TRUE, options, status=2)
 
 
+@pytest.mark.slow  # Simulates nodes.
 def test_the_json_object_and_the_text_say_what_repeats_the_run(report, printed) -> None:
     options = "--faulty-nodes 3 --reading quorum=majority"
     configuration = report(PERFECT, TRUE, options)["configuration"]
@@ -160,6 +166,7 @@ def test_a_rater_is_measured_on_the_rows_that_it_answers(tmp_path: Path, capsys)
     ]
 
 
+@pytest.mark.slow  # Runs whole votes.
 def test_majorities_that_the_published_protocol_overrules_are_counted(
     printed, report, tmp_path_factory
 ) -> None:

@@ -67,6 +67,7 @@ KINDS = "logits", "votes", "texts", "numbers", "multilabel", "masks", "boxes"
 PANELS = {"long": [f"{LONG}{n}" for n in range(4)], "many": [f"network_{n}" for n in range(25)]}
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 @pytest.mark.parametrize("panel", PANELS)
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_vote_on_any_answers_fits_and_names_its_profile(kind: str, panel: str, poqi) -> None:
@@ -117,6 +118,7 @@ PROMISES = {
 }
 
 
+@pytest.mark.slow  # Simulates nodes.
 @pytest.mark.parametrize(
     "options", ["", "--profile hardened", "--weights learned", "--faulty-nodes 1", "--model"]
 )
@@ -144,7 +146,7 @@ def test_verbose_adds_just_what_it_promises(
         assert sign not in first, name
 
 
-@pytest.mark.slow
+@pytest.mark.slow  # Simulates nodes.
 @pytest.mark.parametrize(
     "options",
     [
@@ -188,7 +190,7 @@ def test_a_sample_is_suggested_by_its_name(poqi) -> None:
     assert "-a b" in poqi(command)[0]
 
 
-@pytest.mark.slow
+@pytest.mark.slow  # Simulates nodes.
 def test_a_disagreement_is_not_counted_as_undecided(poqi) -> None:
     command = "evaluate --samples 480 --faulty-nodes 6 --profile paper"
     text = poqi(f"{command} --html page.html --save-labels agreed.csv")[0]

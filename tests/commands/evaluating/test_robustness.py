@@ -45,6 +45,7 @@ def test_a_sentence_a_table_and_the_scope(capsys: pytest.CaptureFixture[str]) ->
     ]
 
 
+@pytest.mark.slow  # Simulates nodes.
 def test_no_attack_gets_below_the_guarantee(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["robustness", "--samples", "60", "--json"]) == 0
     result = json.loads(capsys.readouterr().out)
@@ -80,6 +81,7 @@ def test_a_warning_where_more_lie_than_the_quorum_assumes(
 
 
 # The shipped rules are known to be proved with the first reading; the second takes its own proof.
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize("reading", ["outcome=vote", *in_soak("quorum=2f+1")])
 def test_a_reading_changes_what_the_nodes_follow(
     reading: str, unanimous: list[str], capsys: pytest.CaptureFixture[str]
@@ -90,6 +92,7 @@ def test_a_reading_changes_what_the_nodes_follow(
     assert "samples cannot be certified" in capsys.readouterr().err
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 def test_all_samples_count_and_the_first_few_get_a_warning(tmp_path: Path, capsys) -> None:
     rows = ["neg,neg,neg,neg,neg"] * 1000 + ["pos,pos,neg,neg,pos"] * 1000
     (tmp_path / "votes.csv").write_text("\n".join(["a,b,c,d,truth", *rows]), encoding="utf-8")
@@ -100,6 +103,7 @@ def test_all_samples_count_and_the_first_few_get_a_warning(tmp_path: Path, capsy
     assert "the first 10 samples have only 1 of the 2 classes" in capsys.readouterr().err
 
 
+@pytest.mark.slow  # Computes certificates.
 def test_f_is_that_of_the_vote() -> None:
     votes = [["cat", "dog"]] * 10
     assert poqi.robustness(votes, ["cat", "dog"]).faults == poqi.agree(votes).faults == 3

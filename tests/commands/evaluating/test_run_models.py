@@ -53,6 +53,7 @@ def photos(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
             Image.new("RGB", (8 + number, 8), colour).save(f"photos/{colour}/{number}.png")
 
 
+@pytest.mark.slow  # Runs models.
 def test_the_poisoned_model_is_named_and_the_outputs_can_be_read_again(capsys: Capture) -> None:
     assert main(["evaluate", *INPUTS, *MODELS]) == 0
     printed = capsys.readouterr()
@@ -78,6 +79,7 @@ def test_the_poisoned_model_is_named_and_the_outputs_can_be_read_again(capsys: C
     assert json.loads(capsys.readouterr().out)["accuracy"] == json.loads(printed.out)["accuracy"]
 
 
+@pytest.mark.slow  # Runs models.
 def test_the_terminal_and_the_page_name_a_model_with_a_trigger(capsys: Capture) -> None:
     models = [*MODELS[:3], "--model=colours:triggered"]
     assert main(["evaluate", *INPUTS, *models, "--html", "report.html"]) == 0
@@ -89,6 +91,7 @@ def test_the_terminal_and_the_page_name_a_model_with_a_trigger(capsys: Capture) 
     assert "data:image/jpeg;base64," in page
 
 
+@pytest.mark.slow  # Runs models.
 def test_the_page_has_the_command_the_versions_and_what_all_contradict(capsys: Capture) -> None:
     Path("photos/red/3.png").rename("photos/blue/misfiled.png")
     Path("ahead.py").write_text(
@@ -111,6 +114,7 @@ def test_the_page_has_the_command_the_versions_and_what_all_contradict(capsys: C
     assert f"ahead:reads_ahead; SHA-256 {digest}; further files " in page
 
 
+@pytest.mark.slow  # Runs models.
 def test_robustness_and_certify_take_models(capsys: Capture) -> None:
     assert main(["robustness", *INPUTS, *MODELS, "--samples", "12", "--json"]) == 0
     report = json.loads(capsys.readouterr().out)
@@ -121,6 +125,7 @@ def test_robustness_and_certify_take_models(capsys: Capture) -> None:
     assert json.loads(printed.out)["methods"][0]["method"] == "PoQI, hardened"
 
 
+@pytest.mark.slow  # Runs models.
 def test_a_broken_picture_and_a_broken_model_are_counted(capsys: Capture) -> None:
     Path("photos/red/3.png").write_bytes(b"no picture")
     assert main(["evaluate", *INPUTS, *MODELS, "--model=colours:broken"]) == 0
@@ -130,6 +135,7 @@ def test_a_broken_picture_and_a_broken_model_are_counted(capsys: Capture) -> Non
     assert re.search(r"^  agreed answer +96.67 %$", printed.out, re.M)
 
 
+@pytest.mark.slow  # Runs models.
 def test_classes_that_do_not_meet_are_both_listed(capsys: Capture) -> None:
     foreign = ["evaluate", "--inputs", "photos", "--model=colours:foreign"]
     assert main([*foreign, MODELS[1], "--model=again=colours:names"]) == 0

@@ -32,6 +32,7 @@ def drawn(seed: int) -> tuple[np.ndarray, np.ndarray]:
     return scores, truth
 
 
+@pytest.mark.slow  # Computes certificates.
 @pytest.mark.filterwarnings("ignore::UserWarning")
 @pytest.mark.parametrize("seed", [*seed_range(ci=2, soak=24), A_LIAR_HAS_NO_ANSWER])
 def test_all_commands_count_the_votes_of_agree(
@@ -76,6 +77,7 @@ def test_a_tied_score_is_a_vote_for_the_lowest_class() -> None:
     assert (found.verdict, "3 honest models predict cat" in found.sentence) == ("holds", True)
 
 
+@pytest.mark.slow  # Computes certificates.
 def test_no_run_of_the_published_protocol_fills_an_empty_cell() -> None:
     votes = {"ann": [None, "a"], "bob": [None, "a"], "eve": ["b", "a"], "joe": ["b", "a"]}
     found = poqi.witness(votes, [*"ba"], sample=0, profile="paper")

@@ -34,6 +34,7 @@ def answer(data: Path, capsys: pytest.CaptureFixture[str], command: str, *option
     return capsys.readouterr().out
 
 
+@pytest.mark.slow  # Computes certificates.
 def test_accuracies_that_add_up_to_the_same_are_a_tie(
     data: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

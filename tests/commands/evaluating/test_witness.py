@@ -34,6 +34,7 @@ def paper(table: str, folder: Path, capsys, *options: str) -> dict:
     return json.loads(printed)["methods"][0]
 
 
+@pytest.mark.slow  # Computes certificates.
 def test_a_sample_after_a_split_is_broken_by_the_command_that_ends_the_report(
     tmp_path: Path, capsys, monkeypatch
 ) -> None:
@@ -43,13 +44,14 @@ def test_a_sample_after_a_split_is_broken_by_the_command_that_ends_the_report(
     assert row["if_named"]["every_placement"]["certified"] == row["known_to_break"] == 0.5
     _, report = certify(SPLIT_THEN_UNANIMOUS, tmp_path, capsys, "--profile=paper")
     assert main(shlex.split(report.splitlines()[-1])[1:]) == 1
-    assert "answer dog (3), and bob decides cat" in " ".join(capsys.readouterr().out.split())
+    assert "predict dog, and bob decides cat" in " ".join(capsys.readouterr().out.split())
     assert main(["trace", "replay", "out.itf.json"]) == 0
     assert "node 1 (bob) decided cat for sample" in capsys.readouterr().out
     assert main(["show", "--svg", "slide.svg", "--html", "page.html", "out.itf.json"]) == 0
     assert all("bob" in Path(name).read_text("utf-8") for name in ("slide.svg", "page.html"))
 
 
+@pytest.mark.slow  # Replays runs.
 @pytest.mark.parametrize("profile", ["paper", "hardened"])
 def test_the_explorer_continues_a_witness(profile: str, tmp_path: Path) -> None:
     votes = [[0, 1], [0, 1], [0, 1], [2, 1]]
@@ -62,6 +64,7 @@ def test_the_explorer_continues_a_witness(profile: str, tmp_path: Path) -> None:
     assert (saved.run, saved.breach) == (recorded.run, recorded.breach)
 
 
+@pytest.mark.slow  # Computes certificates.
 @pytest.mark.parametrize(
     ("rows", "certified"),
     [
@@ -77,6 +80,7 @@ def test_paper_is_certified_until_the_nodes_can_be_out_of_step(
     assert paper(table, tmp_path, capsys)["every_placement"]["certified"] == certified
 
 
+@pytest.mark.slow  # Computes certificates.
 @pytest.mark.parametrize(
     ("nodes", "faults", "classes"),
     [
@@ -116,6 +120,7 @@ def test_witnesses_run_on_the_real_scores_and_stay_within_the_figures(
     assert shown > 3
 
 
+@pytest.mark.slow  # Computes certificates.
 @pytest.mark.parametrize(
     ("profile", "sample", "damage", "verdict", "violated"),
     [
@@ -165,6 +170,7 @@ def after_a_split(samples: int) -> tuple[dict[str, list[str]], list[str]]:
     return {"ann": truth, "bob": ["b", *truth[1:]], "eve": truth, "joe": truth}, truth
 
 
+@pytest.mark.slow  # Replays runs.
 @pytest.mark.parametrize(
     ("sample", "damage", "traced"),
     [
@@ -189,6 +195,7 @@ def test_a_node_stays_behind_and_the_trace_has_the_damage_on_the_sample_asked_fo
     assert len(labels) >= 1 + (damage == "differ")
 
 
+@pytest.mark.slow  # Computes certificates.
 def test_one_run_breaks_all_samples_after_a_split_and_none_of_hardened() -> None:
     votes, truth = after_a_split(40)
     paper = poqi.certify(votes, truth, profile="paper")
@@ -197,6 +204,7 @@ def test_one_run_breaks_all_samples_after_a_split_and_none_of_hardened() -> None
     assert poqi.certify(votes, truth).certified[1:].all()
 
 
+@pytest.mark.slow  # Shrinks runs.
 @pytest.mark.parametrize(
     ("rows", "sample", "damage"),
     [
@@ -223,6 +231,7 @@ def test_liars_relay_no_prepare_before_the_primary_has_sent_it(
     assert len(labels_for(sample, found.trace)) >= 1 + (damage == "differ")
 
 
+@pytest.mark.slow  # Computes certificates.
 def test_the_report_tells_what_liars_spoil_and_offers_such_a_sample(tmp_path: Path, capsys) -> None:
     rows = (
         "dog,dog,dog,dog,cat",
@@ -257,6 +266,7 @@ def test_a_model_that_sends_its_own_answer_has_not_lied(liar: str, deed: str) ->
     assert "lied" not in text
 
 
+@pytest.mark.slow  # Shrinks runs.
 def test_the_last_sample_is_left_to_a_node_that_goes_ahead() -> None:
     votes, truth = after_a_split(3)
     middle, last = (poqi.witness(votes, truth, sample=at, profile="paper") for at in (1, 2))
@@ -264,6 +274,7 @@ def test_the_last_sample_is_left_to_a_node_that_goes_ahead() -> None:
     assert "bob decides b" in last.sentence
 
 
+@pytest.mark.slow  # Shrinks runs.
 def test_every_view_of_a_witness_has_its_names(tmp_path: Path, capsys) -> None:
     rows = "1,cat,dog,cat,cat,cat", "0,cat,cat,cat,cat,cat", "7,dog,dog,dog,dog,dog"
     table = "\n".join(["id,ann,bob,eve,joe,truth", *rows])
@@ -293,6 +304,7 @@ def test_every_view_of_a_witness_has_its_names(tmp_path: Path, capsys) -> None:
             assert "node 1 classifies sample 1 as dog" in words, name
 
 
+@pytest.mark.slow  # Computes certificates.
 def test_a_search_finds_the_witness_that_no_plan_has(monkeypatch) -> None:
     votes = [[1, 1, 0], [0, 1, 0], [0, 0, 0], [1, 1, 0]]
     scores = {f"net{node}": 0.1 + 0.8 * np.eye(2)[own] for node, own in enumerate(votes)}
@@ -397,6 +409,7 @@ def test_a_long_run_without_an_excerpt_is_told_without_a_trace(monkeypatch) -> N
     )
 
 
+@pytest.mark.slow  # Computes certificates.
 @pytest.mark.parametrize(("sample", "traced"), [(1, 3), (14, 15)])
 def test_a_trace_has_only_the_samples_that_it_needs_and_up_to_fifteen(sample, traced) -> None:
     found = attacked("abaaa " + "bbbbb ccccc " * 8, sample)

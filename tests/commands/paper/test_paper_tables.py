@@ -57,6 +57,7 @@ def test_the_tables_of_the_paper_beside_ours(tmp_path: Path, capsys) -> None:
     assert ["PoQI", "published", "SVHN", "-", *["93.18", "93.18", "-"] * 2] in rows
 
 
+@pytest.mark.slow  # Runs experiments.
 def test_all_tables_for_who_asks(data: Path, capsys) -> None:
     assert main(command(data, "--workers", "1", "--all")) == 0
     rows = rows_of(capsys.readouterr().out)
@@ -72,6 +73,7 @@ def test_all_tables_for_who_asks(data: Path, capsys) -> None:
     assert sum(map(float, shares[0])) == 100
 
 
+@pytest.mark.slow  # Runs experiments.
 def test_a_variant_has_rows_of_its_own(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     options = ("--workers", "1", "--samples", "5", "--seeds", "1", "--reading", "conflict_after=2")
     assert main(command(data, *options)) == 0
@@ -79,6 +81,7 @@ def test_a_variant_has_rows_of_its_own(data: Path, capsys: pytest.CaptureFixture
     assert ["PoQI, profile paper, conflict_after=2", "here"] in titles
 
 
+@pytest.mark.slow  # Runs experiments.
 def test_a_full_disk_is_no_misuse(
     data: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -104,6 +107,7 @@ def test_ctrl_c_says_that_the_runs_are_kept(
     assert "the same command resumes from there" in capsys.readouterr().err
 
 
+@pytest.mark.slow  # Runs experiments.
 def test_after_kill_9_the_same_command_continues(
     data: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -78,7 +78,7 @@ def test_only_the_named_data_set_has_published_figures(data_set, own, others, po
     assert "1 liar of 3" in page
 
 
-@pytest.mark.slow
+@pytest.mark.slow  # Simulates nodes.
 def test_the_note_on_the_weighted_average_can_be_followed(poqi) -> None:
     page = poqi(f"{TABLES} --samples 30 --data-set cifar10 --nodes resnet*,vgg*")
     ours = re.search(r"is 16.40 at N1, and ours ([\d.]+\d)", " ".join(page.split()))[1]
@@ -121,7 +121,7 @@ def test_outputs_that_do_not_fit_are_refused(poqi) -> None:
     assert "name yours with --outputs" in poqi(f"{TABLES} --data-set svhn", 2)
 
 
-@pytest.mark.slow
+@pytest.mark.slow  # Runs experiments.
 @pytest.mark.parametrize(("networks", "options"), [(12, ""), (3, "--all --seeds 2")])
 def test_a_narrow_terminal_gets_every_figure(networks, options, poqi, monkeypatch) -> None:
     save_networks(networks)

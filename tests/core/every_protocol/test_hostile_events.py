@@ -79,6 +79,7 @@ def fuzz(profile: str, seed: int, events: int) -> None:
             state = after
 
 
+@pytest.mark.slow  # Plays many steps of the core.
 @pytest.mark.parametrize("profile", PROFILES)
 def test_no_event_makes_a_step_fail(profile: str) -> None:
     (seed,) = seed_range(ci=1, soak=1, first=1)
@@ -135,6 +136,7 @@ def words(value: object) -> Iterator[int]:
         yield 1 + (value.bit_length() // 64 if isinstance(value, int) else 0)
 
 
+@pytest.mark.slow  # Plays many steps of the core.
 @pytest.mark.parametrize("faults", [1, 2, 3])
 @pytest.mark.parametrize("profile", PROFILES)
 def test_faulty_nodes_cannot_fill_the_memory_of_an_honest_one(profile: str, faults: int) -> None:

@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from random import Random
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -71,6 +72,7 @@ def abstract(state: NodeState) -> NodeState:
     )
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @settings(max_examples=scaled(ci=50, soak=300))
 @given(config=configs(), seed=st.integers(0, 2**32 - 1), length=st.integers(1, 60))
 def test_law_labels_before_a_step_or_after_it(config: Config, seed: int, length: int) -> None:
@@ -91,6 +93,7 @@ def softmax_of(vector: Sequence[float]) -> Softmax:
     return Softmax(vector.index(max(vector)), tuple(vector))
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @given(
     st.integers(0, 3),
     st.lists(st.lists(st.integers(0, 50), min_size=4, max_size=4), min_size=1, max_size=6),

@@ -10,6 +10,7 @@ from dataclasses import replace
 from itertools import pairwise
 from random import Random
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -180,6 +181,7 @@ def perform(config: Config, random: Random, length: int) -> SimulatedNodes:
     return nodes_of_run
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @settings(max_examples=200)
 @given(config=configs(), seed=SEEDS, length=st.integers(1, 300))
 def test_law_of_every_step_of_a_run(config: Config, seed: int, length: int) -> None:
@@ -198,6 +200,7 @@ def random_messages(
     ]
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @settings(max_examples=100)
 @given(config=configs(), seed=SEEDS)
 def test_law_a_message_outside_the_views_heard_has_no_effect(config: Config, seed: int) -> None:
@@ -212,6 +215,7 @@ def test_law_a_message_outside_the_views_heard_has_no_effect(config: Config, see
                 assert after is state
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @settings(max_examples=100)
 @given(config=configs(), seed=SEEDS)
 def test_law_what_need_not_be_heeded_has_no_effect_then_or_later(config: Config, seed: int) -> None:
@@ -229,6 +233,7 @@ def test_law_what_need_not_be_heeded_has_no_effect_then_or_later(config: Config,
                     assert step(config, executed, event)[0] is executed
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @settings(max_examples=100)
 @given(config=configs(), seed=SEEDS)
 def test_law_only_a_next_sample_or_a_decision_ends_a_sample_without_conflict(
@@ -244,6 +249,7 @@ def whereabouts(state: NodeState) -> tuple[object, ...]:
     return state.view, state.sample, state.prediction, state.ballots.ballot
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @settings(max_examples=scaled(ci=20, soak=100))
 @given(config=configs(), seed=SEEDS)
 def test_law_a_reason_that_lasts_holds_as_long_as_the_node_is_in_that_view(

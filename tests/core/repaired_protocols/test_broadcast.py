@@ -237,6 +237,7 @@ def violated(seed: int, nodes: int, faults: int, readings: Readings) -> set[str]
     }
 
 
+@pytest.mark.slow  # Plays many steps of the core.
 @pytest.mark.parametrize(("nodes", "faults"), [(3, 1), (4, 1), (5, 2), (7, 3)])
 def test_every_promise_is_kept_whatever_faulty_nodes_send(nodes: int, faults: int) -> None:
     for seed in range(40 if nodes < 7 else 10):

@@ -36,6 +36,7 @@ def decided(config: Config, said: dict[int, LabelOrBatch]) -> list[int | None]:
     return [getattr(fact, "label", None) for fact in outcome.facts]
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @given(st.lists(st.integers(-50, 50), min_size=1), st.integers(0, 5))
 def test_the_middle_of_numbers_is_the_median_that_everybody_knows(
     numbers: list[int], support: int
@@ -60,6 +61,7 @@ def test_arrays_have_the_same_middle_as_their_columns() -> None:
         assert list(zip(*map(np.ravel, whole), strict=True)) == parts
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @pytest.mark.parametrize(
     ("nodes", "faults", "profile"),
     [(4, 1, HARDENED), (5, 1, HARDENED), (7, 2, HARDENED), (3, 1, SYNCHRONOUS)],

@@ -105,6 +105,7 @@ def published(case: Case) -> list[Fact]:
     return facts
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @given(cases(trimmed=False))
 def test_law_with_every_prediction_in_the_evidence_the_published_rule_applies(case: Case) -> None:
     """If all predictions are in the evidence, each view ends as the published rules say."""
@@ -115,6 +116,7 @@ def test_law_with_every_prediction_in_the_evidence_the_published_rule_applies(ca
     assert facts == published(case)
 
 
+@pytest.mark.slow  # Plays many steps of the core.
 @pytest.mark.parametrize("start", [0, 3])
 @pytest.mark.parametrize("labels", list(product("ABC", repeat=4)), ids="".join)
 def test_the_profile_paper_with_all_nodes_honest_shows_the_same(
@@ -142,6 +144,7 @@ def test_the_profile_paper_with_all_nodes_honest_shows_the_same(
             assert paper.records[node].history == hardened.records[node].history
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @given(cases())
 def test_law_what_is_decided_has_more_supporters_than_there_may_be_faulty_nodes(
     case: Case,
@@ -156,6 +159,7 @@ def test_law_what_is_decided_has_more_supporters_than_there_may_be_faulty_nodes(
         assert all(case.supporters(label) <= case.config.faults for label in range(3))
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @given(cases(unanimous=True))
 def test_law_the_label_of_unanimous_honest_nodes_is_accepted(case: Case) -> None:
     """Faulty nodes predict anything, and up to f predictions are missing from the evidence.
@@ -170,6 +174,7 @@ def test_law_the_label_of_unanimous_honest_nodes_is_accepted(case: Case) -> None
         assert outcome.rewards[node] >= case.rewards[node]
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @given(cases())
 def test_law_an_accepted_label_has_more_than_n_halves_minus_2f_honest_supporters(
     case: Case,
@@ -179,6 +184,7 @@ def test_law_an_accepted_label_has_more_than_n_halves_minus_2f_honest_supporters
         assert 2 * case.honest_supporters(last.label) > case.config.nodes - 4 * case.config.faults
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @given(cases(classes=2))
 def test_law_an_honest_primary_is_rejected_only_if_n_halves_minus_f_honest_nodes_disagree(
     case: Case,
@@ -192,6 +198,7 @@ def test_law_an_honest_primary_is_rejected_only_if_n_halves_minus_f_honest_nodes
             assert 2 * case.honest_supporters(label) <= nodes, "a label of most is never rejected"
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @given(cases())
 def test_law_a_reward_is_halved_or_grows_and_only_a_primarys(case: Case) -> None:
     outcome = case.outcome()
@@ -204,6 +211,7 @@ def test_law_a_reward_is_halved_or_grows_and_only_a_primarys(case: Case) -> None
     assert outcome.rewards == tuple(expected)
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @given(cases())
 def test_law_each_view_is_left_once_and_the_next_sample_begins_after_the_last(case: Case) -> None:
     outcome = case.outcome()
@@ -217,6 +225,7 @@ def test_law_each_view_is_left_once_and_the_next_sample_begins_after_the_last(ca
     assert len(left) <= case.config.nodes
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @given(cases(), st.integers(1, 3))
 def test_law_with_few_labels_some_label_has_support_in_every_evidence(
     case: Case, classes: int
@@ -327,6 +336,7 @@ def label_of_sample(outcome: SampleOutcome) -> Label | None:
     return next((fact.label for fact in outcome.facts if isinstance(fact, Decided)), None)
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @given(data=st.data())
 def test_a_second_vote_gives_the_same_label_unless_the_first_was_a_tie(data: st.DataObject) -> None:
     nodes = data.draw(st.integers(1, 8))

@@ -25,6 +25,7 @@ from poqi_core.protocols.rules import is_tie
 LABELS = st.integers(ABSTAINS, 3)
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @given(st.lists(st.tuples(LABELS, st.integers(1, 3)), max_size=9), st.integers(0, 4), st.data())
 def test_most_votes_win_whatever_the_order_of_the_voters(
     voters: list[tuple[int, int]], support: int, data: st.DataObject
@@ -50,6 +51,7 @@ def test_scores_then_rewards_then_the_lowest_label_break_a_tie() -> None:
     assert plurality(labels, 2, [3, 3, 4, 1, 99], {0: 9.0, 1: 0.5, 2: 0.5}) == Winner(2, 2, 2)
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @given(st.lists(st.tuples(*[LABELS] * 5), min_size=1, max_size=12))
 def test_nodes_earn_a_reward_for_each_clear_winner_that_they_gave(
     rows: list[tuple[int, ...]],
@@ -71,6 +73,7 @@ def test_nodes_earn_a_reward_for_each_clear_winner_that_they_gave(
     assert outcome.view == 7 + len(rows)
 
 
+@pytest.mark.slow  # Plays many steps of the core.
 @pytest.mark.parametrize("voters", range(1, 7))
 def test_the_liars_withstood_are_exactly_those_that_no_lie_and_no_reward_can_help(
     voters: int,

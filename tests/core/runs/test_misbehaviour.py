@@ -59,6 +59,7 @@ def signed_by_one(config: Config, seed: int, length: int) -> tuple[int, dict[Mes
     return node, sent
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @settings(max_examples=150)
 @given(config=configs(), seed=st.integers(0, 2**32 - 1), length=st.integers(1, 200))
 def test_no_honest_node_is_ever_convicted(config: Config, seed: int, length: int) -> None:
@@ -66,6 +67,7 @@ def test_no_honest_node_is_ever_convicted(config: Config, seed: int, length: int
     assert list(convictions(config, {node: sent})) == []
 
 
+@pytest.mark.slow  # Plays many steps of the core.
 def test_a_check_that_takes_no_account_of_the_readings_convicts_an_honest_node() -> None:
     """An honest node can be convicted if its messages are judged under the wrong readings.
 

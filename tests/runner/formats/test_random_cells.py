@@ -15,6 +15,8 @@ from poqi_runner.formats.header import HEAD
 from poqi_runner.formats.registry import read_tables
 from poqi_runner.formats.table import TableOptions, cleaned
 
+pytestmark = pytest.mark.slow  # Tries many drawn inputs.
+
 
 def is_plain_text(text: str) -> bool:
     """Return whether ``text`` is read back unchanged, and not as a number or a comment."""

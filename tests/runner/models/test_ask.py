@@ -69,6 +69,7 @@ def arrays_of(asked: poqi.AskedModels) -> dict[str, np.ndarray]:
     return dict(arrays)
 
 
+@pytest.mark.slow  # Runs models.
 def test_only_new_inputs_are_asked_and_earlier_ones_are_not_lost() -> None:
     poqi.ask(["zoo:length"], TEXTS)
     assert calls() == TEXTS
@@ -84,6 +85,7 @@ def test_only_new_inputs_are_asked_and_earlier_ones_are_not_lost() -> None:
     assert calls() == []
 
 
+@pytest.mark.slow  # Runs models.
 def test_a_further_model_does_not_even_load_the_others() -> None:
     Path("other.py").write_text("def first(texts): return [0] * len(texts)")
     Path("helper.py").write_text("SHIFT = 0\nopen('calls.log', 'a').write('loaded ')")
@@ -93,6 +95,7 @@ def test_a_further_model_does_not_even_load_the_others() -> None:
     assert calls() == []
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("file", ["zoo.py", "helper.py", "weights.npy", "net.onnx"])
 def test_a_change_of_anything_that_the_model_uses_is_noticed(file: str) -> None:
     Path("net.onnx").write_bytes(b"weights")
@@ -120,6 +123,7 @@ READERS = {
 }
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("what", READERS)
 def test_each_way_to_read_something_counts_for_each_model(
     what: str, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
@@ -151,6 +155,7 @@ def test_each_way_to_read_something_counts_for_each_model(
     assert cached() == [0, 0]
 
 
+@pytest.mark.slow  # Runs models.
 def test_what_does_not_change_a_model_costs_nothing_unless_it_is_asked_afresh(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -192,6 +197,7 @@ def test_a_saved_answer_votes_only_on_its_own_input(seed: int) -> None:
     assert "f" not in result.nodes
 
 
+@pytest.mark.slow  # Runs models.
 def test_a_batch_that_ran_out_of_memory_frees_it() -> None:
     class Block:
         pass
@@ -238,6 +244,7 @@ def test_true_labels_that_fit_no_class_are_refused_before_any_model_runs() -> No
     assert calls() == []
 
 
+@pytest.mark.slow  # Runs models.
 def test_a_copy_of_the_folder_follows_its_own_files(
     monkeypatch: pytest.MonkeyPatch, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
@@ -247,6 +254,7 @@ def test_a_copy_of_the_folder_follows_its_own_files(
     assert arrays_of(poqi.ask(["zoo:length"], TEXTS))["scores"].max() == 2
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_a_killed_run_goes_on() -> None:
     texts = [f"t{number}" for number in range(24)]
     program = f"import poqi; poqi.ask(['zoo:dies'], {texts}, batch_size=16)"
@@ -257,6 +265,7 @@ def test_a_killed_run_goes_on() -> None:
     assert calls() == texts[16:]
 
 
+@pytest.mark.slow  # Runs models.
 def test_a_model_is_freed_before_the_next_one_is_loaded(monkeypatch: pytest.MonkeyPatch) -> None:
     alive = weakref.WeakSet[object]()
     monkeypatch.setattr(gc, "alive", alive, raising=False)
@@ -269,6 +278,7 @@ def test_a_model_is_freed_before_the_next_one_is_loaded(monkeypatch: pytest.Monk
     assert [np.load(file)["answers"].tolist() for file in asked.files.values()] == [[1], [1]]
 
 
+@pytest.mark.slow  # Runs models.
 def test_a_library_can_be_the_model() -> None:
     assert arrays_of(poqi.ask(["numpy:ravel"], [[3], [4]]))["answers"].tolist() == [3, 4]
     assert sys.modules["numpy"] is np
@@ -277,6 +287,7 @@ def test_a_library_can_be_the_model() -> None:
 _RUNS = count()
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @settings(max_examples=15, derandomize=True)
 @given(st.sets(st.integers(0, 29), min_size=1, max_size=29), st.sampled_from([None, 1, 7]))
 def test_an_input_that_fails_costs_no_other_its_answer(
@@ -350,6 +361,7 @@ def test_two_libraries_may_spell_one_list_of_classes_differently() -> None:
     assert result.support.tolist() == [3, 3, 3]
 
 
+@pytest.mark.slow  # Runs models.
 def test_given_classes_can_be_corrected_without_asking_again() -> None:
     for classes in ("xyz", "zyx"):
         assert (
@@ -360,6 +372,7 @@ def test_given_classes_can_be_corrected_without_asking_again() -> None:
     assert calls() == TEXTS
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.filterwarnings("ignore:.*the same outputs")
 def test_estimators_get_the_columns_of_a_table_as_they_were_fitted() -> None:
     table = pd.DataFrame(np.random.default_rng(0).normal(size=(40, 2)), columns=["width", "age"])
@@ -377,6 +390,7 @@ def test_estimators_get_the_columns_of_a_table_as_they_were_fitted() -> None:
         poqi.ask(["plain.joblib"], table.to_dict("records"), cache="records")
 
 
+@pytest.mark.slow  # Runs models.
 def test_a_server_is_asked_again_if_it_answers_otherwise() -> None:
     def output(*data: float) -> dict[str, object]:
         return {"name": "scores", "datatype": "FP32", "shape": [1, 2], "data": data}
@@ -421,6 +435,7 @@ def test_a_wrong_model_is_refused_before_any_has_run(last: object, reason: str) 
     assert calls() == []
 
 
+@pytest.mark.slow  # Starts other programs.
 def test_local_models_need_nothing_of_the_cluster() -> None:
     program = (
         "import sys, poqi; poqi.ask(['zoo:length'], ['a']); "

@@ -55,6 +55,7 @@ def test_a_given_size_stays(monkeypatch, tmp_path):
     assert {*sizes_with(lambda size: 1, monkeypatch, tmp_path, batch_size=5)} == {5}
 
 
+@pytest.mark.slow  # Runs models.
 def test_no_size_comes_back_for_which_memory_has_run_out(monkeypatch, tmp_path):
     calls = []
 

@@ -116,6 +116,7 @@ def test_each_text_gets_a_class_or_none(api: Api) -> None:
         choose(["filter", "filter"], CLASSES, api.address, "m")
 
 
+@pytest.mark.slow  # Runs models.
 def test_a_model_by_name_answers_alike_and_only_failures_are_asked_again(api: Api) -> None:
     def ask() -> poqi.AskedModels:
         with pytest.warns(UserWarning, match="no answer for 5 of 11 inputs, such as 5: .* cut off"):
@@ -131,6 +132,7 @@ def test_a_model_by_name_answers_alike_and_only_failures_are_asked_again(api: Ap
     assert {*api.asked} == {"filter", "wait forever", *(text for text in QUESTIONS if "|" in text)}
 
 
+@pytest.mark.slow  # Runs models.
 def test_a_failure_inside_a_function_is_not_kept(api: Api) -> None:
     Path("judge.py").write_text(
         "from poqi_cluster.language_model import choose\n"
@@ -143,6 +145,7 @@ def test_a_failure_inside_a_function_is_not_kept(api: Api) -> None:
     assert (asked.cached, asked.unanswered) == ({"judge": 1}, {"judge": 0})
 
 
+@pytest.mark.slow  # Runs models.
 def test_both_kinds_of_servers_are_waited_for_until_the_deadline(api: Api) -> None:
     """The server never ends its reply to ``trickle``, so a missed deadline would hang."""
     served = api.address.replace("/v1", "/v2/models/m")
@@ -155,6 +158,7 @@ def test_both_kinds_of_servers_are_waited_for_until_the_deadline(api: Api) -> No
     assert api.asked.count("trickle") <= 9  # Eight at a time, and none after the deadline.
 
 
+@pytest.mark.slow  # Runs models.
 def test_a_panel_gives_its_page_and_keeps_its_secrets(
     api: Api, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -186,6 +190,7 @@ def test_a_panel_gives_its_page_and_keeps_its_secrets(
     assert "0 of 6 answers from the cache" in capsys.readouterr().err
 
 
+@pytest.mark.slow  # Runs models.
 def test_without_classes_the_replies_are_texts_whose_verdict_can_be_named(api: Api) -> None:
     Path("texts.txt").write_text("The answer is B. GRADE: C\nThe answer is 12. GRADE: I\n")
     models = [f"chat:{name}@{api.address}" for name in "abcd"]
@@ -199,6 +204,7 @@ def test_without_classes_the_replies_are_texts_whose_verdict_can_be_named(api: A
     assert [line.split(",")[1] for line in Path("agreed.csv").read_text().split()[1:]] == ["C", "I"]
 
 
+@pytest.mark.slow  # Runs models.
 def test_one_long_reply_does_not_make_all_long(api: Api) -> None:
     texts = ["Hm. " * 50_000 + "The answer is 7.", *(f"The answer is {n}." for n in range(24))]
     for cached in (0, 25):
@@ -226,6 +232,7 @@ def test_misuse_is_refused_before_any_question(
     assert api.asked == []
 
 
+@pytest.mark.slow  # Runs nodes, or their parts.
 def test_a_node_takes_the_same_name(api: Api) -> None:
     Path("prompt.txt").write_text("{input}")
 

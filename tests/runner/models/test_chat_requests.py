@@ -23,6 +23,7 @@ def answers(model: str, texts: list[str] = TEXTS, **options: object) -> list[str
     return asked.arrays["m"]["answers"].tolist()
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("batch_size", [None, 1])
 def test_as_many_requests_are_under_way_as_parallel_says(batch_size: int | None) -> None:
     together, lock, under_way, counts = Barrier(20, timeout=PATIENCE), Lock(), set(), []
@@ -42,6 +43,7 @@ def test_as_many_requests_are_under_way_as_parallel_says(batch_size: int | None)
     assert max(counts) == 20
 
 
+@pytest.mark.slow  # Runs models.
 def test_a_slow_request_holds_up_neither_the_others_nor_their_storing() -> None:
     are_stored = Event()
 
@@ -59,6 +61,7 @@ def test_a_slow_request_holds_up_neither_the_others_nor_their_storing() -> None:
     assert are_stored.is_set()
 
 
+@pytest.mark.slow  # Runs models.
 def test_each_status_from_500_on_is_repeated_and_no_refusal() -> None:
     def answer(asked: Asked) -> object:
         is_first = [one.question for one in requests].count(asked.question) == 1
@@ -70,6 +73,7 @@ def test_each_status_from_500_on_is_repeated_and_no_refusal() -> None:
         assert model(statuses) == ["yes"] * 8 + [None] * 2
 
 
+@pytest.mark.slow  # Runs models.
 def test_inputs_that_an_outage_has_cost_get_another_turn() -> None:
     def answer(asked: Asked) -> object:
         tries = Counter(one.question for one in requests)[asked.question]
@@ -80,6 +84,7 @@ def test_inputs_that_an_outage_has_cost_get_another_turn() -> None:
     assert len(requests) == 12 + 2 * 4
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("status", [500, 522])
 def test_a_server_that_keeps_failing_ends_the_run(status: int) -> None:
     with chat_server(lambda _: (status, {}) if requests[5:] else reply("yes")) as (api, requests):
@@ -88,6 +93,7 @@ def test_a_server_that_keeps_failing_ends_the_run(status: int) -> None:
         assert len(requests) < len(TEXTS)
 
 
+@pytest.mark.slow  # Runs models.
 def test_a_system_prompt_is_sent_and_has_its_own_replies() -> None:
     def answer(asked: Asked) -> object:
         return reply("|".join(f"{one['role']}:{one['content']}" for one in asked.body["messages"]))

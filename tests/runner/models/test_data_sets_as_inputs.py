@@ -71,6 +71,7 @@ def ask_about(labels, form, cache, **options):
     return poqi.ask([rows_as_scores], items, cache=cache, **options)
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.filterwarnings("ignore:.* does not get item")
 @pytest.mark.parametrize("form", FORMS)
 @pytest.mark.parametrize(
@@ -143,6 +144,7 @@ class Named(Items):
         self.classes = classes
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.filterwarnings("ignore")
 def test_right_answers_equal_the_true_labels_in_any_terms(tmp_path):
     for seed in seed_range(ci=24, soak=400):

@@ -91,6 +91,7 @@ KINDS += ["lightgbm in a pipeline", "xgboost in a pipeline"]
 SOURCES = ["a.csv", "frame", *[*FILES][1:]]
 
 
+@pytest.mark.slow  # Fits estimators.
 @pytest.mark.parametrize(
     ("kind", "source"),
     [
@@ -136,6 +137,7 @@ def wrapped(kind: str) -> object:
     return plain if kind == "plain" else estimator_of(kind)
 
 
+@pytest.mark.slow  # Fits estimators.
 @pytest.mark.parametrize(
     ("kind", "cells"),
     [
@@ -160,6 +162,7 @@ def test_the_categories_of_an_estimator_decide_between_two_readings(
 TABLE = pd.DataFrame({"size": [1234.5, 2.5, 2.5, 2.5], "place": ["a", "a", "b", np.nan]})
 
 
+@pytest.mark.slow  # Fits estimators.
 @pytest.mark.parametrize(
     "content",
     [
@@ -197,6 +200,7 @@ class Scaling:
         return table
 
 
+@pytest.mark.slow  # Fits estimators.
 def test_estimators_that_name_no_columns() -> None:
     TABLE.to_csv("a.csv", index=False)
     model = make_pipeline(Scaling(), encoding(["place"]), Tree()).fit(TABLE.copy(), range(4))
@@ -209,6 +213,7 @@ def test_estimators_that_name_no_columns() -> None:
     assert votes(model, "b.csv") == [*"0123"]
 
 
+@pytest.mark.slow  # Runs models.
 def test_a_frame_keeps_its_types() -> None:
     seen = []
     table = pd.DataFrame(
@@ -253,6 +258,7 @@ def test_cells_on_which_it_was_not_fitted_are_named() -> None:
     assert len(said) == 2
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("name", ["m.joblib", "mine:m"])
 def test_the_cache_tells_apart_what_the_estimator_does(name: str) -> None:
     places = ["north", " north", "NA", np.nan]

@@ -17,6 +17,7 @@ def ask(model: str, texts: list[str]) -> list[str]:
     return poqi.ask({"m": model}, texts, prompt="{input}").arrays["m"]["answers"].tolist()
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize(
     ("seed", "status"),
     [
@@ -43,6 +44,7 @@ def test_failing_inputs_cost_only_their_own_votes_in_each_run(seed: int, status:
             assert said == ["" if bad else "yes" for bad in is_bad]
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.filterwarnings("ignore:no model uses prompt")
 @pytest.mark.usefixtures("without_backoff")
 def test_one_input_does_not_stop_a_server_of_tensors() -> None:
@@ -59,6 +61,7 @@ def test_one_input_does_not_stop_a_server_of_tensors() -> None:
                 assert ask(f"{api[:-1]}2/models/m", TEXTS[:12]) == ["", *TEXTS[1:12]]
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("cached", [0, 3])
 @pytest.mark.parametrize("status", [400, 401, 503])
 @pytest.mark.usefixtures("without_backoff")

@@ -32,6 +32,7 @@ def write(names: list[str], count: int = 3) -> list[str]:
     return [name for name in names for _ in range(count)]
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize(
     ("function", "names"),
     [("score", NAMES), ("number", NAMES), ("counted", NAMES), ("score", [*"123"])],
@@ -44,6 +45,7 @@ def test_numbered_classes_get_the_names_of_the_folders(function: str, names: lis
         assert [str(result.classes[number]) for number in result.answers] == truth
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("names", [NAMES, [*"123"]])
 def test_a_program_gives_and_gets_the_numbers_of_the_models(names: list[str]) -> None:
     write(names, 1)
@@ -53,6 +55,7 @@ def test_a_program_gives_and_gets_the_numbers_of_the_models(names: list[str]) ->
         assert result.answers.tolist() == [*result.to_frame()["agreed_label"]] == [0, 1, 2]
 
 
+@pytest.mark.slow  # Runs models.
 def test_the_report_and_the_page_name_a_confusion(capsys: pytest.CaptureFixture[str]) -> None:
     write([*NAMES, *"cdefghi"], 25)
     models = [*(f"--model={name}=zoo:wide" for name in "abc"), "--model=d=zoo:confused"]
@@ -67,6 +70,7 @@ def test_the_report_and_the_page_name_a_confusion(capsys: pytest.CaptureFixture[
     assert "subfolders: " not in capsys.readouterr().err
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("function", ["wide", "constant"])
 def test_folders_that_do_not_fit_the_answers_name_nothing(function: str) -> None:
     write(NAMES)

@@ -75,6 +75,7 @@ def assert_same(answers: np.ndarray, own: np.ndarray) -> None:
     assert np.array_equal(answers, own)
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("seed", range(9 * 7))
 def test_the_answers_are_those_of_predict(seed: int) -> None:
     random, container = np.random.default_rng(seed), [*CONTAINERS][seed % 9]
@@ -179,6 +180,7 @@ def test_numbers_in_json_are_dates_only_if_the_estimator_needs_dates(
     assert answers_of(model, path).tolist() == [*range(14, 22)]
 
 
+@pytest.mark.slow  # Runs models.
 def test_labels_keep_their_type_in_files_and_old_files_get_it() -> None:
     rows = np.arange(6.0).reshape(6, 1)
     model = KNeighborsClassifier(2).fit(rows, np.int32([7, 7, 3, 3, 9, 9]))
@@ -211,6 +213,7 @@ def test_the_hash_of_a_row_is_that_of_earlier_releases() -> None:
         assert hashes == [hashlib.sha256(row).digest()[:16] for row in rows]
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("column", [[1, 2], [0.5, 0.25], [True, False], ["a", "a "]])
 def test_cached_answers_count_only_for_the_same_cells_and_types(column: list[object]) -> None:
     joblib.dump(DummyClassifier().fit([[0]], [0]), "m.joblib")
@@ -231,6 +234,7 @@ def test_a_probability_without_classes_scores_the_second_of_the_given_ones() -> 
     assert answers.tolist() == ["ham", "spam"]
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize(
     ("fixed", "each", "calls", "largest"),
     [

@@ -57,6 +57,7 @@ def test_subfolders_are_true_labels(capsys: pytest.CaptureFixture[str]) -> None:
     assert re.search("files left out: 'notes.txt'.* 10.png has none", capsys.readouterr().err)
 
 
+@pytest.mark.slow  # Runs models.
 def test_the_cache_follows_the_content_and_not_the_name(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "path", [*sys.path])
     Path("mine.py").write_text("def first(batch): return [0] * len(batch)")
@@ -109,6 +110,7 @@ def test_arrays_and_lines() -> None:
     assert np.shape(read("a.jsonl")[0]) == (1, 2)
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize(
     ("options", "content", "reason"),
     [

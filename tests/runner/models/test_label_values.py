@@ -72,6 +72,7 @@ def test_a_longer_text_can_be_stored_among_the_answers(tmp_path):
     assert answers[:2].tolist() == ["to be reviewed", "ants"]
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("values", [*VALUES][:-1])
 def test_estimators_that_saw_only_some_classes_vote_as_they_predict(values, tmp_path):
     for seed in seed_range(ci=3, soak=30):
@@ -100,6 +101,7 @@ class Booster:
 BOOSTERS = {f"slope{slope}": Booster(slope) for slope in (1, 2, 3, 4)}
 
 
+@pytest.mark.slow  # Runs models.
 def test_boosters_vote_only_where_there_are_two_classes(tmp_path):
     is_high = (NUMBERS > 1).astype(int)
     asked = poqi.ask(BOOSTERS, ROWS.assign(label=is_high), cache=tmp_path)
@@ -136,6 +138,7 @@ def test_a_numeric_frame_is_the_same_input_as_its_records(dtype, tmp_path):
     assert asked.arrays["remember"]["hashes"].tobytes() == b"".join(digests)
 
 
+@pytest.mark.slow  # Runs models.
 def test_a_numeric_frame_takes_no_more_memory_in_another_dtype(tmp_path):
     numbers = np.random.default_rng(0).integers(1000, 2000, size=(500, 40))
     kept = {}

@@ -203,6 +203,7 @@ def real():
     return Library(torch.utils.data, torch.tensor, Network)
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("part", range(4))
 def test_a_function_answers_as_in_the_users_loop(part, stand_in, tmp_path):
     for seed in seed_range(ci=36, soak=1_000):
@@ -300,6 +301,7 @@ def test_a_batch_on_which_a_model_fails_costs_no_other_its_answers(stand_in, tmp
     assert (stored.truth, stored.inputs["3"]) == (asked.truth, "input 1 of a batch of 2")
 
 
+@pytest.mark.slow  # Runs models.
 def test_the_cache_tells_batches_apart(stand_in, tmp_path, own_folder):
     (tmp_path / "padding.py").write_text("def width(rows):\n    return [len(r) for r in rows]\n")
     for size, cached, widths in (2, 0, [3, 3, 5, 5, 2, 2]), (3, 0, [3] * 3 + [5] * 3), (2, 6, None):

@@ -28,6 +28,7 @@ def answers(model: str, inputs: object, prompt: str = "{input}", **options: obje
     return arrays["answers"].tolist()
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("seed", range(3))
 def test_no_request_is_sent_twice(seed: int) -> None:
     random = np.random.default_rng(seed)
@@ -41,6 +42,7 @@ def test_no_request_is_sent_twice(seed: int) -> None:
     assert max(Counter((one.body["model"], one.question) for one in requests).values()) == 1
 
 
+@pytest.mark.slow  # Runs models.
 def test_fresh_drops_the_replies_but_not_before_there_is_a_new_one() -> None:
     said = [reply("old")]
     with chat_server(lambda _: said[0]) as (api, _):
@@ -55,6 +57,7 @@ def test_fresh_drops_the_replies_but_not_before_there_is_a_new_one() -> None:
         assert answers(model, TEXTS) == answers(f"renamed={model}", TEXTS) == ["new"] * 6
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("voter", ["m", "renamed"])
 def test_fresh_uses_no_stored_reply(voter: str) -> None:
     Path("a.txt").write_text("\n".join(TEXTS))
@@ -68,6 +71,7 @@ def test_fresh_uses_no_stored_reply(voter: str) -> None:
     assert len(requests) == 12
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("seed", range(3))
 def test_voters_share_replies_only_under_one_alias(seed: int) -> None:
     """One port serves one model after the other, and calls all alike."""
@@ -97,6 +101,7 @@ def test_voters_that_sample_from_one_model_keep_their_own_replies() -> None:
     assert said == [["draw 1"], ["draw 2"]] * 2
 
 
+@pytest.mark.slow  # Runs models.
 def test_the_replies_of_a_model_count_again_when_it_is_back() -> None:
     loaded = ["old"]
     with chat_server(lambda _: reply(loaded[0], loaded[0])) as (api, requests):

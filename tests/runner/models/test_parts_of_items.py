@@ -32,6 +32,7 @@ from poqi_runner.models.inputs.sources import read_input_set
 from poqi_runner.models.model import Features, LoadedModel
 from poqi_runner.models.networks.forward import ForwardSignature
 from tests.runner.helpers import stand_in_loader
+from tests.selection import as_slow
 from tests.soaking import scaled, seed_range
 
 pytestmark = pytest.mark.usefixtures("own_folder")
@@ -271,7 +272,9 @@ class Draw:
 
 
 @pytest.mark.parametrize("arrival", ARRIVALS)
-@pytest.mark.parametrize("container", CONTAINERS)
+@pytest.mark.parametrize(  # Each case tries many drawn items.
+    "container", ["dict", *as_slow(*(name for name in CONTAINERS if name != "dict"))]
+)
 def test_a_further_part_is_used_or_named(container, arrival, library):
     place = 6 * ARRIVALS.index(arrival) + CONTAINERS.index(container)
     for seed in seed_range(ci=2, soak=25):
@@ -456,6 +459,7 @@ def arrive_as(library, items, arrival):
     return items if arrival == "list" else arrive(library, items, arrival)
 
 
+@pytest.mark.slow  # Runs models.
 @EVERY_ARRIVAL
 @pytest.mark.parametrize("container", [tuple, list])
 def test_two_positions_settle_an_item_in_any_order(container, arrival, library):
@@ -475,6 +479,7 @@ def test_two_positions_settle_an_item_in_any_order(container, arrival, library):
         assert are_close(result.scores, library.scores(IMAGE)), order
 
 
+@pytest.mark.slow  # Runs models.
 @EVERY_ARRIVAL
 @pytest.mark.parametrize("is_first", [False, True])
 def test_keys_settle_an_item_wherever_their_dict_stands(is_first, arrival, library):
@@ -546,6 +551,7 @@ def test_a_constant_does_not_displace_the_targets_of_a_regression():
     )
 
 
+@pytest.mark.slow  # Runs models.
 @ANY_ARRIVAL
 def test_an_index_gets_a_warning_only_if_the_network_can_take_it(arrival, library):
     inputs = arrive(library, make_tuples(library, IMAGE, LABEL, INDEX), arrival)
@@ -597,6 +603,7 @@ def forget_in_note():
     np.savez("poqi-outputs/model.npz", **{**arrays, "note": np.array(json.dumps(note))})
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("model", ["plain", "optional"])
 def test_stored_answers_count_unless_they_lacked_a_key(model, library, monkeypatch):
     inputs = Items(make_dicts(library, image=IMAGE, meta=META, label=LABEL))
@@ -636,6 +643,7 @@ RAW = f"model gets images of uint8 as they are, from 0 to 255; {CHOICE}"
 SCALED = f"model gets images of uint8 scaled, from 0 to 1; {CHOICE}"
 
 
+@pytest.mark.slow  # Runs models.
 @ANY_ARRIVAL
 @pytest.mark.parametrize("meta", [None, META])
 def test_a_warning_says_in_which_form_a_network_got_its_bytes(meta, arrival, library):

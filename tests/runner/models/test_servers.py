@@ -31,6 +31,7 @@ def answers(model: str, texts: list[str] = TEXTS) -> list[str]:
     return poqi.ask({"m": model}, texts, prompt="{input}").arrays["m"]["answers"].tolist()
 
 
+@pytest.mark.slow  # Runs models.
 def test_one_model_under_several_names_is_named_beside_the_guarantees(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -57,6 +58,7 @@ def test_one_model_under_several_names_is_named_beside_the_guarantees(
         assert warning in repr(poqi.agree("poqi-outputs"))
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("form", ["chat", "function"])
 def test_the_cache_never_mixes_two_models(form: str) -> None:
     loaded = ["old"]
@@ -72,6 +74,7 @@ def test_the_cache_never_mixes_two_models(form: str) -> None:
         assert answers(model, TEXTS[:2]) == ["new"] * 2
 
 
+@pytest.mark.slow  # Runs models.
 def test_an_alias_tells_apart_models_that_their_servers_call_alike() -> None:
     with chat_server(lambda _: reply("yes", "model.gguf")) as (api, requests):
 
@@ -87,6 +90,7 @@ def test_an_alias_tells_apart_models_that_their_servers_call_alike() -> None:
     assert not any("alias" in one.body or "alias" in one.path for one in requests)
 
 
+@pytest.mark.slow  # Runs models.
 def test_files_with_one_name_are_listed(capsys: pytest.CaptureFixture[str]) -> None:
     for folder in "ab":
         Path(folder).mkdir()
@@ -193,6 +197,7 @@ def test_a_query_stays_in_the_address(monkeypatch: pytest.MonkeyPatch) -> None:
     assert "ecret" not in str(np.load("poqi-outputs/m.npz")["note"])
 
 
+@pytest.mark.slow  # Runs models.
 def test_other_servers_keep_their_query_and_name_their_model() -> None:
     said = {"model_name": "net", "outputs": [{"name": "label", "data": ["cat"]}]}
     with chat_server(lambda asked: said if asked.body else {}) as (api, requests):
@@ -218,7 +223,7 @@ def test_a_server_that_refuses_a_second_request_loses_none() -> None:
         assert answers(f"chat:m@{api}") == ["yes"] * 12
 
 
-@pytest.mark.slow
+@pytest.mark.slow  # Runs models.
 def test_a_reply_that_ends_before_its_length_is_asked_again() -> None:
     def answer(asked: Asked) -> object:
         is_first = [request.question for request in requests].count(asked.question) == 1
@@ -267,6 +272,7 @@ def test_a_deadline_counts_from_the_last_reply(monkeypatch: pytest.MonkeyPatch) 
         assert deadline.left() == left
 
 
+@pytest.mark.slow  # Runs models.
 def test_a_server_that_queues_requests_loses_none() -> None:
     slot = Lock()
 
@@ -279,6 +285,7 @@ def test_a_server_that_queues_requests_loses_none() -> None:
         assert answers(f"chat:m@{api}?seconds=5", TEXTS[:9]) == ["yes"] * 9
 
 
+@pytest.mark.slow  # Runs models.
 def test_a_late_request_is_hung_up() -> None:
     """Otherwise a local server would go on working on it, while the next ones wait."""
     with socket.create_server(("127.0.0.1", 0)) as server:

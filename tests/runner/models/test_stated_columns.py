@@ -36,6 +36,7 @@ def patients(seed: int) -> tuple[pd.DataFrame, np.ndarray]:
     return table.assign(**{name: odd})[random.permutation(["age", "bmi", name])], ill
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("seed", range(14))
 def test_an_estimator_gets_the_columns_on_which_it_was_fitted(seed: int) -> None:
     table, ill = patients(seed)
@@ -52,6 +53,7 @@ def test_an_estimator_gets_the_columns_on_which_it_was_fitted(seed: int) -> None
         assert asked.truth == (ill.tolist() if seed % 2 else None)
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("seed", range(14))
 def test_a_prompt_gets_the_columns_that_it_names(seed: int) -> None:
     table, ill = patients(seed)
@@ -119,6 +121,7 @@ CELLS = [
 ]
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("seed", range(12))
 def test_a_cell_reaches_a_prompt_as_it_is_written(seed: int) -> None:
     random = np.random.default_rng(seed)

@@ -9,6 +9,8 @@ import pytest
 from poqi.main import main
 from tests.soaking import scaled
 
+pytestmark = pytest.mark.slow  # Runs models.
+
 MODELS = """
 import numpy as np
 NAMES = ["ant", "bee", "cow"]

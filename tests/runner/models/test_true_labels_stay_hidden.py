@@ -73,6 +73,7 @@ def test_columns_that_match_only_because_all_labels_differ_stay() -> None:
     assert "include 'solution'" in received(table.assign(solution=["So 0.", "So 1."]))[1]
 
 
+@pytest.mark.slow  # Runs models.
 def test_any_column_can_be_named_and_then_counts_for_the_cache() -> None:
     with chat_server() as (api, requests):
 
@@ -91,6 +92,7 @@ def test_any_column_can_be_named_and_then_counts_for_the_cache() -> None:
             sent("{sum}")
 
 
+@pytest.mark.slow  # Runs models.
 def test_the_first_prompt_is_printed_as_it_is_sent(capsys: pytest.CaptureFixture[str]) -> None:
     REVIEWS.to_csv("a.csv", index=False)
     Path("true.txt").write_text("\n".join("01" * 3))

@@ -29,6 +29,7 @@ def ask(texts: list[str] = TEXTS) -> tuple[object, int]:
     return poqi.agree(asked).answers[-1], len(Path("calls.log").read_text())
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("imports", ["import os, xgboost", "import os, brings_loader"])
 @pytest.mark.parametrize("answer", ["SIZE", "str(SIZE)", "[SIZE == n for n in (0.0, 1.0, 2.0)]"])
 def test_a_module_with_a_compiled_loader_is_checked(
@@ -56,6 +57,7 @@ def test_a_module_with_a_compiled_loader_is_checked(
             sys.modules.pop(name, None)
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("file", ["runs/7/best.pt", "best.npz", "linked/best.pkl"])
 def test_a_checkpoint_that_appears_is_noticed(
     file: str, tmp_path_factory: pytest.TempPathFactory
@@ -71,6 +73,7 @@ def test_a_checkpoint_that_appears_is_noticed(
     assert (ask(), ask()) == (("new", 38), ("new", 0))
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize(("release", "checked"), [("0.5.1", 8), ("0.6.0", 0), ("0.10.0", 0)])
 def test_inputs_that_release_0_5_has_prepared_are_checked_once(release: str, checked: int) -> None:
     Path("mine.py").write_text(MODEL.format(answer="text"))
@@ -82,6 +85,7 @@ def test_inputs_that_release_0_5_has_prepared_are_checked_once(release: str, che
     assert [ask()[1], ask()[1]] == [checked, 0]
 
 
+@pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("changed", range(3))
 def test_a_model_that_changes_only_some_answers_is_run_again(changed: int) -> None:
     """New weights often move one class alone, so any of the checked answers must count."""
@@ -94,6 +98,7 @@ def test_a_model_that_changes_only_some_answers_is_run_again(changed: int) -> No
     assert answers == ["new" if n % 3 == changed else "abc"[n % 3] for n in range(30)]
 
 
+@pytest.mark.slow  # Runs models.
 def test_the_files_of_a_run_are_not_weights() -> None:
     Path("mine.py").write_text("import numpy\n" + MODEL.format(answer="int(text.sum())"))
     command = ["evaluate", "--inputs=rows.npy", "--model=mine:answer", "--save-labels=agreed.npz"]
@@ -104,6 +109,7 @@ def test_the_files_of_a_run_are_not_weights() -> None:
     assert Path("calls.log").stat().st_size == 21
 
 
+@pytest.mark.slow  # Runs models.
 def test_the_preparation_of_other_models_does_not_run_a_function_again() -> None:
     Path("mine.py").write_text(MODEL.format(answer="text"))
     ask()

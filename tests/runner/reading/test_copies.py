@@ -27,6 +27,7 @@ def saved(path: Path, numbers: np.ndarray, decimals: str = "%.6f") -> None:
     np.savetxt(path, numbers, decimals, ",", header=CLASSES, comments="")
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 def test_a_copy_by_the_browser_is_named_with_the_option_that_leaves_it_out(
     tmp_path: Path,
 ) -> None:
@@ -78,6 +79,7 @@ def in_layout(votes: dict[str, np.ndarray], layout: str, folder: Path) -> object
     return {"lists": votes, "columns": wide, "rows": long}[layout]
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 @pytest.mark.parametrize("layout", ["lists", "columns", "rows", "files"])
 @pytest.mark.parametrize("kind", [None, "numbers"])
 def test_exactly_the_copies_are_named_in_every_layout(layout: str, kind: str, tmp_path: Path):
@@ -167,6 +169,7 @@ def test_the_same_errors_show_a_copy(errors, is_named):
     assert bool(vote_and_warnings(table, truth="wanted")[1]) == is_named
 
 
+@pytest.mark.slow  # Runs whole votes.
 def test_honest_voters_of_small_easy_tables_are_no_copies() -> None:
     for seed in seed_range(ci=20, soak=300):
         _, votes = noisy_votes(12 + seed % 30, 0.06, 5, seed)
@@ -189,6 +192,7 @@ def test_a_voter_that_equals_the_true_labels_is_named(kind, errors, is_named):
     assert [expected in warning for warning in said if "true" in warning] == [True] * is_named
 
 
+@pytest.mark.slow  # Runs whole votes.
 @pytest.mark.parametrize(
     ("doubt", "errors", "is_named"), [(0, 0, True), (0, 1, False), (1, 0, False)]
 )

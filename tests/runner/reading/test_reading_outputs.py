@@ -148,6 +148,7 @@ def networks(classes: int, samples: int = 500) -> list[NDArray[np.float64]]:
     return found
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 @pytest.mark.parametrize(("classes", "decimals"), [(2, 2), (10, 2), (100, 3), (1000, 4)])
 def test_logits_and_probabilities_are_told_apart(
     tmp_path: Path, classes: int, decimals: int
@@ -194,6 +195,7 @@ def test_twenty_thousand_classes_take_little_memory() -> None:
     assert most < 5 * 2**20
 
 
+@pytest.mark.slow  # Reads whole files of answers.
 @pytest.mark.parametrize("name", SHIPPED)
 def test_real_networks_give_no_warning_however_few_samples(name: str) -> None:
     names, vectors, labels, *_ = read(shipped_outputs(name)).labelled_scores()
@@ -221,6 +223,7 @@ def test_the_file_of_poqi_paper_outputs_is_read_as_it_was_written(tmp_path: Path
         read_outputs(path)
 
 
+@pytest.mark.slow  # Tries many drawn inputs.
 @given(st.lists(st.floats(-30, 30), min_size=2, max_size=10), st.data())
 def test_rounding_keeps_the_label_and_is_hardly_off(
     logits: list[float], data: st.DataObject

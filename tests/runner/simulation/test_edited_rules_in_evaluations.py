@@ -73,6 +73,7 @@ def simulation(readings: Readings, seed: int) -> Simulation:
     return Simulation(config, vectors_of(labels.tolist()), attack, network)
 
 
+@pytest.mark.slow  # Simulates nodes.
 @pytest.mark.parametrize("name", EDITS)
 @pytest.mark.parametrize("seed", [0, *in_soak(1, 2, 3, 4, 5)])
 def test_an_edited_rule_is_followed(name: str, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -109,6 +110,7 @@ def test_an_edit_for_one_sample_is_followed_but_keeps_other_protocols_cached(mon
     assert repaired.is_cached
 
 
+@pytest.mark.slow  # Simulates nodes.
 @pytest.mark.parametrize("seed", [0, 1])
 def test_skipped_samples_follow_an_edit_of_the_repaired_protocol(
     seed: int, monkeypatch: pytest.MonkeyPatch

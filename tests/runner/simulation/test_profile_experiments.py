@@ -41,6 +41,7 @@ def plain_loop(rows: Sequence[Sequence[int]]) -> list[int | None]:
     return decided
 
 
+@pytest.mark.slow  # Simulates nodes.
 @pytest.mark.parametrize("nodes", [4, 5, 7])
 def test_every_node_decides_every_sample_as_the_plain_loop(nodes: int) -> None:
     random = Random(nodes)

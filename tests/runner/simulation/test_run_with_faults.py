@@ -94,6 +94,7 @@ def test_a_faulty_node_can_block_one_sample_and_help_to_decide_the_next() -> Non
     assert [node.rewards[3] for node in run.honest] == [2] * 3
 
 
+@pytest.mark.slow  # Simulates nodes.
 @pytest.mark.parametrize("network", ["rounds", "asynchronous"])
 @pytest.mark.parametrize(("nodes", "faulty"), [(4, [3]), (4, [0]), (7, [2, 5])])
 @given(seed=st.integers(0, 10**6), honest=st.lists(st.integers(0, 9), min_size=1, max_size=4))

@@ -35,6 +35,7 @@ def _with_delays(rows: list[list[int]], faults: int, seed: int) -> SimulatedRun:
     return Simulation(config, vectors_of(_by_node(rows)), NOBODY, RandomOrder(seed)).run()
 
 
+@pytest.mark.slow  # Simulates nodes.
 @settings(max_examples=scaled(ci=25, soak=100))
 @given(_small_data_sets())
 def test_in_rounds_every_node_holds_what_counting_heads_gives(
@@ -53,6 +54,7 @@ def test_in_rounds_every_node_holds_what_counting_heads_gives(
         assert node.history == run.honest[0].history
 
 
+@pytest.mark.slow  # Simulates nodes.
 @settings(max_examples=scaled(ci=25, soak=100))
 @given(_small_data_sets(), st.integers(0, 9))
 def test_delays_do_not_change_what_consensus_decides(
@@ -124,6 +126,7 @@ def test_a_conflict_on_the_last_sample_stays_undecided_without_intervention() ->
     assert all(node.labels == (None,) for node in run.honest)
 
 
+@pytest.mark.slow  # Simulates nodes.
 @pytest.mark.parametrize("network", ["rounds", "asynchronous"])
 def test_the_first_samples_of_real_networks_end_as_counting_heads_says(network: str) -> None:
     columns = read(shipped_outputs("cifar10")).answers.labels[:, :150].T.tolist()

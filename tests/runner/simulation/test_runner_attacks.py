@@ -56,6 +56,7 @@ def test_a_random_output_is_drawn_for_each_receiver_and_depends_on_no_other_node
     assert not np.allclose(alone, drawn(RandomOutputs((2,), 9), 5, 10))
 
 
+@pytest.mark.slow  # Simulates nodes.
 def test_random_outputs_cover_the_simplex_uniformly() -> None:
     """Each coordinate of a uniform point on the 3-class simplex has mean 1/3 and variance 1/18."""
     points = drawn(RandomOutputs((0,), 1), 2, 50_000)
@@ -92,6 +93,7 @@ def test_experts_are_model_nodes_until_they_are_trusted_and_there_is_a_conflict(
     assert claimed[0] not in (3, 5), "no honest node has the label that they stand for"
 
 
+@pytest.mark.slow  # Simulates nodes.
 def test_a_faulty_node_with_the_highest_reward_decides_conflict_samples() -> None:
     """A faulty node earns the highest reward by giving the right label to the first 150 samples.
 

@@ -66,6 +66,7 @@ def attacked(
     return held
 
 
+@pytest.mark.slow  # Simulates nodes.
 @pytest.mark.parametrize("attack", list(ATTACKS))
 @pytest.mark.parametrize("profile", ["paper", "hardened"])
 def test_decisions_under_attack_stay_within_their_certificates(attack: str, profile: str) -> None:

@@ -66,6 +66,7 @@ def settings_of_runs(draw: st.DrawFn) -> tuple[list[list[int]], str, tuple[int, 
     return labels.tolist(), draw(st.sampled_from(list(ATTACKS))), tuple(sorted(faulty)), seed
 
 
+@pytest.mark.slow  # Simulates nodes.
 @pytest.mark.parametrize(
     "name",
     READINGS,
@@ -115,6 +116,7 @@ def core_steps(samples: list[list[int]]) -> int:
     return taken.call_count
 
 
+@pytest.mark.slow  # Simulates nodes.
 def test_a_sample_that_went_alike_before_causes_no_cache_miss() -> None:
     """In a repetitive run, only the first samples cause cache misses.
 

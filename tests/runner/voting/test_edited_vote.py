@@ -101,6 +101,7 @@ def test_each_module_of_the_protocols_has_an_edit() -> None:
     assert {file.stem for file in files} == set(EDITS)
 
 
+@pytest.mark.slow  # Runs whole votes.
 @pytest.mark.parametrize("module", EDITS)
 def test_agree_and_evaluate_run_an_edit_and_name_it(module, tmp_path, monkeypatch, capsys) -> None:
     profile, change, labels = EDITS[module]
@@ -181,6 +182,7 @@ def test_scores_do_not_overrule_what_edited_nodes_decide(monkeypatch) -> None:
     assert poqi.agree(np.array([[[0.9, 0.1]]] * 4)).labels.tolist() == [1]
 
 
+@pytest.mark.slow  # Runs whole votes.
 @pytest.mark.parametrize("option", [{"weights": [1, 1, 2, 2]}, {"known": {2: 2}}], ids=str)
 def test_weights_and_known_answers_are_refused_if_the_edit_matters(option, monkeypatch) -> None:
     unedited = poqi.agree(VOTES, **option)
@@ -280,6 +282,7 @@ def test_the_vote_without_liars_beside_a_certificate_follows_an_edit(monkeypatch
     assert AttackScenario(outputs, 1, 1, 1).right_without_liars.tolist() == [True, False, True]
 
 
+@pytest.mark.slow  # Computes certificates.
 def test_robustness_simulates_the_nodes_of_an_edited_core(monkeypatch) -> None:
     """In the count, scores break this tie for label 1.  Nodes sign none, and take label 0."""
     scores = np.array([[[0.6, 0.4]], [[0.55, 0.45]], [[0.1, 0.9]], [[0.2, 0.8]]])

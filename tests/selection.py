@@ -1,0 +1,48 @@
+"""Which tests run without ``-m``: those with the mark ``default``, which this plugin gives.
+
+These are all tests of a file that the command names, and of the rest those that are neither
+``slow`` nor ``torch``.
+"""
+
+import os
+from pathlib import Path
+
+import pytest
+
+
+def as_slow(*cases: object) -> list[object]:
+    """Mark some cases of a test as slow, where its cheapest case is to stay a default test."""
+    return [
+        pytest.param(*(case if type(case) is tuple else (case,)), marks=pytest.mark.slow)
+        for case in cases
+    ]
+
+
+def list_named_paths(config: pytest.Config) -> list[Path]:
+    """Return the files and folders that the command names; ``tests`` if it names none."""
+    folder = config.invocation_params.dir
+    return [Path(os.path.normpath(folder / word.partition("::")[0])) for word in config.args]
+
+
+def is_costly(item: pytest.Item) -> bool:
+    return any(map(item.get_closest_marker, ("slow", "torch")))
+
+
+@pytest.hookimpl(tryfirst=True)  # Before ``-m`` selects by the marks.
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Give the mark, and put slow tests last, so that a quick test that fails is seen early."""
+    named_files = {path for path in list_named_paths(config) if path.is_file()}
+    for item in items:
+        if item.path in named_files or not is_costly(item):
+            item.add_marker(pytest.mark.default)
+    items.sort(key=lambda item: item.get_closest_marker("slow") is not None)
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """Say what was left out."""
+    config = terminalreporter.config
+    is_default = config.getoption("markexpr") == "default"
+    if is_default and any(map(Path.is_dir, list_named_paths(config))):
+        terminalreporter.write_line(
+            "tests marked slow or torch were left out; to run them, name their file or add -m ''"
+        )
