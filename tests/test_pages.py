@@ -130,6 +130,7 @@ def test_files_and_names_of_the_code_on_pages_exist() -> None:
     A page may omit the leading folders of a path, and the module of a function or field.
     """
     paths = [path for path in ROOT.rglob("*") if path.suffix in (".py", ".tla", ".txt")]
+    paths.append(ROOT / ".ci" / "run")
     files = {path.relative_to(ROOT).as_posix(): path for path in paths if ".venv" not in path.parts}
     source = "\n".join(path.read_text(encoding="utf-8") for path in files.values())
     words = set(re.findall(r"\w+", source))

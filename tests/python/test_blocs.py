@@ -142,7 +142,8 @@ def test_voters_who_vote_as_one_are_no_bloc_if_their_votes_count_for_nothing() -
 
 
 def test_full_panels_and_votes_with_gold_labels_have_no_bloc() -> None:
-    assert agree(crowd("colluding", workers=10, votes=10)).bloc == ()
+    with pytest.warns(UserWarning, match="the same outputs as"):
+        assert agree(crowd("colluding", workers=10, votes=10)).bloc == ()
     assert agree(crowd("turning"), known={0: 1}).bloc == ()
 
 

@@ -64,8 +64,10 @@ def test_without_liars_the_answers_are_those_of_learned_weights_or_the_known_one
 
 
 def test_the_order_of_the_models_does_not_matter() -> None:
-    forward = poqi.agree(panel(), known=KNOWN)
-    backward = poqi.agree(dict(reversed(panel().items())), known=KNOWN)
+    with pytest.warns(UserWarning, match="the same outputs as liar0"):
+        forward = poqi.agree(panel(), known=KNOWN)
+    with pytest.warns(UserWarning, match="the same outputs as liar2"):
+        backward = poqi.agree(dict(reversed(panel().items())), known=KNOWN)
     assert backward.answers.tolist() == forward.answers.tolist()
 
 
@@ -138,7 +140,7 @@ def test_named_samples_can_be_known_by_their_position(names, tmp_path: Path, cap
 
 def test_numbers_of_which_only_some_are_names_are_not_taken_for_positions() -> None:
     with pytest.raises(ValueError, match="has the sample '0', which is not among"):
-        poqi.agree(pd.DataFrame({"id": range(1, 401), **panel()}), known=KNOWN)
+        poqi.agree(pd.DataFrame({"id": range(1, 401), **panel(liars=0)}), known=KNOWN)
 
 
 def test_a_known_text_is_met_in_any_spelling() -> None:
