@@ -31,7 +31,6 @@ from poqi_checker.question import Question
 from poqi_core.properties import PROPERTIES
 
 COMMANDS = (
-    "--help",
     "check -n 4 -f 1",
     "check -n 4 -f 1 --samples 2 --network rounds --trace out.itf.json",
     "check -n 4 -f 1 --profile literal",
