@@ -242,6 +242,27 @@ def test_classes_without_votes_change_no_figure_of_a_simulation(tmp_path, capsys
     assert figures[0]["majority"] > 0
 
 
+@pytest.mark.parametrize(
+    ("classes", "options", "is_warned"),
+    [
+        (101, "--profile paper", True),
+        (100, "--profile paper", False),
+        (101, "--profile paper --reading name_sample=yes", False),
+        (101, "--profile hardened", False),
+    ],
+)
+def test_many_classes_get_a_warning_if_messages_can_count_for_another_sample(
+    classes: int, options: str, is_warned: bool, tmp_path, capsys
+) -> None:
+    names = [f"c{number:03}" for number in range(classes)]
+    votes = np.tile(names[:8], (4, 1))
+    votes[np.arange(4), np.arange(4)] = names[9]
+    pd.DataFrame(votes.T, columns=[*"abcd"]).to_csv(tmp_path / "votes.csv", index=False)
+    command = ["evaluate", "--outputs", str(tmp_path / "votes.csv"), "--classes", ",".join(names)]
+    assert main([*command, "--faulty-nodes", "3", *options.split()]) == 0
+    assert ("numbers them anew" in " ".join(capsys.readouterr().err.split())) == is_warned
+
+
 @pytest.mark.slow  # Reads whole files of answers.
 def test_votes_whose_scores_would_not_fit_into_memory_are_refused_at_once() -> None:
     with pytest.raises(ValueError, match="pass fewer samples at a time"):

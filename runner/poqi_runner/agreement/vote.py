@@ -26,6 +26,12 @@ from poqi_runner.voting.rules import Rules, RulesError
 from poqi_runner.voting.tally import Integers
 from poqi_runner.voting.weights import Floats, weights_of
 
+MIXED_NUMBERINGS = (
+    "with so many classes, the simulation numbers them anew for each sample; if a node counts a "
+    "message towards another sample, its label and the verdicts can differ from a real run's"
+)
+"""Caveat of a simulation of messages that name no sample, on :attr:`.VoteScores.kept` classes."""
+
 
 class _Histories(Mapping[int, tuple[Entry, ...]]):
     """Honest node number -> its history of decisions; lazy, because a history can be long."""
@@ -255,8 +261,13 @@ def simulate(
     histories = {node.node: partial(_history_of_run, node, scores.kept) for node in run.honest}
     decisions = Decisions(scores.classes_at(labels), decided_by)
     evidence = evidence_of_nodes(simulation.config, scores.classes_at(simulation.signed))
+    agreement = _agreement(answers, rules, decisions, evidence)
+    config = simulation.config
+    may_mix_samples = not (config.uses_evidence or config.names_samples)
+    caveats = (MIXED_NUMBERINGS,) if may_mix_samples and scores.kept is not None else ()
     return replace(
-        _agreement(answers, rules, decisions, evidence),
+        agreement,
+        caveats=(*agreement.caveats, *caveats),
         histories=_Histories(histories),
         disagreements=undecided[[decided_by[sample] == "disagreement" for sample in undecided]],
         run=run,

@@ -8,7 +8,7 @@ import numpy as np
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.agreement.export import Results, results_of
 from poqi_runner.agreement.result import Agreement
-from poqi_runner.agreement.vote import vote_on
+from poqi_runner.agreement.vote import MIXED_NUMBERINGS, vote_on
 from poqi_runner.formats.coded import Indices
 from poqi_runner.kinds.aligned import AlignedAnswers
 from poqi_runner.kinds.checks import (
@@ -117,6 +117,8 @@ def compare(
     if result is None or (result.run is not None and not result.run.has_one_history):
         result = evaluate_by_simulation(reading, rules, progress)
     warnings = warnings_about_models(reading)
+    if MIXED_NUMBERINGS in result.caveats:  # The report of a simulation prints no caveats.
+        warnings += (MIXED_NUMBERINGS,)
     return TruthComparison(_completed(result, reading, rules), warnings=warnings)
 
 
