@@ -149,7 +149,7 @@ def imports_of(package: str) -> list[Import]:
     return [found for path, tree in trees(package) for found in imports(path, tree)]
 
 
-@pytest.mark.slow  # Tries many drawn inputs.
+@pytest.mark.slow  # Parses all source files.
 @pytest.mark.parametrize("package", PACKAGES)
 def test_a_package_imports_only_the_packages_that_it_may(package: str) -> None:
     assert sources(package), f"there is no package {package}"
@@ -176,7 +176,7 @@ def test_only_the_core_imports_the_rules_of_single_protocols(package: str) -> No
     assert [found for found in imports_of(package) if found.module in INSIDE_THE_CORE] == []
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Parses all source files.
 @pytest.mark.parametrize("package", [package for package in PACKAGES if package != "poqi_core"])
 def test_only_the_core_compares_votes_with_thresholds(package: str) -> None:
     """Packages other than ``poqi_core`` may show results, but must not reimplement its rules."""
@@ -204,7 +204,7 @@ def is_there(name: str) -> bool:
     return init.exists() and parts[-1] in re.findall(r"\w+", init.read_text("utf-8"))
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Parses all source files.
 @pytest.mark.parametrize("package", PACKAGES)
 def test_the_modules_that_a_text_in_the_code_names_exist(package: str) -> None:
     """Some strings contain programs with imports, which the type checker cannot verify."""

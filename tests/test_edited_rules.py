@@ -47,7 +47,7 @@ def answered(core: Path, question: str) -> dict[str, Any]:
     return found
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Checks an edited copy of the core.
 def test_a_rule_that_orders_labels(tmp_path: Path) -> None:
     """If a rule depends on the order of labels, the checker cannot treat labels as symmetric.
 
@@ -67,7 +67,7 @@ def test_a_rule_that_orders_labels(tmp_path: Path) -> None:
     assert "more with labels than compare them" in found["notes"][0]
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Checks an edited copy of the core.
 def test_votes_that_expire_and_come_again(tmp_path: Path) -> None:
     """The checker notices if a repeated vote can have an effect.
 
@@ -89,7 +89,7 @@ def test_a_changed_checker_tries_the_core_again(monkeypatch: pytest.MonkeyPatch)
     assert cache._digest_of_checker() != before
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Checks an edited copy of the core.
 def test_a_reward_that_depends_on_the_path_through_a_view(tmp_path: Path) -> None:
     """A node can decide with or without its own prepare; only in the first case it now pays."""
     if_prepared = "def reward_primary", "not node.state.decided", "bool(node.log.prepared)"
@@ -106,7 +106,7 @@ DECIDED = (
 COMMITS = "    node.applies(Clause.COMMIT)\n"
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Checks an edited copy of the core.
 @pytest.mark.parametrize(
     ("edit", "question", "premise"),
     [

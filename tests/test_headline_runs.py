@@ -60,7 +60,7 @@ def forged_relays(run, steps) -> Iterator[Received]:
                 yield event
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_runs_give_the_authors_no_easy_objection(tmp_path, capsys, monkeypatch) -> None:
     monkeypatch.setenv("COLUMNS", "1000")
     assert main(["compare", "--paper", "--verbose"]) == 0
@@ -130,7 +130,7 @@ def test_nodes_that_obey_have_the_same_witness(images) -> None:
     assert [*mistimed_lies(played.run)] == []
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("name", RULES)
 def test_one_node_gets_most_images_wrong_under_all_rules(name: str, images) -> None:
     """The figures of the guide need all images, so only a soak compares them."""

@@ -24,7 +24,7 @@ UNSIGNED = "protocols/broadcast.py", ("def on_message", " | 1 << state.node", ""
 UNCHECKED = "protocols/hardened.py", ("def _on_proposal", "if not is_valid_evidence(", "if not (")
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Checks an edited copy of the core.
 @pytest.mark.parametrize(
     ("edit", "question"),
     [
@@ -55,7 +55,7 @@ def test_the_step_is_named_and_a_counterexample_is_found(edit, question, tmp_pat
     assert found["scope"].startswith("Scope: some runs of")
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Checks an edited copy of the core.
 def test_without_a_counterexample_the_answer_is_undetermined(tmp_path: Path) -> None:
     """A further round does no harm, but the proof has f+1 rounds."""
     copy_with(tmp_path, "protocols/rules.py", ("def broadcast_rounds", "faults + 1", "faults + 2"))
@@ -71,7 +71,7 @@ def test_without_a_counterexample_the_answer_is_undetermined(tmp_path: Path) -> 
     assert answered(tmp_path, f"{question} --engine reduced")["verdict"] == "holds"
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Checks an edited copy of the core.
 def test_liars_send_the_malformed_evidence_that_edited_rules_accept(tmp_path: Path) -> None:
     copy_with(tmp_path, *UNCHECKED)
     found = answered(
@@ -81,7 +81,7 @@ def test_liars_send_the_malformed_evidence_that_edited_rules_accept(tmp_path: Pa
     assert found["verdict"] == "violated"
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Checks an edited copy of the core.
 def test_liars_speak_for_others_if_edited_rules_let_them(tmp_path: Path) -> None:
     """Each quorum needs all three nodes, so the honest ones disagree only on forged votes."""
     anybody = "def reason_to_ignore", "author(message) != sender", "False"
@@ -91,7 +91,7 @@ def test_liars_speak_for_others_if_edited_rules_let_them(tmp_path: Path) -> None
     assert "nodes that may not send them" in found["notes"][0]
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Checks an edited copy of the core.
 def test_validity_of_the_broadcast_is_evaluated(tmp_path: Path) -> None:
     """No proof reads the properties, so only a run notices that this one is false."""
     wrong = "def _validity_of_broadcast", "!= label", "!= label or len(evidence) == 2"
@@ -102,7 +102,7 @@ def test_validity_of_the_broadcast_is_evaluated(tmp_path: Path) -> None:
     assert found["verdict"] == "violated"
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Checks an edited copy of the core.
 def test_an_edit_does_not_get_the_cached_result_of_other_code(tmp_path: Path) -> None:
     question = "-n 3 -f 1 --profile synchronous --network rounds --property agreement"
     copy_with(tmp_path / "before", UNSIGNED[0])
@@ -154,7 +154,7 @@ EXPIRES = (
 LOCK_EXPIRES = "def _change_ballot", "    own = ", f"{EXPIRES}    own = "
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Checks an edited copy of the core.
 def test_a_refuted_step_voids_the_proof_for_every_property(tmp_path: Path) -> None:
     """No run violates unanimity, but its ``holds`` would rest on the proof."""
     copy_with(tmp_path, HARDENED, LOCK_EXPIRES)
@@ -175,7 +175,7 @@ def with_counter(folder: Path, *edits: tuple[str, str, str]) -> None:
     edit_file(folder, "node/state.py", COUNTER)
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Checks an edited copy of the core.
 def test_a_further_field_output_and_repeat_still_hold(tmp_path: Path) -> None:
     prepare = "    node.send(EvidencePrepare(state.node, state.sample, log.ballot, evidence))\n"
     with_counter(
@@ -188,7 +188,7 @@ def test_a_further_field_output_and_repeat_still_hold(tmp_path: Path) -> None:
     assert (found["verdict"], found["results"][0]["vacuous"]) == ("holds", False)
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Checks an edited copy of the core.
 def test_a_further_field_can_have_any_value(tmp_path: Path) -> None:
     """Only a node that has timed out in an earlier sample has counted one in ballot 0."""
     hasty = "node.config.quorum - (node.state.time_outs > 0 == log.ballot)"
@@ -198,7 +198,7 @@ def test_a_further_field_can_have_any_value(tmp_path: Path) -> None:
     assert "from a state that no run may reach" in found["notes"][1]
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Checks an edited copy of the core.
 def test_nothing_holds_because_nothing_happens(tmp_path: Path) -> None:
     refuses = (
         "def _on_proposal",
@@ -210,7 +210,7 @@ def test_nothing_holds_because_nothing_happens(tmp_path: Path) -> None:
     assert (result["vacuous"], result["reason"]) == (True, "a run without faults decides nothing")
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Checks an edited copy of the core.
 @pytest.mark.parametrize("command", ["check", "simulate"])
 def test_a_rule_that_is_not_deterministic_is_the_users_error(command: str, tmp_path: Path) -> None:
     by_chance = "if __import__('random').random() < 0.2 or prepares.bit_count() <"
@@ -244,14 +244,14 @@ FAR_FROM_PLAIN_RUNS = {
 }
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Checks an edited copy of the core.
 @pytest.mark.parametrize("name", scaled(ci=[*FAR_FROM_PLAIN_RUNS][:2], soak=FAR_FROM_PLAIN_RUNS))
 def test_the_refuted_step_leads_to_a_counterexample(name: str, tmp_path: Path) -> None:
     copy_with(tmp_path, HARDENED, FAR_FROM_PLAIN_RUNS[name])
     assert answered(tmp_path, f"{BALLOTS} agreement")["verdict"] == "violated"
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Checks an edited copy of the core.
 def test_a_safe_step_outside_the_proof_stays_undetermined(tmp_path: Path) -> None:
     """Peers refuse a lock with too few signers, and a decision still takes a quorum of commits."""
     hasty = "def _count_prepare", "node.config.quorum", "node.config.quorum - 2 * (log.ballot > 7)"

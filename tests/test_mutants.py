@@ -376,7 +376,7 @@ def test_a_mistake_in_the_core_is_noticed(mutant: Mutant, tmp_path: Path) -> Non
     assert verdicts(tmp_path, mutant.question) != expected(mutant.question)
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Checks a copy of the core.
 def test_a_core_that_is_only_copied_gives_the_same_answers(tmp_path: Path) -> None:
     shutil.copytree(CORE, tmp_path / CORE.name)
     assert verdicts(tmp_path, PUBLISHED) == expected(PUBLISHED)

@@ -123,7 +123,7 @@ def test_the_files_that_a_page_names_exist(page: str) -> None:
     assert [name for name in named if not (ROOT / name).exists()] == []
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Parses all source files.
 def test_files_and_names_of_the_code_on_pages_exist() -> None:
     """The files, functions and fields that the pages mention exist in the code.
 
@@ -212,7 +212,6 @@ def test_the_figures_of_the_readme_are_those_of_table_i() -> None:
     assert [row for row in rows if f"| {row} |" not in tables] == []
 
 
-@pytest.mark.slow  # Tries many or large inputs.
 @pytest.mark.parametrize("page", ["commands.md", "python.md"])
 def test_the_references_are_those_of_the_code(page: str) -> None:
     text_of = runpy.run_path(str(ROOT / "docs" / "reference.py"))["PAGES"][page]

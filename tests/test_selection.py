@@ -35,7 +35,7 @@ def write_project(folder: Path) -> None:
     (tests / "test_a.py").write_text(TESTS)
 
 
-@pytest.mark.slow  # Starts pytest.
+@pytest.mark.slow  # Runs pytest.
 @pytest.mark.parametrize(
     ("folder", "words", "expected"),
     [

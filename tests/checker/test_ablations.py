@@ -43,7 +43,7 @@ def test_every_trace_of_hardened_has_its_search() -> None:
     }
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "ablation",
     scaled(ci=[one for one in ABLATIONS if one.reading == "support"], soak=ABLATIONS),

@@ -43,7 +43,7 @@ def test_the_digests_hold_in_this_python_also_where_a_comment_has_changed() -> N
     assert running == shipped
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Parses the core for each edit.
 @pytest.mark.parametrize(
     ("old", "new", "places"),
     [
@@ -115,7 +115,7 @@ CHANGES_IN_MEMORY = {
 }
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Parses the core for each edit.
 @pytest.mark.parametrize("kind", CHANGES_IN_MEMORY)
 def test_a_change_in_memory_is_an_edit_until_it_is_undone(kind, monkeypatch) -> None:
     change, places = CHANGES_IN_MEMORY[kind]

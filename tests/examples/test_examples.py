@@ -73,7 +73,7 @@ PUBLISHED = {
 }
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "model",
     [
@@ -111,7 +111,7 @@ def assert_a_plain_search_agrees(
         assert (counted.states, counted.transitions) == (len(plain.depths), plain.transitions)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_simple_search_finds_the_same_states_and_violations() -> None:
     for mistake in (None, "hasty"):
         assert_a_plain_search_agrees(two_phase_commit.model(mistake=mistake))
@@ -119,7 +119,7 @@ def test_a_simple_search_finds_the_same_states_and_violations() -> None:
     assert_a_plain_search_agrees(reliable_broadcast.model(informed="nobody", mistake="credulous"))
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_plain_search_without_tables_agrees_about_paxos_and_pbft() -> None:
     for mistake in ("forgetful", *in_soak(None, "headstrong")):
         assert_a_plain_search_agrees(paxos.model(acceptors=2, mistake=mistake))
@@ -127,7 +127,7 @@ def test_a_plain_search_without_tables_agrees_about_paxos_and_pbft() -> None:
         assert_a_plain_search_agrees(pbft.model(views=1, mistake=mistake))
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("name", MISTAKES)
 def test_the_shortest_run_to_a_mistake_is_told_as_written(name: str) -> None:
     found = MISTAKES[name]().check("full")
@@ -153,13 +153,13 @@ def test_every_engine_finds_the_mistake_by_a_run_of_the_same_length(name: str) -
     assert len(lengths) == 1
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_every_engine_finds_that_pbft_agrees_in_two_views() -> None:
     found = [pbft.model().check(engine) for engine in ENGINES]
     assert [(one.verdict.value, one.states) for one in found] == [("holds", 35_588)] * 3
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("name", PUBLISHED)
 def test_the_states_are_as_many_as_others_have_published(name: str) -> None:
     model, states, copies = PUBLISHED[name]
@@ -168,7 +168,7 @@ def test_the_states_are_as_many_as_others_have_published(name: str) -> None:
     assert found.states * copies == states
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_levels_and_transitions_are_those_that_tlc_reports() -> None:
     """The expected numbers are TLC's, from ``manifest.json`` in the TLA+ Examples repository.
 
@@ -229,7 +229,7 @@ def assert_keeps_the_laws(system: System[State, Event, Message, Shown]) -> None:
                             sent.append(message)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_examples_keep_the_laws_of_the_interface() -> None:
     assert_keeps_the_laws(TwoPhaseCommit(3))
     assert_keeps_the_laws(ReliableBroadcast(4, 1, frozenset({3}), ["V0", "V1"]))

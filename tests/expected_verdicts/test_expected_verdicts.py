@@ -66,13 +66,13 @@ def check(file: Path, command: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert found == expected
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("command", verdicts_in(EXPECTED))
 def test_no_verdict_has_changed(command: str, capsys: pytest.CaptureFixture[str]) -> None:
     check(EXPECTED, command, capsys)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("command", scaled(ci=LARGER[:1], soak=LARGER))
 def test_no_verdict_of_a_larger_question_has_changed(
     command: str, capsys: pytest.CaptureFixture[str]

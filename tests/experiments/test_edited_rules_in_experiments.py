@@ -23,7 +23,7 @@ def _without_proofs(monkeypatch):
     monkeypatch.setattr(certified, "PROFILES_TO_CERTIFY", ())
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("liars", [0, 1])
 def test_a_profile_and_a_rule_inside_it_miss_what_an_edit_skips(liars, experiment, monkeypatch):
     edit(monkeypatch, hardened, "_decide", SETTLE, f"{SETTLE[:-1]} if state.sample != 2 else ())")
@@ -41,7 +41,7 @@ def test_nodes_that_an_edit_lets_differ_have_each_an_accuracy(experiment, monkey
     assert (run.by_node, run.differ) == ([1, 2 / 3, 1, 2 / 3], 1 / 3)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_json_names_the_edits_only_if_there_are_any(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "votes.csv").write_text("ann,bob,eve,joe,truth\n" + "a,a,b,a,a\nb,b,b,a,b\n" * 2)

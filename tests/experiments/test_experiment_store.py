@@ -107,7 +107,7 @@ def test_only_a_folder_that_the_user_names_must_be_writable(
         experiment(store=tmp_path / "file")
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_rule_that_is_replaced_in_memory_is_followed(experiment, monkeypatch) -> None:
     options = {"methods": "hardened,support=1", "liars": 0}
     before = experiment(**options).rows

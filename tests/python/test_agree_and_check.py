@@ -311,7 +311,7 @@ def test_without_time_check_answers_neither_yes_nor_no() -> None:
     assert result.verdicts == {"agreement": "undetermined"}
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_counterexample_is_shown_and_saved(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -342,7 +342,7 @@ def test_import_poqi_loads_no_other_package() -> None:
     assert ran.stdout == f"set() {poqi.__all__}\n"
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "name",
     [
@@ -369,7 +369,7 @@ def blocks(page: str) -> list[tuple[str, str]]:
     return re.findall(r"^```python\n(.*?)^```$(?:\n\n```text\n(.*?)^```$)?", text, re.M | re.S)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_examples_of_the_guide_on_voting_print_what_it_shows(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -90,7 +90,6 @@ def test_samples_that_become_undecided_do_not_count_as_changed() -> None:
     assert result.bloc_evidence.changed == (own != others).sum()
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_evaluate_names_the_bloc_in_the_terminal_in_json_and_on_the_page(
     tmp_path: Path, capsys
 ) -> None:

@@ -51,7 +51,6 @@ def test_tables_of_several_packages_vote_together() -> None:
     assert poqi.agree(mixed).to_frame().agreed_label.tolist() == ["dog", "cat", None]
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 @pytest.mark.parametrize(
     "order", [("model", "picture", "class"), ("picture", "class", "model")], ids=" ".join
 )

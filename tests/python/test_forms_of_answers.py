@@ -75,7 +75,7 @@ FORMS: dict[str, Callable[[NDArray[np.int64]], object]] = {
 }
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize("form", FORMS.values(), ids=FORMS)
 def test_every_type_of_array_list_and_table_gives_the_same_answers(
     form: Callable[[NDArray[np.int64]], object],

@@ -206,7 +206,6 @@ EQUAL_ANSWERS = [
 ]
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_numbers_and_formulas_are_equal_if_their_values_are() -> None:
     texts = [f"\\boxed{{{one}}}" for group in EQUAL_ANSWERS for one in group]
     labels = iter(labels_of(*texts))
@@ -257,7 +256,7 @@ def test_no_text_changes_how_the_others_are_read(lie: str | None) -> None:
     assert (result.answers.tolist(), result.support.tolist()) == (["Paris"], [3])
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 @pytest.mark.parametrize(
     "piece",
     ["\n", "a\n", "<think>", "answer is ", "not ", "1,", "1", "(", "*", "$", "a is ", "A. ", "{'a"],

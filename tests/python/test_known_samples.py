@@ -34,7 +34,6 @@ def accuracy(result: poqi.Agreement) -> float:
     return float((result.answers == CLASSES[TRUTH])[20:].mean())
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 @pytest.mark.parametrize("tame", [False, True], ids=["secret", "given away"])
 def test_a_gang_that_captures_learned_weights_is_left_out(tame: bool) -> None:
     votes = panel(tame=tame)
@@ -84,7 +83,7 @@ def test_known_answers_are_matched_to_the_names_of_samples_and_classes() -> None
     assert by_scores.labels.tolist() == TRUTH.tolist()
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 def test_true_labels_only_measure_and_not_on_the_known_samples(tmp_path: Path, capsys) -> None:
     table = pd.DataFrame(panel() | {"truth": CLASSES[TRUTH]})
     assert poqi.agree(table, truth="truth").known is None
@@ -125,7 +124,7 @@ def test_known_answers_that_do_not_fit_are_refused(options: dict, message: str) 
         poqi.agree(panel(liars=1), **options)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize("names", [[f"q{400 - n}" for n in range(400)], range(1000, 1400)])
 def test_named_samples_can_be_known_by_their_position(names, tmp_path: Path, capsys) -> None:
     table = pd.DataFrame({"id": names, **panel()})

@@ -8,7 +8,7 @@ import pytest
 GUIDE = Path(__file__).parents[2] / "docs" / "guide"
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Runs a page's examples.
 @pytest.mark.parametrize(("page", "examples"), [("voting.md", 8), ("answers.md", 4)])
 def test_the_examples_of_the_page_print_what_it_shows(
     page: str, examples: int, capsys: pytest.CaptureFixture[str]

@@ -108,7 +108,7 @@ QUESTIONS = [
 ]
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(("command", "options", "named"), QUESTIONS)
 def test_a_check_has_the_verdicts_and_warnings_of_its_command(
     command, options, named, capsys, tmp_path
@@ -240,7 +240,7 @@ class Light(poqi.Process):
         self.on = True
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_result_is_true_only_if_all_holds():
     small = {"predictions": "?AAB", "views": 1}
     lit = poqi.Protocol([Light], never={"dark": lambda all: all[0].on})
@@ -280,7 +280,7 @@ def decides(records, predicted):
 IDLE = Property("idle", "no node <ever> decides", Facet.HISTORY, decides)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("function", "named"), [("check", {}), ("simulate", {"runs": 9, "seed": 0})]
 )

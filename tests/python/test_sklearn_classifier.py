@@ -109,7 +109,7 @@ def test_the_most_probable_class_is_the_predicted_one() -> None:
     assert not probabilities.argmax(axis=1).any()
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Fits estimators.
 def test_fitting_waits_for_another_thread_that_imports_polars(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

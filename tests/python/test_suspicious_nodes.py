@@ -74,7 +74,7 @@ def test_with_few_samples_no_network_is_suspected() -> None:
     assert named(np.array([[0, 1, 2], [0, 1, 2], [0, 1, 2], [1, 2, 0]])) == []
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 def test_nobody_in_a_crowd_is_accused_for_a_few_unlucky_votes() -> None:
     random = np.random.default_rng(0)
     truth = random.integers(2, size=400)

@@ -263,7 +263,7 @@ def test_many_classes_get_a_warning_if_messages_can_count_for_another_sample(
     assert ("numbers them anew" in " ".join(capsys.readouterr().err.split())) == is_warned
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 def test_votes_whose_scores_would_not_fit_into_memory_are_refused_at_once() -> None:
     with pytest.raises(ValueError, match="pass fewer samples at a time"):
         poqi.agree(np.tile(np.arange(100), (5, 5400)), faulty=[0], attack="random")
@@ -317,7 +317,7 @@ def test_a_long_table_can_have_the_index_that_pandas_saves() -> None:
     assert poqi.agree(saved).answers.tolist() == ["cat", "dog"]
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 def test_a_table_beyond_the_limit_is_refused_before_it_is_built() -> None:
     votes = np.zeros(700_000, np.int8)
     with pytest.raises(ValueError, match="200 models and 700,000 samples are too large"):

@@ -57,7 +57,7 @@ def lie(random: Generator) -> object:
     return written(one_of(random, *FORMS), scores, classes, samples)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 def test_liars_change_neither_the_votes_of_others_nor_their_samples(trials) -> None:
     for random in trials(30):
         form, count = one_of(random, *FORMS), one_of(random, 3, 4, 5, 7)

@@ -52,7 +52,7 @@ def is_won(result: poqi.Agreement, truth: list) -> np.ndarray:
     return (result.answers == np.array(truth, dtype=object)) & ~result.tied
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 def test_the_report_of_a_vote(trials) -> None:
     for random in trials(10):
         votes, _ = honest_votes(random, random.integers(4, 9), random.integers(6, 40))
@@ -101,7 +101,7 @@ def test_what_certify_says(nodes: int, trials) -> None:
             assert 0 <= wrong - 100 * result.breakable.mean() + 1e-9 < 0.1
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @pytest.mark.parametrize("nodes", [4, 5, 7, 10])
 def test_what_robustness_says(nodes: int, trials) -> None:
     for random in trials(3):
@@ -127,7 +127,7 @@ def test_what_robustness_says(nodes: int, trials) -> None:
                 assert 100 * attained(some_of(random, votes, liars), late) >= share
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @pytest.mark.parametrize("nodes", [4, 5, 6, 7])
 def test_no_guarantee_depends_on_the_order_of_classes_or_models(
     nodes: int, trials, tmp_path: Path, capsys

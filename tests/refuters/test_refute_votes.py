@@ -58,7 +58,7 @@ def rules_for(random: np.random.Generator, models: int) -> dict:
     return {"weights": weights, "min_support": pick(random, 1, 1, 2)}
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 def test_votes_by_model(trials) -> None:
     for random in trials(25):
         votes, _ = honest_votes(random, random.integers(3, 11), random.integers(6, 16))
@@ -71,7 +71,7 @@ def test_votes_by_model(trials) -> None:
         assert_honest(votes, after, liars)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 def test_scores_by_model(trials) -> None:
     for random in trials(25):
         votes, _ = honest_votes(random, random.integers(3, 11), random.integers(6, 16))
@@ -119,7 +119,7 @@ SPELLED_ALIKE = {
 """A liar that gives the answer of a single honest model may choose how it is spelled."""
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 def test_texts_by_model(trials) -> None:
     for random in trials(15):
         votes, _ = honest_votes(random, random.integers(3, 9), random.integers(3, 9))
@@ -160,7 +160,7 @@ def rows_of(votes: dict) -> list[tuple]:
     return [cell for cell in cells if cell[2] is not None]
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 def test_votes_in_one_table_of_a_crowd_or_of_all(trials) -> None:
     for random in trials(15):
         silence = pick(random, None, None, 0, 0.45, 0.55, 0.6, 0.7)
@@ -184,7 +184,7 @@ def test_votes_in_one_table_of_a_crowd_or_of_all(trials) -> None:
             assert_honest(votes, after, liars, by_name=True)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 def test_votes_in_a_file_for_each_model(trials, tmp_path: Path, capsys) -> None:
     def agreed(votes: dict, lies: dict[str, str]) -> pd.DataFrame:
         files = [tmp_path / f"{name}.csv" for name in votes]

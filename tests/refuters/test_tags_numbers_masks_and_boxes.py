@@ -44,7 +44,7 @@ def in_form(form: str, sets: list, tags: list[str]) -> object:
     return {"sets": sets, "array": marks, "frame": pd.DataFrame(marks, columns=tags)}[form]
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 def test_a_tag_withstands_as_many_liars_as_it_says(trials) -> None:
     for random in trials(25):
         form, true = one_of(random, "sets", "array", "frame"), tag_sets(random, 6, TAGS)
@@ -101,7 +101,7 @@ def test_stray_tags_raise_no_figure(trials) -> None:
         assert repr(after).split(".")[0] == repr(before).split(".")[0]
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 def test_the_median_stays_where_the_result_says(trials) -> None:
     for random in trials(25):
         is_named = random.random() < 0.5

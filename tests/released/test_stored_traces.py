@@ -67,7 +67,7 @@ def stored(name: str) -> str:
     return str(HERE / f"{name}.itf.json")
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("name", TOLD)
 def test_a_stored_trace_is_told_drawn_and_judged(
     name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
@@ -86,7 +86,7 @@ def test_a_stored_trace_is_told_drawn_and_judged(
     assert accused <= set(trace.byzantine), "no honest node is convicted by rules of today"
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("name", GONE)
 def test_a_run_that_needs_what_is_gone_is_told_and_not_taken_again(
     name: str, capsys: pytest.CaptureFixture[str]

@@ -141,7 +141,7 @@ def test_every_file_about_what_must_happen_is_asked() -> None:
     assert about == {asked.file for asked in ASKED} | {"HardenedHolds"}
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "asked",
     ASKED,

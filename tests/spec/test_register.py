@@ -210,7 +210,7 @@ class Exercised:
             sys.setprofile(None)
 
 
-@pytest.mark.slow  # Tries many drawn inputs.
+@pytest.mark.slow  # Runs other tests again.
 def test_the_tests_named_for_a_rule_apply_that_rule() -> None:
     """The tests that ``spec/README.md`` names for a rule of the protocol use this rule.
 
@@ -236,7 +236,7 @@ COVERING = {"P31", "L12", "RP09", "H32", "H33", "H31", "RH01", "RS04", "NE01"}
 """A few small configurations that together apply every clause."""
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_state_graphs_that_are_compared_exercise_every_clause() -> None:
     """The comparison with TLC covers every rule of the protocol, except those in ``NOT_IN_GRAPHS``.
 

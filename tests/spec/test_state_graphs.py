@@ -102,7 +102,7 @@ def test_both_have_the_same_state_graph(
     note_pass(row.name, digest)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_change_of_either_side_changes_the_digest_of_a_comparison(tmp_path: Path) -> None:
     row = next(row for row in ROWS if row.name == "P31")
     whole, spec = found(row), copytree(tlc.SPEC, tmp_path / "spec")
@@ -128,7 +128,7 @@ def test_a_change_of_either_side_changes_the_digest_of_a_comparison(tmp_path: Pa
 CHANGES = sorted({change for row in ROWS for change in row.changes.items()})
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(("name", "value"), scaled(ci=[("support", "1")], soak=CHANGES))
 def test_each_change_of_a_reading_makes_a_difference(name: str, value: str) -> None:
     """Changing a reading changes the state graph of at least one configuration.

@@ -159,7 +159,7 @@ def test_every_value_of_every_published_reading_has_its_finding() -> None:
         assert sorted(listed) == sorted(expected)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "finding", scaled(ci=A_SAMPLE, soak=FINDINGS), ids=lambda one: f"{one.profile} {one.change}"
 )

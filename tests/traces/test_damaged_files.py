@@ -78,7 +78,7 @@ def _with_another_number(text: str, chance: random.Random) -> str:
     return text[: number.start()] + str(int(number[0]) + 1) + text[number.end() :]
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_mutated_files(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     names = ("forged final", "two words", "two words with vectors")
     traces = [*(by_name()[name].trace() for name in names), at_random()["total-order"].trace()]
@@ -166,7 +166,7 @@ def _object(value: Json) -> dict[str, Json]:
     return value
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("data", "complaint"),
     [

@@ -31,7 +31,7 @@ def endless(question: Question = QUESTION) -> poqi_traces.Trace:
     return poqi_traces.record(drawn.run, "termination", profile="hardened")
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_nodes_that_refuse_each_proposal_keep_changing_ballots(monkeypatch) -> None:
     monkeypatch.setattr(hardened, "_on_proposal", lambda node, message: Reason.INVALID_LOCK)
     trace = endless()
@@ -47,7 +47,7 @@ def test_nodes_that_refuse_each_proposal_keep_changing_ballots(monkeypatch) -> N
     assert f"refuse {refusal}" in " ".join(poqi_traces.show(trace).split())
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_nodes_that_do_not_resend_wait_for_what_was_lost(monkeypatch) -> None:
     monkeypatch.setattr(hardened, "_repeat_messages", lambda node: None)
     trace = endless()

@@ -72,7 +72,7 @@ def repaired(command: str, repair: str) -> str:
     return re.sub(rf" --({replaced}) \S+", "", command) + f" {repair}"
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @each_finding
 def test_the_command_finds_the_violation_only_without_the_repair(finding, tmp_path) -> None:
     program, *words = shlex.split(finding.command)

@@ -295,7 +295,7 @@ def test_in_rounds_a_message_is_early_or_overtaken_but_never_late() -> None:
     assert f"reached node {missing.receiver} too early (in round {sent_in + 1})" in opening(trace)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_label_that_all_predict_is_not_called_the_lie() -> None:
     told = [Delivery(1, Received(0, Decision(0, label, 0))) for label in (0, 1)]
     both = poqi_traces.record(in_view_0(*told), "integrity")

@@ -98,7 +98,7 @@ READINGS = {
 }
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("name", READINGS)
 def test_whatever_changes_is_told(name: str) -> None:
     told: set[str] = set()

@@ -106,7 +106,7 @@ def test_a_slide_has_an_arrow_with_a_label_for_each_message_that_matters(name: s
     assert len(set(boxes)) == len(boxes), "no label hides another"
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_two_lies_look_different_and_fit_a_slide() -> None:
     result = poqi.check(nodes=5, faults=1, predictions="?AABB", views=1, properties="agreement")
     root = ElementTree.fromstring(result.counterexample.svg())

@@ -135,7 +135,7 @@ def test_what_the_command_has_fixed_stays(command: str, keeps_predictions: bool)
     assert shrunk.run.predicted == trace.run.predicted or not keeps_predictions
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_check_shows_a_run_with_the_predictions_that_were_asked(tmp_path: Path) -> None:
     """Shrinking renames nodes to drop a view, which must not move their predictions."""
     path = tmp_path / "run.itf.json"
@@ -162,7 +162,7 @@ def test_liars_with_few_labels_get_no_new_message() -> None:
     assert after <= before
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_run_that_only_uses_up_its_views_does_not_become_the_deadlock() -> None:
     question = asked("termination", 4, 1, network="rounds", views=1)
     (entry,) = question.properties

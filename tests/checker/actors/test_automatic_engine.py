@@ -11,7 +11,7 @@ from poqi_checker.actors.search import engines
 from poqi_checker.budget import Budget
 from poqi_checker.shares import Shares
 
-pytestmark = pytest.mark.slow  # Runs the checker.
+pytestmark = pytest.mark.slow  # Runs a search.
 
 
 @pytest.fixture(params=["with numba", "without numba"])

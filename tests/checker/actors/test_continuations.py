@@ -65,7 +65,7 @@ def service(answer: str, *, hops: int = 0, early_hops: int = 0, **settings: obje
     return Protocol([Client, Server], **settings)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("network", ["repeats", "fifo"])
 @pytest.mark.parametrize("kind", LIVENESS)
 @pytest.mark.parametrize("longer", [{"hops": 3}, {"early_hops": 3}])
@@ -171,7 +171,7 @@ def retrying(most: float, *, finishes: bool = False, **settings: object) -> Prot
     return Protocol([Client], in_the_end=DONE, **settings)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("synchronous", [False, True])
 def test_a_later_loop_is_no_fix(synchronous: bool, trace: Path) -> None:
     store(retrying(0, synchronous=synchronous), trace)
@@ -180,7 +180,7 @@ def test_a_later_loop_is_no_fix(synchronous: bool, trace: Path) -> None:
     retrying(9, finishes=True, synchronous=synchronous).assert_fixed(trace)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_run_whose_end_is_not_seen_does_not_pass(trace: Path, monkeypatch) -> None:
     monkeypatch.setattr(regression, "_WORK_TO_PLAY_ON", 20_000)
     monkeypatch.setattr(protocol_module, "Shares", partial(Shares, short_search=20_000))
@@ -352,7 +352,7 @@ def outcome(protocol: Protocol, trace: Path) -> str:
     return "holds"
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("seed", [0, 1, *seed_range(4, 150, first=2)])
 def test_it_agrees_with_a_check_of_drawn_protocols_and_edits(seed: int, trace: Path) -> None:
     drawn, other = (DrawnProtocol(it, trace.parent) for it in (seed, seed + 15))

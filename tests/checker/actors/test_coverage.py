@@ -74,7 +74,7 @@ def unreached(found: Findings) -> set[int]:
     return {it for lines in found.coverage.unreached for it in range(lines.first, lines.last + 1)}
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_an_undetermined_check_says_what_it_has_covered(tmp_path: Path) -> None:
     path = counters(tmp_path, 10**9)
     found = loaded(path).check(budget=Budget(states=300, shares=Shares(first_turn=2_000)))
@@ -90,7 +90,7 @@ def test_an_undetermined_check_says_what_it_has_covered(tmp_path: Path) -> None:
     assert f"covered: every run of up to {coverage.depth} steps; " in str(found)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_command_has_it_in_text_and_json(tmp_path: Path, capsys) -> None:
     path = counters(tmp_path, 10**9)
     command = ["check", str(path), "--max-states", "100", "--workers", "1"]
@@ -130,7 +130,7 @@ def test_holds_names_lines_and_leaves_the_code_and_a_debugger_as_they_were(tmp_p
     assert not executed & unreached(found)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_no_line_is_named_after_a_search_that_has_not_seen_all(tmp_path: Path) -> None:
     source = COUNTERS.replace("never=", "sometimes=").replace("count < 0})", "count == 1})")
     assert loaded(counters(tmp_path, 5, source)).check().coverage.unreached is None
@@ -281,7 +281,7 @@ def test_a_function_that_a_cache_answers_for_is_not_called_unreached(tmp_path, m
     assert [lines.function for lines in second.unwatched] == ["quorum"]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.usefixtures("fresh_process")
 def test_a_function_in_a_state_is_watched_in_each_check_and_keeps_its_docstring() -> None:
     class Node(Process):
@@ -322,7 +322,7 @@ def test_the_depth_is_that_of_the_least_searched_case() -> None:
     assert "up to 5 steps in 3 open cases" in next(coverage.statements(is_undetermined=True))
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_what_only_a_second_process_has_executed_is_reached(tmp_path: Path) -> None:
     source = COUNTERS.replace("        if self.count < 0: return\n", "")
     source = source.replace("elif self.count > LIMIT:", "if self.count == 30:")
@@ -334,7 +334,7 @@ def test_what_only_a_second_process_has_executed_is_reached(tmp_path: Path) -> N
     assert unreached(beside) == {4, 5, 19, 29, 30}
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("seed", [0, 2, *seed_range(10, 60, first=3)])
 def test_no_run_gets_to_a_line_that_holds_calls_unreached(seed: int, tmp_path: Path) -> None:
     drawn = DrawnProtocol(seed, tmp_path)
@@ -352,7 +352,7 @@ def test_no_run_gets_to_a_line_that_holds_calls_unreached(seed: int, tmp_path: P
     assert drawn.protocol(marks=True, never=never).check("full").verdict.value == "holds"
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("seed", [0, *seed_range(5, 60, first=2)])
 def test_no_counterexample_is_within_what_was_covered(seed: int, tmp_path: Path) -> None:
     drawn, searches = DrawnProtocol(seed, tmp_path), Shares(first_turn=2_000).only("searches")

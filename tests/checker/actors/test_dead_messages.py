@@ -62,7 +62,7 @@ def court(judge: type[Judge], network: str) -> Protocol:
     return Protocol([judge, *[Witness] * 3], history={"one": OneVerdict}, network=network)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("network", ["repeats", "once", "fifo"])
 def test_messages_without_a_future_are_dropped(network: str) -> None:
     reduced, whole = (court(Judge, network).check(engine, at_once()) for engine in ("fast", "full"))
@@ -78,14 +78,14 @@ def test_a_message_that_is_ignored_only_for_now_stays(network: str) -> None:
     assert result.length == 5
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_nothing_is_dropped_if_the_future_is_not_known() -> None:
     protocol = court(Counting, "once")
     budget = Budget(shares=Shares(dropping_after=20, search_patience=10_000))
     assert protocol.check("fast", budget).states == protocol.check("full").states
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(("gain", "states"), [(1, 3**3 + 2 * (2**3 - 1)), (16, 3**3 + 2 * 19)])
 def test_a_search_without_channels_gets_them_only_for_a_gain(gain: int, states: int) -> None:
     protocol = Protocol([Judge, *[Witness] * 3], never={"maybe": lambda all: all[0].believes == 1})
@@ -107,7 +107,7 @@ class StopAndWait(Process):
             self.number += 2
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("first_turn", [1, 100, Shares().first_turn])
 def test_messages_are_dropped_although_every_level_outlasts_a_turn(first_turn: int) -> None:
     never = {"apart": lambda all: abs(all[0].number - all[1].number) > 2}

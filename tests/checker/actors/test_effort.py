@@ -59,7 +59,7 @@ def within(work: int, **settings: object) -> Budget:
     return budget
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("method", METHODS)
 def test_each_method_alone_finds_a_flaw_and_only_random_runs_prove_nothing(method: str) -> None:
     shares = Shares().only(method)
@@ -75,14 +75,14 @@ def test_the_end_of_a_turn_is_not_called_an_answer() -> None:
     assert vote(CarefulVoter).check(budget=within(1_000)).exhausted is Resource.TURN
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_search_that_a_violation_stops_has_not_finished_its_case() -> None:
     budget = Budget(first=True, shares=Shares().only("searches"))
     found = Protocol([Voter] * 4, never={"two": differ}).check(budget=budget)
     assert (found.exhausted, found.finished, found.instances) == (Resource.VIOLATION, 0, 1)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("engine", "network"),
     [
@@ -113,7 +113,7 @@ def test_a_search_goes_on_where_its_turn_has_ended(
     assert budget.used == whole.used
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("is_saved", [False, True])
 def test_a_choice_of_crashes_does_not_wait_for_an_endless_one(is_saved: bool, tmp_path) -> None:
     class Counter(Process):
@@ -136,7 +136,7 @@ def test_the_policy_has_few_settings() -> None:
     assert len(fields(Shares)) <= 20
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_search_without_liars_that_ends_in_its_first_turn_has_all_the_work() -> None:
     protocol, alone = (
         Protocol([CarefulVoter] * 2, never={"two": differ}),
@@ -146,7 +146,7 @@ def test_a_search_without_liars_that_ends_in_its_first_turn_has_all_the_work() -
     assert budget.work.done == alone.work.done
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("file", "name", "work"),
     [
@@ -167,7 +167,7 @@ def answer(protocol: Protocol, threads: int) -> tuple[Findings, int]:
     return protocol.check(budget=budget), budget.work.done
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
 @pytest.mark.parametrize("dies", [False, True])
 @pytest.mark.parametrize("kind", [Voter, CarefulVoter])
@@ -218,7 +218,7 @@ SOON = Shares(("searches", "goals"), first_turn=500, search_patience=4_000, shor
 ELECTION = {"an election": lambda all: all[0].term > 1}
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(("kind", "verdict"), [(Campaigner, "holds"), (Hesitant, "violated")])
 def test_in_the_end_is_decided_though_the_states_after_its_goal_have_no_end(kind, verdict) -> None:
     budget = within(300_000, shares=SOON)
@@ -228,7 +228,7 @@ def test_in_the_end_is_decided_though_the_states_after_its_goal_have_no_end(kind
     assert any("later states" in note for note in found.notes) == (verdict == "holds")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_goal_decides_no_other_property() -> None:
     never = {"far": lambda all: all[0].term < 0}
     protocol = Protocol([Campaigner], in_the_end=ELECTION, never=never)
@@ -237,7 +237,7 @@ def test_a_goal_decides_no_other_property() -> None:
     assert verdicts == {"far": "undetermined", "an election": "holds"}
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_an_error_soon_after_the_goal_is_still_found() -> None:
     class Failing(Campaigner):
         @timer
@@ -248,7 +248,7 @@ def test_an_error_soon_after_the_goal_is_still_found() -> None:
     assert [one.name for one in found.results if one.run] == ["no error"]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_search_up_to_a_goal_agrees_with_that_of_all_states() -> None:
     shares, compared = replace(SOON, methods=("goals",)), 0
     for drawn in map(draw, seed_range(ci=12, soak=300)):

@@ -92,7 +92,7 @@ WRAPPINGS = {
 }
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("wrapping", WRAPPINGS)
 @pytest.mark.parametrize("name", VALUES)
 def test_equal_values_that_differ_are_two_states(name: str, wrapping: str) -> None:

@@ -61,7 +61,7 @@ def test_a_restart_that_cannot_happen_is_not_called_unreached() -> None:
     assert found.coverage.unreached == ()
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_search_that_is_stopped_claims_no_more_steps_than_it_has_states_for() -> None:
     found = searched(Protocol([Counter], never=NEGATIVE), states=5)
     coverage = found.coverage

@@ -68,7 +68,7 @@ def two_leaders(servers):
     return len(terms) > len(set(terms))
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("kind", [Server, Forgetful])
 def test_a_server_must_keep_its_vote_over_a_restart(kind: type[Server]) -> None:
     election = Protocol(
@@ -105,7 +105,7 @@ class Worker(Process):
         self.inside = False
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_process_that_waits_for_ever_is_found_although_another_goes_on() -> None:
     work = Protocol(
         [Worker] * 2,
@@ -178,7 +178,7 @@ class Speaker(Process):
         self.send(self.everybody[-1], "no")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_liar_says_to_each_what_it_likes_of_what_some_process_says() -> None:
     def told_both(processes):
         return any(len(one.heard) == 2 for one in processes if isinstance(one, Listener))
@@ -204,7 +204,7 @@ class Writer(Process):
         self.send(self.others, Entries([1, 2]))
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_message_is_told_as_it_was_written() -> None:
     (result,) = Protocol([Writer] * 2, in_the_end={"silence": lambda all: False}).check().results
     assert result.run is not None
@@ -248,7 +248,7 @@ class Idle(Process):
         self.send(self.others, ("hello", 1))
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_protocol_whose_properties_never_apply_gets_a_note() -> None:
     idle = Protocol(
         [Idle] * 2,
@@ -359,7 +359,7 @@ class Participant(Process):
             self.done = self.prepared[number]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_method_may_rely_on_what_its_protocol_makes_sure() -> None:
     """The checker reports an error in a method only if a run can lead to the error.
 
@@ -413,7 +413,7 @@ class Link(Process):
             self.send(sender, self.count)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("first_engine_work", [10_000, 10**8])
 @pytest.mark.parametrize("kind_of_property", ["never", "in_the_end"])
 def test_receive_is_never_called_with_a_message_from_much_later_in_the_run(
@@ -446,7 +446,7 @@ class Alone(Server):
     keeps = "vote"
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_an_attribute_that_is_kept_over_a_restart_must_exist():
     """``keeps`` names the attributes that survive a restart, and a misspelt name is refused.
 
@@ -510,7 +510,7 @@ class Backup(Process):
             self.value = message[1]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_liar_says_what_only_its_own_role_says() -> None:
     differ = {"differ": lambda all: len({one.value for one in all if one.me} - {None}) > 1}
 

@@ -119,7 +119,7 @@ def explored(seed: int) -> tuple[int, int, int]:
     return found.states, found.transitions, found.depth
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_no_effect_of_a_message_is_missed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(explore, "what_grows", lambda system: ())  # Stubbed for speed.
     most = 0

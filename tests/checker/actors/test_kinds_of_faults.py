@@ -55,7 +55,7 @@ def broadcast(kind: type[Process], *, uniform: bool = False, **options) -> Proto
     return Protocol([kind] * 3, crashes=1, restarts=False, leads_to=agreement, **options)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("network", ["repeats", "once", "fifo"])
 @pytest.mark.parametrize("kind", [BestEffort, FromStart])
 def test_best_effort_broadcast_loses_agreement(kind: type[Process], network: str) -> None:
@@ -66,7 +66,7 @@ def test_best_effort_broadcast_loses_agreement(kind: type[Process], network: str
     protocol.replay(result.run, "agreement")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("kind", "uniform", "verdict"),
     [(Eager, False, "holds"), (Eager, True, "violated"), (RelaysFirst, True, "holds")],
@@ -77,7 +77,7 @@ def test_relaying_keeps_agreement(kind: type[Process], uniform: bool, verdict: s
     assert "also while sending" in found.scope
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_without_the_option_the_scope_names_it() -> None:
     found = broadcast(BestEffort).check("full")
     assert found.verdict.value == "holds"
@@ -85,7 +85,7 @@ def test_without_the_option_the_scope_names_it() -> None:
     assert not [note for note in found.notes if "always" in note]
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(("stores_first", "verdict"), [(True, "holds"), (False, "violated")])
 def test_a_vote_must_be_on_disk_before_it_is_sent(stores_first: bool, verdict: str) -> None:
     class Voter(Process):
@@ -138,7 +138,7 @@ class NightWatcher(Watcher):
     pass
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("may_lie", "verdict"),
     [(None, "violated"), (Clock, "violated"), (Watcher, "holds"), ([NightWatcher], "holds")],
@@ -174,7 +174,7 @@ def test_a_broadcast_with_too_many_parts_is_refused() -> None:
         Protocol([BestEffort] * 12, crashes=1, mid_step_crashes=True).check("full")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("option", [{"mid_step_crashes": True}, {"may_lie": Watcher}])
 def test_a_saved_search_belongs_to_its_options(option: dict, tmp_path) -> None:
     Protocol([Clock, Watcher], crashes=1, liars=1).check("full", save=tmp_path)

@@ -101,7 +101,7 @@ def source(**parts: str) -> str:
     return GATE.format(**{"top": "", "body": "", "default": "", **parts})
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("name", PLACES)
 def test_state_outside_the_processes_gives_no_wrong_verdict(
     name, module, fresh_process, monkeypatch
@@ -115,7 +115,7 @@ def test_state_outside_the_processes_gives_no_wrong_verdict(
     assert name in found.notes[0]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_counterexample_that_needs_an_earlier_run_is_taken_back(module, fresh_process) -> None:
     # The gate stays unlocked for later runs, and no run of its own gets past two guests.
     parts = {"top": "worn = []", "write": "worn.append(1)", "read": "len(worn) > 2"}
@@ -125,7 +125,7 @@ def test_a_counterexample_that_needs_an_earlier_run_is_taken_back(module, fresh_
     assert "worn (of library)" in notes[0]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_property_that_reads_a_class_attribute_gives_no_verdict(module, fresh_process) -> None:
     library = module(source(body="on = False", write="Gate.on = yes", read="False"))
     found = gate(library, never={"unlocked": lambda all: all[0].gate.on}).check()
@@ -133,7 +133,7 @@ def test_a_property_that_reads_a_class_attribute_gives_no_verdict(module, fresh_
     assert "the property 'unlocked' is" in found.notes[0]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_default_argument_that_processes_share_gives_no_verdict(fresh_process) -> None:
     class Ledger:
         def __init__(self, entries=[]):  # noqa: B006
@@ -154,7 +154,7 @@ def test_a_default_argument_that_processes_share_gives_no_verdict(fresh_process)
     assert "a default argument of" in found.notes[0]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("top", "use"),
     [
@@ -191,7 +191,7 @@ def test_the_order_of_a_set_of_numbers_is_only_a_note() -> None:
     assert "depends on the order of a set" in found.notes[0]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_no_fresh_process_outlives_its_check(module, fresh_process) -> None:
     def children() -> str:
         return Path(f"/proc/self/task/{os.getpid()}/children").read_text()
@@ -202,7 +202,7 @@ def test_no_fresh_process_outlives_its_check(module, fresh_process) -> None:
     assert children() == before
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_cycle_is_no_counterexample_if_a_random_run_diverges(module, fresh_process) -> None:
     class Lamp(Process):
         def start(self):
@@ -220,7 +220,7 @@ def test_a_cycle_is_no_counterexample_if_a_random_run_diverges(module, fresh_pro
         assert verdict is None or result.run.for_ever
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_each_run_starts_afresh(module, fresh_process) -> None:
     made = module("""
         from poqi import Process, Protocol, timer
@@ -248,7 +248,7 @@ print(found.verdict.value)
 """
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_runs_are_replayed_in_forks_also_after_openmp_was_used() -> None:
     pytest.importorskip("sklearn")
     top = dedent("""
@@ -267,7 +267,7 @@ def test_runs_are_replayed_in_forks_also_after_openmp_was_used() -> None:
     assert (ran.stdout, ran.stderr[:9]) == ("holds\n", "in a fork")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("is_killed", [False, True])
 def test_a_fork_that_is_stuck_is_given_up_and_does_not_outlive_its_check(is_killed: bool) -> None:
     top = dedent("""
@@ -320,7 +320,7 @@ protocol = Protocol([Node] * 2, never={{
 """
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("method", ["searches", "proof"])
 @pytest.mark.parametrize("kind", CONSTANTS)
 def test_a_constant_keeps_its_identity(kind: str, method: str, module) -> None:
@@ -410,7 +410,7 @@ def reading(make: Callable, leaves: tuple[str, ...] = (), **never: Callable) -> 
     return Protocol([Listener, Talker], network="fifo", never=never)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_generator_is_rebuilt_from_its_calls_without_calling_back_again() -> None:
     protocol = reading(
         lambda report: Rebuilt(Reader, report=report),
@@ -427,7 +427,7 @@ def test_a_generator_is_rebuilt_from_its_calls_without_calling_back_again() -> N
     protocol.replay(run, "eleven")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_coroutine_can_be_rebuilt_and_can_be_called_from_its_callback() -> None:
     class Pause:
         def __await__(self):
@@ -464,7 +464,7 @@ def test_a_coroutine_can_be_rebuilt_and_can_be_called_from_its_callback() -> Non
     assert (verdicts(found.check("full")), found.check("full").states) == (["holds"], 4)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_generator_that_a_method_returns_works_on_the_rebuilt_object() -> None:
     class Queue:
         def __init__(self):
@@ -488,7 +488,7 @@ def test_a_generator_that_a_method_returns_works_on_the_rebuilt_object() -> None
     assert (verdicts(found), found.states) == (["holds"], 4)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_what_refers_back_to_the_state_is_not_to_be_left_out() -> None:
     heard = {"heard": lambda all: all[0].heard}
     with pytest.raises(ModelError, match=r"reader\.parser .* Rebuilt\(") as refusal:
@@ -579,7 +579,7 @@ def test_a_text_is_not_used_if_a_copy_has_its_digits_in_another_order() -> None:
     assert "#" not in value_as_text(Numbered())
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_addresses_stay_out_of_a_trace_and_arrays_are_state(module) -> None:
     runs = [module(ODD).protocol.check("full").results[0].run for _ in range(2)]
     assert runs[0] == runs[1]
@@ -588,7 +588,7 @@ def test_addresses_stay_out_of_a_trace_and_arrays_are_state(module) -> None:
     module(ODD).protocol.replay(runs[0], "no error")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_such_a_trace_replays_in_another_process(tmp_path: Path) -> None:
     (tmp_path / "odd.py").write_text(ODD)
     for command, status in (

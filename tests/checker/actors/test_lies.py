@@ -136,7 +136,7 @@ def protocol_in(source: str) -> Protocol:
     return names["protocol"]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("name", scaled(ci=IN_CI, soak=MISTAKES))
 def test_a_liar_breaks_a_protocol_that_lacks_one_check(name: str) -> None:
     source, check, rest = MISTAKES[name]
@@ -148,7 +148,7 @@ def test_a_liar_breaks_a_protocol_that_lacks_one_check(name: str) -> None:
     protocol_in(source).replay(result.run, result.name)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("name", ["broadcast", *in_soak("notaries", "hotstuff")])
 def test_the_protocol_with_all_checks_holds(name: str) -> None:
     found = protocol_in(MISTAKES[f"{name}-value"][0]).check()
@@ -156,7 +156,7 @@ def test_the_protocol_with_all_checks_holds(name: str) -> None:
     assert "one part or certificate replaced" in found.scope
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_scope_says_if_liars_only_repeat_whole_messages() -> None:
     source = NOTARIES.replace(*MISTAKES["notaries-distinct"][1:]).replace("< 2", "== 0")
     source = source.replace("liars=1", "liars=1, lies='whole'").replace(">= 2", ">= 3")
@@ -200,7 +200,7 @@ def lies_alone(relays) -> bool:
     return [(it.me, it.has_spoken) for it in relays] == [(0, False), (1, True)]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("engine", ["full", *in_soak("auto")])
 def test_a_liar_whose_lies_grow_does_not_keep_the_last_from_its_turn(engine: str) -> None:
     (result,) = (
@@ -221,7 +221,7 @@ def test_a_search_without_end_does_not_keep_the_last_liar_from_its_turn() -> Non
     assert protocol.check("full", Budget(first=True, shares=shares)).verdict.value == "violated"
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_answer_says_that_lies_grow() -> None:
     protocol = Protocol([Relay] * 2, liars=1, never={"it": lambda all: False}, lies="whole")
     found = protocol.check("full", Budget(states=60))
@@ -260,7 +260,7 @@ class Triple(Process):
         self.is_fooled |= message == (0, 1, 2)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_random_runs_try_their_lies_before_a_short_search_ends() -> None:
     never = {"fooled": lambda all: any(one.is_fooled for one in all)}
     protocol = Protocol([Triple] * 3, liars=1, never=never)
@@ -283,7 +283,7 @@ class Adder(Process):
             self.send(self.others, ("count", round + 1, total + 1))
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(("lies", "work"), [(20, 20_000_000), (50_000, 50_000)])
 def test_lies_without_end_leave_the_verdict_for_whole_messages(lies, work, monkeypatch) -> None:
     monkeypatch.setattr(byzantine, "_MOST_LIES", lies)
@@ -294,7 +294,7 @@ def test_lies_without_end_leave_the_verdict_for_whole_messages(lies, work, monke
     assert "did not end" in found.notes[0]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_assembled_lies_without_end_leave_no_verdict_if_they_were_asked_for(monkeypatch) -> None:
     monkeypatch.setattr(byzantine, "_MOST_LIES", 20)
     protocol = Protocol([Adder] * 2, liars=1, never={"it": lambda all: False}, lies="assembled")

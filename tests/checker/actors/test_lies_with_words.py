@@ -58,7 +58,7 @@ CASES = [
 ]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(("message", "is_bad"), CASES)
 def test_a_liar_says_something_else(message: object, is_bad) -> None:
     search_alone = Budget(shares=Shares().only("searches"))
@@ -68,7 +68,7 @@ def test_a_liar_says_something_else(message: object, is_bad) -> None:
     assert believing(message, is_bad, quorum=2).check("full").verdict.value == "holds"
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_it_signs_that_only_with_its_own_name() -> None:
     message, is_bad = CASES[0]
     assert believing(message, is_bad, signs=True).check("full").verdict.value == "violated"
@@ -81,7 +81,7 @@ def test_random_runs_try_the_members_too() -> None:
     assert believing(*CASES[0]).simulate(300)[0].name == "fooled"
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("message", "words"),
     [

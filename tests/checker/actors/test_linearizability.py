@@ -125,7 +125,7 @@ class Impatient(Process):
             self.record("return")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_time_limit_holds_while_the_orders_are_tried() -> None:
     protocol = Protocol([Impatient] * 14, network="once", history={"a queue": linearizable(Queue)})
     found = protocol.check(budget=Budget(seconds=0.3))

@@ -89,7 +89,7 @@ def least_steps(plain: PlainExplorer, wanted: LivenessProperty[str]) -> tuple[in
     return min(found, default=None), not all(covered.values())
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_violated_liveness_properties_are_those_of_a_simple_search(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

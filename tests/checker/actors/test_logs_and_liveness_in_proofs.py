@@ -210,12 +210,12 @@ def is_proved(protocol: Protocol) -> bool:
     return found.verdict.value == "holds" and "as a log: votes" in found.notes[-1]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_brachas_broadcast_with_four_nodes_is_proved_with_totality(tmp_path: Path) -> None:
     assert is_proved(loaded(BROADCAST.format(readies=3), tmp_path / "broadcast.py"))
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_totality_is_not_proved_if_a_node_delivers_too_early(tmp_path: Path) -> None:
     protocol = loaded(BROADCAST.format(readies=2), tmp_path / "broadcast.py")
     assert is_proved(protocol.only(["two values"]))
@@ -287,7 +287,7 @@ USES = {
 }
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("use", USES)
 def test_no_unusual_use_of_a_log_hides_a_violation(use: str, tmp_path: Path) -> None:
     initial, body = USES[use]
@@ -308,7 +308,7 @@ class Blinker(Process):
         self.phase = 1 - self.phase
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_run_that_goes_round_forever_is_not_proved_to_settle() -> None:
     protocol = Protocol([Blinker] * 2, settles={"dark": lambda all: not all[0].phase})
     searches = Budget(shares=Shares().only("searches"))

@@ -106,7 +106,7 @@ class Keeper(Process):
         self.last.extend(entries.log)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("reached", "happens"),
     [
@@ -186,7 +186,7 @@ class Collector(Process):
         return self.twice[0] is self.thing and self.twice[1] is self.log
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_what_is_changed_in_place_belongs_to_one_run() -> None:
     """Mutating an object in one run does not affect other runs.
 
@@ -204,7 +204,7 @@ def test_what_is_changed_in_place_belongs_to_one_run() -> None:
     assert found.states == 3
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_budget_of_memory_alone_ends_a_search() -> None:
     found = Protocol([Counter] * 6, in_the_end={"never": lambda all: False}).check(
         "full", Budget(kibibytes=1)
@@ -301,7 +301,7 @@ class Unset(Process):
 NUMBERS = itertools.count()
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("kind", "message"),
     [
@@ -357,7 +357,7 @@ class Serving(Process):
         self.served = min(self.waiting, default=None)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_dictionary_keeps_its_order_if_a_step_depends_on_it() -> None:
     def is_unfair(all) -> bool:
         return all[2].served not in (None, all[2].first)
@@ -373,7 +373,7 @@ def test_a_dictionary_keeps_its_order_if_a_step_depends_on_it() -> None:
         assert (result.run is not None) == breaks
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_process_that_grows_for_ever_ends_the_budget_of_states() -> None:
     class Growing(Process):
         def start(self):
@@ -437,7 +437,7 @@ class Echo(Process):
         self.send(sender, number + 1)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("kinds", "note"),
     [
@@ -540,7 +540,7 @@ class Listening(Base):
         self.sean = message == "token 7"
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("kind", "notes"),
     [
@@ -640,7 +640,7 @@ def waits_for_ever(all):
     return Endless.waits(all[0])
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_method_that_never_returns_is_ended_and_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("poqi_checker.actors.processes.errors._CHECK_EVERY", 0.05)
     (result, _) = Protocol([Endless], never={"anything": lambda all: False}).check().results
@@ -682,7 +682,7 @@ class LateEndless(Process):
             pass
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_late_message_that_is_never_dealt_with_is_reported(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -692,7 +692,7 @@ def test_a_late_message_that_is_never_dealt_with_is_reported(
     assert "TimeoutError" in run.steps[-1].changes[0]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_messages_that_double_do_not_hold_up_the_answer() -> None:
     class Echo(Process):
         def start(self):

@@ -46,7 +46,7 @@ def heard(*words):
     return lambda processes: processes[0].heard == list(words)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("network", "late", "twice"),
     [("repeats", True, True), ("once", True, False), ("fifo", False, False)],
@@ -58,7 +58,7 @@ def test_a_network_keeps_the_order_or_repeats_messages(network, late, twice) -> 
     assert [result.verdict.value for result in found.results] == expected
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_lost_message_never_arrives_unless_it_is_sent_again() -> None:
     wanted = {"two is heard": lambda all: all[0].knows_two}
     assert Protocol([Counter, Speaker], in_the_end=wanted).check().verdict.value == "holds"
@@ -73,7 +73,7 @@ def test_a_lost_message_never_arrives_unless_it_is_sent_again() -> None:
     assert insistent.check().verdict.value == "holds"
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_whoever_crashes_for_good_does_nothing_more() -> None:
     wanted = {"two is heard": lambda all: all[0].knows_two or all[1].crashed}
     crashes = {"crashes": 1, "restarts": False}
@@ -95,7 +95,7 @@ class Chatterbox(Process):
         self.send(0, "hello")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_more_messages_than_there_is_room_for_are_beyond_the_bounds() -> None:
     found = Protocol(
         [Counter, Chatterbox], in_the_end={"quiet": lambda all: False}, network="fifo", capacity=2
@@ -134,7 +134,7 @@ class BitReceiver(Process):
         self.send(sender, bit)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(("network", "verdict"), [("fifo", "holds"), ("once", "violated")])
 def test_a_process_may_repeat_itself_over_a_lossy_network(network: str, verdict: str) -> None:
     protocol = Protocol(

@@ -131,7 +131,7 @@ def content(held: dict[str, Any]) -> str:
     return str([written(held[name], known) for known in [{}] for name in sorted(held)])
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_every_state_is_that_of_a_plain_program() -> None:
     for seed in seed_range(ci=40, soak=400):
         first = Random(seed).choices(MAKERS, k=3)

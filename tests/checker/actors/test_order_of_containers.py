@@ -36,7 +36,7 @@ def party(look, container=dict, guests=3, **promises) -> Protocol:
     return Protocol([Host, *[Guest] * guests], **promises)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("container", [dict, Counter, lambda: defaultdict(int)])
 @pytest.mark.parametrize(
     "look",
@@ -59,7 +59,7 @@ def test_an_order_that_is_neither_the_sorted_nor_the_reversed_one_is_seen() -> N
     assert protocol.check().verdict.value == "violated"
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_property_and_a_bound_see_the_order() -> None:
     never = {"2, 1": lambda all: [*all[0].guests] == [2, 1]}
     assert party(len, never=never).check().verdict.value == "violated"
@@ -71,7 +71,7 @@ def test_a_property_and_a_bound_see_the_order() -> None:
     assert party(list, never=never, within=is_sorted).check().verdict.value == "holds"
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("look", [len, sorted, lambda guests: sum(guests.values())])
 def test_an_order_that_nothing_can_see_adds_no_states(look) -> None:
     never = {"too many": lambda all: max(all[0].guests, default=0) > 4}
@@ -156,7 +156,7 @@ def test_an_abstract_process_that_sees_the_order_needs_it_from_the_mapping() -> 
     assert Protocol([ByName], refines=refines).check().verdict.value == "violated"
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("pick", [lambda names: next(iter(names)), lambda names: next(CALLS)])
 def test_a_step_that_is_not_deterministic_is_found_however_late(pick) -> None:
     class Late(Process):

@@ -73,7 +73,7 @@ def described(value, known: dict[int, int]):
     return [type(value).__name__, *(described(part, known) for part in parts)]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_copy_of_any_graph_is_the_same_graph() -> None:
     for seed in range(150):
         roots = random_graph(seed)
@@ -98,7 +98,7 @@ def test_objects_with_equal_fields_stay_several_objects() -> None:
     assert (len(three), len(two), len(three - {first, second})) == (3, 2, 1)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_order_of_dictionaries_is_dropped_in_any_graph() -> None:
     def reversed_dictionaries(value, met):
         if not isinstance(value, int | str | None) and id(value) not in met:
@@ -118,7 +118,7 @@ def test_the_order_of_dictionaries_is_dropped_in_any_graph() -> None:
             assert freeze_together(others, [False] * 3) == frozen, seed
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_dictionary_that_is_filled_from_a_set_is_no_mistake_until_its_order_is_read() -> None:
     def start(self):
         self.core = Thing(peers={"a", "b", "c"}, next={})
@@ -159,7 +159,7 @@ def counterexample(protocol: Protocol):
     return result.run
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("name", BOXES)
 def test_every_kind_of_object_keeps_what_is_added(name: str) -> None:
     def start(self):
@@ -176,7 +176,7 @@ def test_every_kind_of_object_keeps_what_is_added(name: str) -> None:
     assert len(counterexample(protocol).steps) == 2
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "wire", [lambda self: self.send, lambda self: lambda to, it: self.send(to, it)]
 )
@@ -204,7 +204,7 @@ def test_an_object_can_call_its_process(wire) -> None:
     assert len(counterexample(Protocol([Node] * 2, never=never, crashes=1)).steps) == 3
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_message_that_only_changes_which_objects_are_one_has_an_effect() -> None:
     class Node(Process):
         def start(self):
@@ -218,7 +218,7 @@ def test_a_message_that_only_changes_which_objects_are_one_has_an_effect() -> No
     counterexample(Protocol([Node], never=never))
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_liar_changes_a_field_of_a_cycle_and_its_run_replays() -> None:
     class Speaker(Process):
         def start(self):
@@ -239,7 +239,7 @@ def test_a_liar_changes_a_field_of_a_cycle_and_its_run_replays() -> None:
         protocol().replay(found.run, "bad")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_objects_of_the_standard_library_are_copied() -> None:
     def start(self):
         self.core = Thing(random=Random(1), log=logging.getLogger("core"), last=iter([5, 6]))
@@ -290,7 +290,7 @@ FOLLOWER, LEADER, MISSING = Thing(name="follower"), Thing(name="leader"), object
 SHARED = Thing(term=0)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_global_object_keeps_its_identity() -> None:
     def start(self):
         self.core = Thing(role=FOLLOWER, vote=MISSING)
@@ -303,7 +303,7 @@ def test_a_global_object_keeps_its_identity() -> None:
     assert run.steps[0].changes == ("steps = 1", "core.role = LEADER")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_global_object_that_changes_is_refused() -> None:
     def step(self):
         self.core.term += 1
@@ -323,7 +323,7 @@ class Transport:
         self.__release, self.calls = Lock().release, 0
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_what_cannot_be_copied_is_named_and_can_be_left_out() -> None:
     def protocol(*paths):
         def step(self):
@@ -370,7 +370,7 @@ class Core:
         return "a core"
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("step", "changes"),
     [
@@ -404,7 +404,7 @@ def test_a_trace_that_shows_a_changed_object_whole_still_replays() -> None:
     protocol.replay(run._replace(steps=(older,)), "bad")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_saved_search_with_objects_resumes(tmp_path) -> None:
     class Node(Process):
         leaves_out = ("lock",)

@@ -11,7 +11,7 @@ from poqi_checker.budget import Budget
 from poqi_checker.model import ModelError
 from poqi_checker.shares import Shares
 
-pytestmark = pytest.mark.slow  # Runs searches of the checker.
+pytestmark = pytest.mark.slow  # Runs a search.
 
 
 @pytest.fixture(autouse=True)

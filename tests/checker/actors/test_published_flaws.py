@@ -17,7 +17,7 @@ def protocol(file: str, name: str) -> Protocol:
     return runpy.run_path(str(MODELS / f"{file}.py"))[name]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("file", "name"),
     [

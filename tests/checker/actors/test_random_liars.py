@@ -161,7 +161,7 @@ SPELLED = scaled(
 """Pairs of a spelling and a container."""
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(("spelling", "container"), SPELLED)
 def test_liars_build_certificates_also_empty_ones_but_forge_none(spelling, container) -> None:
     for mistake in ("votes twice", "takes no votes"):
@@ -195,7 +195,7 @@ class Holder(Process):
         self.block = message[1]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_computed_field_of_a_lie_is_computed_again() -> None:
     def with_property(condition):
         never = {"it": lambda all: condition(all[-1].block)}
@@ -205,7 +205,7 @@ def test_a_computed_field_of_a_lie_is_computed_again() -> None:
     assert with_property(lambda it: it.height == 3).simulate(300)[0] is not None
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_liars_of_whole_messages_invent_nothing() -> None:
     never = {"high": lambda all: all[-1].block.height > 2}
     protocol = Protocol([Miner, Holder], liars=1, may_lie=Miner, never=never, lies="whole")
@@ -315,7 +315,7 @@ class Spreader(Process):
         self.knows = True
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("mid_step", [False, True])
 def test_a_crash_interrupts_a_broadcast_only_on_request(mid_step: bool) -> None:
     def knowing(all):
@@ -337,7 +337,7 @@ class Collector(Process):
         self.heard.add(sender)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_an_undetermined_answer_counts_the_runs_and_names_what_has_the_most_values() -> None:
     protocol = Protocol([Collector] * 6, never={"flag": lambda all: all[0].flag})
     (note,) = [
@@ -352,7 +352,7 @@ def test_an_undetermined_answer_counts_the_runs_and_names_what_has_the_most_valu
     assert "the message hello (6)" in note
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_random_runs_do_not_depend_on_the_hash_seed() -> None:
     program = (
         "from collections import Counter; c = Counter(); "

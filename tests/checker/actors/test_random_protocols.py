@@ -343,7 +343,7 @@ def difference(seed: int) -> str | None:
     return f"{way}: nothing is said of {', '.join(wanted)}" if wanted else None
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("way", WAYS)
 def test_verdicts_are_those_of_a_plain_search(way: str) -> None:
     seeds = SEEDS[WAYS.index(way) :: len(WAYS)]

@@ -41,7 +41,7 @@ def test_a_state_is_reached_or_not(engine: str) -> None:
     protocol.replay(three.run, "three")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_search_that_has_not_seen_every_run_does_not_say_no() -> None:
     sometimes = {"one": at(1), "five": at(5)}
     bounded = Protocol([Counter], sometimes=sometimes, within=lambda one: one.count < 3)
@@ -81,7 +81,7 @@ def test_a_witness_does_not_end_the_search_for_a_first_violation() -> None:
     assert protocol.only(["one"]).simulate(50)[0].verdict.value == "holds"
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_resumed_search_keeps_its_witness(tmp_path) -> None:
     def check(budget):
         sometimes = {"one": at(1), "six": at(6)}

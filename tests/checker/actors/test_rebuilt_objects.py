@@ -135,7 +135,7 @@ def checked(bag: str, make: str, **parts: str) -> dict[str, str]:
     return verdicts(names["protocol"].check("full"))
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("seed", range(51))
 def test_a_drawn_class_gets_the_verdicts_of_its_live_objects_or_none(seed: int) -> None:
     random, changes = Random(seed), KEPT_CHANGES + OTHER_CHANGES
@@ -168,7 +168,7 @@ class Inbox:
         return len(self.taken)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("by_name", [False, True])
 def test_a_library_that_empties_its_argument_loses_nothing(by_name: bool) -> None:
     class Reader(Process):
@@ -251,7 +251,7 @@ SHARED_OBJECTS = (
 )
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(("first", "later"), EQUAL_ARGUMENTS + SHARED_OBJECTS)
 def test_equal_arguments_stay_equal_and_a_shared_object_is_refused(first, later) -> None:
     def defined(make: str) -> dict:
@@ -274,7 +274,7 @@ def test_equal_arguments_stay_equal_and_a_shared_object_is_refused(first, later)
         assert any(note.startswith("a process shares") for note in found.notes)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_compiled_function_can_be_the_maker() -> None:
     class Node(Process):
         def start(self):
@@ -298,7 +298,7 @@ class Counts:
         self.counts = defaultdict(int)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_change_of_a_part_is_noticed_also_in_a_step_that_no_random_run_takes() -> None:
     class Safe(Process):
         def start(self):
@@ -315,7 +315,7 @@ def test_a_change_of_a_part_is_noticed_also_in_a_step_that_no_random_run_takes()
     assert "changes a part of Rebuilt(Counts)" in found.notes[0]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("make", [Counts, lambda: Rebuilt(Counts)])
 def test_a_property_can_change_what_it_reads(make) -> None:
     class Node(Process):
@@ -332,7 +332,7 @@ def test_a_property_can_change_what_it_reads(make) -> None:
     assert verdicts(Protocol([Node], never={"odd": is_odd}).check()) == {"odd": "holds"}
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("mid_step", [False, True])
 def test_a_rebuilt_object_can_be_on_disk(mid_step: bool) -> None:
     class Node(Process):
@@ -353,7 +353,7 @@ def test_a_rebuilt_object_can_be_on_disk(mid_step: bool) -> None:
     assert verdicts(found) == {"lost": "holds"}
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_connection_is_not_taken_for_immutable() -> None:
     class Node(Process):
         def start(self):
@@ -376,7 +376,7 @@ def test_a_copy_has_a_history_of_its_own() -> None:
     assert (first == (1,)) is False
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_discarded_copies_print_nothing(tmp_path) -> None:
     source = """
         import asyncio, gc, logging, sys
@@ -422,7 +422,7 @@ class Holder:
         self.held[0]()
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "nest",
     [
@@ -441,7 +441,7 @@ def test_another_rebuilt_object_is_refused(nest) -> None:
         nest(Rebuilt(io.StringIO))
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_rebuilt_objects_that_share_nothing_can_work_together() -> None:
     class Journal:
         def __init__(self, report):
@@ -493,7 +493,7 @@ def using(use, callback):
     return Rebuilt(Library).take(callback)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("use", "callback"),
     [
@@ -515,7 +515,7 @@ def test_any_other_use_of_a_callback_is_refused(use, callback) -> None:
         using(use, callback)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "use",
     [
@@ -534,7 +534,7 @@ def test_a_stand_in_answers_as_its_function_does(use) -> None:
     assert using(use, callback) == use(callback)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_refusal_that_the_library_catches_still_lets_nothing_hold() -> None:
     class Careful:
         def __init__(self, callback):

@@ -68,7 +68,7 @@ def after(*steps):
     return SimpleNamespace(**variables)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("steps", "result"),
     [

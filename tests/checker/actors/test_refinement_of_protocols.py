@@ -8,7 +8,7 @@ import pytest
 from poqi import Process, Protocol, timer
 from poqi_checker.model import ModelError
 
-pytestmark = pytest.mark.slow  # Runs the checker.
+pytestmark = pytest.mark.slow  # Runs a search.
 
 
 class Agreement(Process):

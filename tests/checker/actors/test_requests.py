@@ -47,7 +47,7 @@ def notes_on_requests(found: Findings) -> list[str]:
     return [note for note in found.notes if "optional" in note]
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("kind", LIVENESS)
 def test_a_holds_names_the_request_only_if_it_needs_it(kind: str) -> None:
     found = Protocol([leader()], **{kind: LIVENESS[kind]}).check()
@@ -66,7 +66,7 @@ def test_safety_and_a_violation_need_no_request() -> None:
     assert (verdicts(found), notes_on_requests(found)) == ({"odd": "holds", "no": "violated"}, [])
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_request_is_named_if_the_check_without_it_has_no_answer() -> None:
     protocol = Protocol([leader(is_mended=True)], in_the_end=APPLIED)
     hasty = protocol.check(budget=Budget(shares=Shares(search_patience=0).only("searches")))
@@ -78,7 +78,7 @@ def test_a_request_is_named_if_the_check_without_it_has_no_answer() -> None:
         assert note.startswith("the verdict on 'applied' assumes that the request Leader.writes")
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("method", ["searches", "random_runs", "proof"])
 def test_no_method_lets_an_optional_request_come(method: str) -> None:
     def verdict(**options: bool) -> str:
@@ -112,7 +112,7 @@ def test_only_a_request_can_be_optional() -> None:
         timer(request=True, optional="yes")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("seed", [0, 1, *seed_range(4, 120, first=2)])
 def test_an_optional_request_is_one_that_may_choose_to_do_nothing(
     seed: int, tmp_path: Path

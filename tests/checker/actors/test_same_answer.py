@@ -22,7 +22,7 @@ from tests.checker.helpers.plain_verdicts import plain_searches
 from tests.checker.helpers.random_protocols import draw
 from tests.soaking import scaled, seed_range
 
-pytestmark = pytest.mark.slow  # Runs the checker.
+pytestmark = pytest.mark.slow  # Runs a search.
 
 CLOCKS = "monotonic", "perf_counter", "process_time", "thread_time"
 

@@ -90,7 +90,7 @@ def told(found: Findings) -> tuple[object, ...]:
     return found.states, found.transitions, results
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_search_goes_on_where_it_was_stopped(tmp_path: Path) -> None:
     whole = walkers().check("fast")
     found, parts = in_parts(walkers(), tmp_path / "search", whole.states // 5)
@@ -99,7 +99,7 @@ def test_a_search_goes_on_where_it_was_stopped(tmp_path: Path) -> None:
     assert told(walkers().check(save=tmp_path / "search")) == told(whole)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_search_of_another_protocol_does_not_go_on(tmp_path: Path) -> None:
     walkers().check(budget=Budget(states=300), save=tmp_path)
     with pytest.raises(ModelError, match="name another folder"):
@@ -133,7 +133,7 @@ def climbers(number: int = 3, top: int = 9, most: int = 27) -> Protocol:
     )
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("change", [{"number": 4}, {"top": 12}, {"most": 2}, {}], ids=str)
 def test_the_same_file_with_other_parameters_does_not_resume_a_search(
     change, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -159,7 +159,7 @@ def stopped(folder: Path, **changes: object) -> Path:
     return path
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_search_of_another_release_with_this_format_is_resumed(tmp_path: Path) -> None:
     stopped(tmp_path, poqi="0.0.1")
     assert climbers().check(budget=Budget(states=600), save=tmp_path).states == 1_000
@@ -174,13 +174,13 @@ def test_a_newer_format_is_refused_and_left_whole(tmp_path: Path) -> None:
     assert path.read_bytes() == before
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_an_earlier_format_starts_again(tmp_path: Path) -> None:
     stopped(tmp_path, format=1)
     assert "started again" in climbers().check(save=tmp_path).notes[0]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_pickles_of_an_earlier_release_stay_unread(tmp_path: Path) -> None:
     (tmp_path / "0-0").mkdir()
     old = {"search.json": b'{"poqi": "0.3.0"}', "facts-0.pickle": b"?", "level-0-0.npy": b"?"}
@@ -199,7 +199,7 @@ def test_pickles_of_another_protocol_are_refused(tmp_path: Path) -> None:
         climbers().check(save=tmp_path)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_search_whose_steps_now_give_other_states_starts_again(tmp_path: Path) -> None:
     journal = json.loads(stopped(tmp_path).read_text())["journal"]
     journal[0][0][-1] = "another digest"
@@ -209,7 +209,7 @@ def test_a_search_whose_steps_now_give_other_states_starts_again(tmp_path: Path)
     assert (found.verdict.value, found.states) == ("holds", 1_000)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("damaged", ["search.json", "states-*.bin"])
 def test_a_damaged_file_is_named(damaged: str, tmp_path: Path) -> None:
     (path,) = stopped(tmp_path).parent.glob(damaged)
@@ -224,7 +224,7 @@ def test_a_folder_that_cannot_be_made_is_refused_before_the_search(tmp_path: Pat
         climbers().check(save=tmp_path / "file")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_values_that_cannot_be_pickled_are_saved(tmp_path: Path) -> None:
     class Note(NamedTuple):
         share: Fraction
@@ -245,7 +245,7 @@ def test_values_that_cannot_be_pickled_are_saved(tmp_path: Path) -> None:
     assert told(found) == told(protocol.check("full"))
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("network", ["repeats", "fifo"])
 def test_a_search_with_symmetry_reduction_is_saved_reduced(
     network: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -306,7 +306,7 @@ SOURCES = {
 }
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("source", SOURCES)
 @pytest.mark.parametrize("way", ["command", "library"])
 def test_a_search_belongs_to_all_that_its_protocol_imports_or_reads(
@@ -340,7 +340,7 @@ def test_a_search_belongs_to_all_that_its_protocol_imports_or_reads(
     assert "started again" not in capsys.readouterr().out
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_search_that_names_no_files_is_resumed_only_for_a_single_file(tmp_path: Path) -> None:
     for protocol, is_resumed in (climbers(), True), (Protocol([Importer]), False):
         folder = tmp_path / str(is_resumed)
@@ -390,20 +390,20 @@ protocol = Protocol([Voter], never={{"too many": lambda all: all[0].votes > {}}}
 """
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_search_of_another_python_starts_again_and_is_kept(tmp_path: Path) -> None:
     saved = stopped(tmp_path, python="3.10", definition="of other bytecode").read_text()
     assert "is of Python 3.10" in climbers().check(save=tmp_path).notes[0]
     assert [path.read_text() for path in tmp_path.glob("unused-*/search.json")] == [saved]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_search_starts_again_after_a_package_was_upgraded(tmp_path: Path) -> None:
     stopped(tmp_path, read={"/elsewhere/site-packages/numpy/__init__.py": "an earlier version"})
     assert "the installed numpy/__init__.py" in climbers().check(save=tmp_path).notes[0]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_new_process_can_save(tmp_path: Path) -> None:
     """From Python 3.13 on, ``sysconfig`` cannot be asked while it imports its own data."""
     (tmp_path / "voters.py").write_text(VOTERS.format(head="", body="return 1"))

@@ -117,7 +117,7 @@ SOON = {"search_patience": 0, "short_search": 0, "stalled": 1, "random_first_wit
 
 
 # One method could hide a mistake of another, by being faster.
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "methods",
     [Shares().methods, ("searches", "goals")],

@@ -53,7 +53,7 @@ def speakers_with(liars: int) -> Protocol[Speaker]:
     return Protocol([Speaker] * 3, never={"heard both": heard_both}, liars=liars)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("liars", "beginning"),
     [(0, "speaker 1: said = 'no', heard = set(); speaker 2: said = 'yes'"), (1, "speaker 1 can")],
@@ -82,7 +82,7 @@ def flipping_lamps() -> Protocol[Lamp]:
     return Protocol([Lamp] * 2, in_the_end={"nobody flips": lambda all: False}, crashes=1)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_shortened_run_without_an_end_still_has_none() -> None:
     lamps = flipping_lamps()
     (result,) = lamps.check().results
@@ -100,7 +100,7 @@ class Beacon(Lamp):
         self.send(0, "flash")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_step_tells_what_it_sends_again() -> None:
     beacon = Protocol([Beacon], in_the_end={"a rest": lambda all: False})
     (result,) = beacon.check().results
@@ -134,7 +134,7 @@ def test_a_timer_without_a_verb_is_told_as_a_method() -> None:
     assert clock.shrink(older, "late") == result.run
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_what_comes_to_rest_is_violated_in_a_random_run_as_well() -> None:
     deaf = Protocol([Speaker] * 2, in_the_end={"an answer": lambda all: False})
     finding, _ = deaf.simulate(20)

@@ -51,7 +51,7 @@ def unpaid(processes):
     return isinstance(payer, Payer) and isinstance(shop, Shop) and shop.delivers > payer.has_paid
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("network", ["repeats", "fifo"])
 def test_a_liar_signs_only_with_its_own_name(network: str) -> None:
     careful, careless = (
@@ -66,7 +66,7 @@ def test_a_liar_signs_only_with_its_own_name(network: str) -> None:
     assert not any("forge" in note for note in found.notes)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("network", ["repeats", "fifo"])
 def test_a_liar_passes_on_a_signature_once_it_was_sent(network: str) -> None:
     def by_a_liar(processes):

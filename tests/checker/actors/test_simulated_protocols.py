@@ -40,7 +40,7 @@ def reached(steps: int) -> dict[str, object]:
     return {"the end": lambda all: all[0].steps == steps}
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_random_runs_find_a_violation_that_takes_many_steps() -> None:
     protocol = Protocol([Counted, Disturber], never=reached(14))
     found, runs = protocol.simulate(5_000, steps=40)
@@ -50,7 +50,7 @@ def test_random_runs_find_a_violation_that_takes_many_steps() -> None:
     assert protocol.simulate(5_000, steps=40) == (found, runs)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_seed_has_one_result_for_any_number_of_workers() -> None:
     protocol = Protocol([Counted, Disturber], never=reached(14))
     alone, together = Counter[str](), Counter[str]()

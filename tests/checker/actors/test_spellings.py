@@ -45,7 +45,7 @@ def without_random_runs() -> Budget:
     return Budget(first=True, shares=Shares(("searches", "proof"), shorter_runs=0))
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(("make", "mistake", "seed"), scaled(IN_CI, IN_SOAK))
 def test_every_spelling_has_the_same_verdict(make, mistake: str, seed: int) -> None:
     spelling, protocol = make(seed, mistake)
@@ -56,7 +56,7 @@ def test_every_spelling_has_the_same_verdict(make, mistake: str, seed: int) -> N
         make(seed, mistake)[1].replay(result.run, result.name)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("seed", [10, *in_soak(13, 15, WITH_OBJECTS + 3)])
 def test_random_runs_alone_have_these_verdicts_too(seed: int) -> None:
     for make, mistake in VARIANTS:
@@ -143,7 +143,7 @@ class Sealed(namedtuple("Sealed", "height payload digest")):
         return super().__new__(cls, height, payload, digest_of((height, payload)))
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("kind", [Computed, Defaulted, Cached, Lazy, Sealed])
 def test_a_computed_hash_is_computed_again(kind: type) -> None:
     blocks = [kind(0, "a"), kind(1, "b")]
@@ -178,7 +178,7 @@ def test_a_text_that_messages_carry_around_is_no_kind(pair) -> None:
     assert protocol.check("full", searches()).verdict.value == "violated"
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("write", "read"),
     [
@@ -208,7 +208,7 @@ class Bundler(Process):
         assert message[1][0].value == "a"
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_an_error_on_an_empty_certificate_is_a_note() -> None:
     found = Protocol([Bundler] * 2, liars=1, never={"it": lambda all: False}).check("full")
     assert found.verdict.value == "holds"
@@ -216,7 +216,7 @@ def test_an_error_on_an_empty_certificate_is_a_note() -> None:
     assert "empty or built from single signatures, but forging" in found.scope
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_scope_names_the_lies_that_were_left_to_random_runs(monkeypatch) -> None:
     monkeypatch.setattr(byzantine, "_MOST_BUILT", 0)
     scope = heard([("bid", 5)], lambda it: False).check("full").scope
@@ -228,7 +228,7 @@ def test_the_scope_names_the_lies_that_were_left_to_random_runs(monkeypatch) -> 
     assert scope.endswith("or with a certificate that is empty or built from single signatures")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("encode", [json.dumps, pickle.dumps, lambda it: json.dumps(it).encode()])
 def test_encoded_messages_get_the_verdict_for_whole_messages(encode) -> None:
     message = encode({"type": "vote", "term": 1})

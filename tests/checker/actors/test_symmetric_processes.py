@@ -88,7 +88,7 @@ class FewRecords:
         assert len(self.voters) < 4
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("voter", [Voter, Spoiler])
 @pytest.mark.parametrize(
     "more",

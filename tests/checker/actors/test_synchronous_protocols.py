@@ -170,7 +170,7 @@ def reachable(graph: dict, first: State, allowed: set[State]) -> set[State]:
     return set(found)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("seed", range(60))
 def test_a_search_has_the_states_and_verdicts_of_a_plain_one(seed: int) -> None:
     drawn = Drawn(seed)
@@ -190,7 +190,7 @@ def bully() -> dict:
     return runpy.run_path(str(MODELS / "bully.py"))
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_bully_election_needs_its_timers_to_wait(bully) -> None:
     assert verdicts(bully["asynchronous"].check()) == {"two leaders": "violated"}
     found = bully["protocol"].check()
@@ -198,7 +198,7 @@ def test_the_bully_election_needs_its_timers_to_wait(bully) -> None:
     assert "a timer fires only when no message between correct processes" in found.scope
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_tlc_finds_the_same_states_of_the_bully_election(bully, tmp_path: Path) -> None:
     if tlc.missing():
         pytest.skip(tlc.missing())
@@ -234,7 +234,7 @@ class Peer(Process):
 GIVES_UP = {"gives up": lambda all: isinstance(all[0], Asker) and all[0].gave_up}
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("method", ["searches", "random_runs", "proof"])
 @pytest.mark.parametrize(
     ("faults", "gives_up"),
@@ -254,7 +254,7 @@ def test_no_method_lets_a_timer_wait_for_a_fault_or_skip_a_message(method, fault
         assert verdict == ("holds" if method == "searches" else "undetermined")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_last_message_of_a_crashed_process_can_be_late() -> None:
     late = {"late": lambda all: all[0].gave_up and all[1].has_answered}
     settings = {"network": "once", "crashes": 1, "restarts": False, "synchronous": True}
@@ -287,7 +287,7 @@ class Echo(Process):
         self.send(sender, message)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("network", ["fifo", "repeats"])
 @pytest.mark.parametrize("other", [Beater, Echo])
 def test_a_timer_expires_also_if_messages_never_cease(other, network) -> None:
@@ -296,7 +296,7 @@ def test_a_timer_expires_also_if_messages_never_cease(other, network) -> None:
     assert verdicts(protocol.check()) == {"awake": "holds"}
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("network", ["fifo", "repeats"])
 @pytest.mark.parametrize("kind", ["in_the_end", "settles"])
 def test_nothing_holds_only_because_time_stands_still(kind, network) -> None:
@@ -306,7 +306,7 @@ def test_nothing_holds_only_because_time_stands_still(kind, network) -> None:
     assert verdicts(Protocol([Echo], **settings).check()) == {"never": "violated"}
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("seed", [*range(4), *seed_range(10, 80, first=4)])
 def test_what_holds_without_synchrony_holds_with_it(seed: int, tmp_path: Path) -> None:
     drawn = DrawnProtocol(seed, tmp_path)
@@ -318,7 +318,7 @@ def test_what_holds_without_synchrony_holds_with_it(seed: int, tmp_path: Path) -
             drawn.protocol(synchronous=True).replay(one.run, one.name)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_proof_without_synchrony_is_one_with_it() -> None:
     never = {"from nowhere": lambda all: all[0].is_answered and not all[1].has_answered}
     sometimes = {"answered": lambda all: all[0].is_answered}
@@ -333,7 +333,7 @@ def test_a_proof_without_synchrony_is_one_with_it() -> None:
     }
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_synchrony_costs_a_proof_of_safety_at_most_twice_its_work() -> None:
     names = runpy.run_path(str(MODELS / "flaws" / "paxos.py"))
     processes, never = [names["Acceptor"]] * 3 + [names["Proposer"]] * 3, names["repaired"].never
@@ -347,7 +347,7 @@ def test_synchrony_costs_a_proof_of_safety_at_most_twice_its_work() -> None:
     assert 1.2 * work[0] < work[1] < 2 * work[0]
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_work_of_a_search_includes_that_of_the_network() -> None:
     budget = alone("searches", states=300)
     found = Protocol([Sleeper, *[Beater] * 3], never=GIVES_UP, synchronous=True).check(
@@ -357,7 +357,7 @@ def test_the_work_of_a_search_includes_that_of_the_network() -> None:
     assert budget.work.done > 200 * found.states
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_states_that_synchrony_adds_lose_no_verdict() -> None:
     never = {"odd": lambda all: all[0].is_awake is None}
     plain, waiting = (
@@ -369,7 +369,7 @@ def test_the_states_that_synchrony_adds_lose_no_verdict() -> None:
     assert verdicts(waiting.check(budget=Budget(states=most))) == {"odd": "holds"}
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("method", ["searches", "random_runs"])
 def test_a_request_does_not_wait_although_a_timeout_has_its_name(method: str) -> None:
     class Hasty(Asker):
@@ -403,7 +403,7 @@ def test_a_further_message_does_not_pass_for_a_fix(tmp_path: Path) -> None:
         protocol.assert_fixed(tmp_path / "both.itf.json")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_saved_search_goes_on_and_belongs_to_the_option(bully, tmp_path: Path) -> None:
     assert not bully["protocol"].check(budget=Budget(states=900), save=tmp_path).complete
     found = bully["protocol"].check(save=tmp_path)
@@ -412,7 +412,7 @@ def test_a_saved_search_goes_on_and_belongs_to_the_option(bully, tmp_path: Path)
         bully["asynchronous"].check(save=tmp_path)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_compiled_code_and_symmetry_keep_the_states(bully, monkeypatch) -> None:
     callers = Protocol([Asker, Peer, Sleeper, Sleeper, Sleeper], never=GIVES_UP, synchronous=True)
     plain = [one.check("full").states for one in (callers, bully["protocol"])]
@@ -424,7 +424,7 @@ def test_compiled_code_and_symmetry_keep_the_states(bully, monkeypatch) -> None:
     assert [one.check("fast").states for one in (callers, bully["protocol"])] == plain
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_late_reveal_of_a_synchronous_broadcast_is_found() -> None:
     names = runpy.run_path(str(MODELS / "flaws" / "dolev_strong.py"))
     assert verdicts(names["late_reveal"].check()) == {"two decisions": "violated"}

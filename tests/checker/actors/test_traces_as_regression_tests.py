@@ -60,7 +60,7 @@ def saved(protocol: Protocol, path: Path) -> OwnTrace:
     return trace
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_stored_trace_fails_as_long_as_its_property_is_violated(tmp_path: Path) -> None:
     path = tmp_path / "crowd.itf.json"
     trace = saved(made(Door, Person), path)
@@ -150,7 +150,7 @@ def test_none_is_written_in_a_form_of_itf_and_null_still_opens(tmp_path: Path) -
     protocol.replay(own_from_text(path.read_text()).run, "two inside")
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "seed",
     [1, 6, *seed_range(7, 80, first=7)],
@@ -171,7 +171,7 @@ def test_each_trace_of_a_drawn_protocol_fails_on_it(seed: int, tmp_path: Path) -
                 drawn.protocol(extra=extra).assert_fixed(path)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("name", ["has", "has_heard"])
 def test_a_crash_during_the_start_is_followed(name: str, tmp_path: Path) -> None:
     def broadcast(name: str, *, relays: bool = False) -> Protocol:
@@ -278,7 +278,7 @@ def test_a_fix_that_raises_an_error_is_none(tmp_path: Path) -> None:
         theatre(["ticket"], lambda it: it.is_valid).assert_fixed(path)
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("has_values", [True, False])
 @pytest.mark.parametrize(
     "written", [lambda *parts: ("seat", *parts), lambda *parts: ["ticket", *parts]]
@@ -301,7 +301,7 @@ def test_a_lie_of_another_protocol_is_not_skipped(written, has_values, tmp_path:
     with_liar(as_stored, "bx").assert_fixed(path)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("is_nested", [False, True])
 @pytest.mark.parametrize("liars", [0, 1])
 @pytest.mark.parametrize("order", list(permutations(range(3)))[1:])

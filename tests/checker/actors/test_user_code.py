@@ -33,7 +33,7 @@ TOOL = "class Tool:\n    def use(self): pass\n"
 PEER = "class Peer(poqi.Process):\n    def vote(self): pass\n"
 
 
-@pytest.mark.slow  # Runs the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("start", "rest", "expected"),
     [

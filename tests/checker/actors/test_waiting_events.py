@@ -16,7 +16,7 @@ def searched(table: str):
     return result
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "table",
     [

@@ -70,7 +70,7 @@ def expected(system: RandomSystem, observer: EverShown[str]) -> Expected:
     return Expected(least, not all(covered.values()))
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("engine", ENGINES)
 def test_verdicts_and_lengths_are_those_of_a_plain_search(engine: str) -> None:
     for_ever = 0

@@ -430,7 +430,7 @@ def always_node_0(config, sample, ballot):
     return 0
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_leaders_must_take_turns(monkeypatch):
     monkeypatch.setattr(Config, "leader", always_node_0)
     notice_edits()

@@ -123,7 +123,7 @@ def test_a_damaged_file_counts_as_no_proof(rules, tmp_path) -> None:
         file.write_bytes(whole)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_no_test_is_kept_for_rules_that_import_a_module_from_elsewhere(monkeypatch) -> None:
     monkeypatch.setattr(broadcast, "tuning", ModuleType("tuning"), raising=False)
     notice_edits()

@@ -149,7 +149,7 @@ def test_a_node_with_a_full_buffer_meets_the_premises() -> None:
     assert [state.sample for state in states] == [3] * 4
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_the_nodes_of_a_cluster_meet_the_premises(tmp_path, monkeypatch) -> None:
     premises, checksum, failures = Premises(range(4)), replica.crc32, []
 

@@ -51,7 +51,7 @@ def test_the_shipped_functions_are_pure():
     assert impure_function(BALLOTS) is None
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_tie_must_not_depend_on_the_log_level(monkeypatch):
     monkeypatch.setattr(plurality, "logging", logging, raising=False)
     edit(
@@ -61,7 +61,7 @@ def test_a_tie_must_not_depend_on_the_log_level(monkeypatch):
     assert "where it depends on the log level" in wrong_outcome(BALLOTS).reason
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_an_outcome_that_the_executor_does_not_read_must_be_pure_too(monkeypatch):
     edit(monkeypatch, rules, "most_honest", "-node)", "hash(str(node)))")
     notice_edits()
@@ -120,7 +120,7 @@ def test_a_stored_threshold_must_be_the_computed_one():
         Executor(4).lift(config)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("function", "old", "new", "words"),
     [

@@ -43,7 +43,7 @@ def test_the_thresholds_suffice_at_every_size(readings) -> None:
             assert wrong_threshold(Config(nodes, faults, readings)) is None
 
 
-@pytest.mark.slow  # Runs proofs.
+@pytest.mark.slow  # Runs a proof.
 @pytest.mark.parametrize(
     "config",
     [

@@ -42,7 +42,7 @@ def question(
     )
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "asked",
     [

@@ -40,7 +40,7 @@ def broken(question: Question) -> dict[str, int | None]:
     }
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_three_nodes_of_which_one_is_faulty_keep_every_promise() -> None:
     """A soak tries each node as the faulty one, and each pattern with up to three labels."""
     question = Question(3, 1, SYNCHRONOUS, network="rounds", labels=3, engine="reduced")
@@ -56,7 +56,7 @@ def test_three_nodes_of_which_one_is_faulty_keep_every_promise() -> None:
     assert found.exhausted in (None, Resource.PROPERTIES)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(("nodes", "faults"), [(3, 1), (4, 1), *in_soak((2, 0), (3, 0), (4, 0))])
 def test_the_shipped_broadcast_passes_the_search_of_edited_ones(nodes: int, faults: int) -> None:
     """A check of unedited rules relies on the proof alone, so the search is made here."""
@@ -69,7 +69,7 @@ def test_the_search_of_the_broadcast_fails_if_a_liar_has_the_last_word() -> None
     assert not broadcast_holds(question, Budget())
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_proof_answers_for_seven_nodes_of_which_three_are_faulty() -> None:
     question = Question(7, 3, SYNCHRONOUS, network="rounds", byzantine=(0, 1, 3))
     assert covers(PROOF, question)
@@ -83,7 +83,7 @@ def test_a_proof_answers_for_seven_nodes_of_which_three_are_faulty() -> None:
     assert "; so it is the broadcast of Dolev and Strong" in scope
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("pattern", ["?AB", "A?A", "AB?A"])
 def test_nodes_settle_on_exactly_the_evidence_that_the_checker_lists(pattern: str) -> None:
     """The evidence contains every honest prediction, and at most one from the faulty node."""
@@ -109,7 +109,7 @@ def test_nodes_settle_on_exactly_the_evidence_that_the_checker_lists(pattern: st
     assert settled == set(EvidenceAdversary(instance).evidence(0))
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_two_samples_of_three_nodes() -> None:
     """With three nodes and two consecutive samples, the checker finds no violation."""
     question = Question(
@@ -124,7 +124,7 @@ def test_two_samples_of_three_nodes() -> None:
     assert broken(question) == {}
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_five_nodes_of_which_two_are_faulty_agree_on_what_one_of_them_says() -> None:
     """One faulty node signs two different predictions, and both faulty nodes relay them."""
     question = Question(
@@ -140,7 +140,7 @@ def test_five_nodes_of_which_two_are_faulty_agree_on_what_one_of_them_says() -> 
     assert broken(question) == {}
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_two_faulty_nodes_break_agreement_if_the_rounds_are_for_one() -> None:
     """The number of rounds is enough for one faulty node, but two of the five nodes are faulty."""
     question = Question(

@@ -26,7 +26,7 @@ def broken(system, name):
     return str(found.run)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_replaced_liar_that_keeps_voting_breaks_nothing(capsys):
     asked = "check --profile hardened -n 4 -f 1 --members 0,1,2,new --byzantine 3"
     assert main(asked.split()) == 0
@@ -50,7 +50,7 @@ def test_a_change_is_safe_whoever_lies_and_in_whichever_ballot_it_is_decided(cha
     assert main(f"check --profile hardened {change}".split()) == 0
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_stolen_old_key_deceives_a_node_that_is_late():
     """Agreement breaks if a liar uses a stolen old key on a node that is still in the old epoch.
 
@@ -62,7 +62,7 @@ def test_a_stolen_old_key_deceives_a_node_that_is_late():
     assert run.index("sends its old key to the liars") < run.index("label B: no membership change")
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_rewards_that_do_not_follow_their_node_are_noticed(monkeypatch):
     """The checker must notice if rewards go to the wrong nodes after a membership change.
 
@@ -78,7 +78,7 @@ def test_rewards_that_do_not_follow_their_node_are_noticed(monkeypatch):
     broken(ChangingMembers(change), "rewards-stay")
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_old_keys_that_count_in_the_new_epoch_split_the_nodes():
     """If nodes accept signatures from the old epoch in the new one, they can disagree."""
 

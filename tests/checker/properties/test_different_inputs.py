@@ -71,7 +71,7 @@ def test_a_decision_follows_from_predictions_for_one_input() -> None:
     assert violated(ONE_INPUT, *agreement) == set()
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_without_the_hash_of_the_input_a_liar_mixes_predictions(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

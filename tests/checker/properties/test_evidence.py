@@ -44,7 +44,7 @@ def small(changes: dict[str, str], pattern: str, ballots: int = 1) -> Question:
     return Question(len(pattern), 1, readings, predictions=parse_patterns(pattern), ballots=ballots)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("changes", [{}, {"support": "1"}], ids=["whole", "a liar alone"])
 def test_anonymous_signers_change_no_verdict_and_no_length(changes: dict[str, str]) -> None:
     """The default engine merges states that differ only in the signers of a certificate."""
@@ -95,7 +95,7 @@ def test_evidence_first_agrees_with_a_full_search_if_the_protocol_lacks_parts(
     assert {"decided-validity", "acceptance"} <= violated
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "changes", [{"support": "1"}, *in_soak({}, {"lock": "none"}, {"quorum": "majority"})]
 )
@@ -107,7 +107,7 @@ def test_evidence_first_agrees_with_a_full_search_in_two_ballots(
     )
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("nodes", [4, *in_soak(7)])
 def test_by_the_proof_hardened_keeps_every_promise_in_any_number_of_ballots(nodes: int) -> None:
     question = Question(nodes, (nodes - 1) // 3, HARDENED, byzantine=(0,))
@@ -120,7 +120,7 @@ def test_by_the_proof_hardened_keeps_every_promise_in_any_number_of_ballots(node
     assert found.states == 0
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("network", ["rounds", "lossy"])
 def test_the_proof_for_asynchronous_messages_also_covers_rounds(network: str) -> None:
     found = answer(Question(4, 1, HARDENED, network=network, losses=int(network == "lossy")))
@@ -173,7 +173,7 @@ def test_a_proof_hides_no_wrong_outcome(monkeypatch: pytest.MonkeyPatch) -> None
     assert found.forbidden_step is not None
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("placement", [0, *in_soak(1, 2, 3)])
 def test_hardened_keeps_every_promise_in_one_ballot_whoever_is_faulty(placement: int) -> None:
     found = answer(Question(4, 1, HARDENED, byzantine=(placement,), ballots=1, labels=3))
@@ -181,7 +181,7 @@ def test_hardened_keeps_every_promise_in_one_ballot_whoever_is_faulty(placement:
     assert found.instances == found.finished == 4**3  # Three labels, or no answer.
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(("pattern", "ballots"), [("?AAB", 1), ("A?AB", 2), *in_soak(("AB?A", 2))])
 def test_in_rounds_f_plus_one_ballots_are_enough(pattern: str, ballots: int) -> None:
     """With a faulty leader, one ballot may not be enough to decide a sample, but two are.
@@ -203,7 +203,7 @@ def test_in_rounds_f_plus_one_ballots_are_enough(pattern: str, ballots: int) -> 
     assert verdicts["termination"] == ("undetermined" if ballots == 1 else "holds")
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_hardened_keeps_every_promise_through_a_change_of_ballot() -> None:
     """The liar leads the first ballot, and has one set of predictions to propose."""
     pattern = scaled(ci="?AB", soak="?AAB")

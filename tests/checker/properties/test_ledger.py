@@ -34,7 +34,7 @@ def verdicts(recovers, *asked):
     return {result.name: result.verdict.value for result in found.results}
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("recovers", [True, *in_soak(False)])
 def test_heads_extend_each_other_and_every_gap_is_filled(recovers):
     assert verdicts(recovers) == dict.fromkeys(("append-only", "complete", "available"), "holds")
@@ -73,7 +73,7 @@ ABLATIONS = {
 """Name in the specification -> (rule, what replaces it, the property that must then fail)."""
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("name", ["gap", "signatures", "origin", "commits"])
 def test_the_checker_finds_what_breaks_without_a_rule(monkeypatch, name):
     rule, replacement, broken = ABLATIONS[name]

@@ -50,7 +50,7 @@ def test_a_decided_number_lies_between_honest_ones_whatever_one_node_says(
     assert verdict(question) == ("holds", None)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_liar_decides_alone_if_one_number_is_enough(monkeypatch) -> None:
     # This would take a proof for each set of readings; test_evidence.py has tests with it.
     monkeypatch.setattr(evidence_engine, "treats_samples_alone", lambda config: True)

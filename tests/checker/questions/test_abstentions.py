@@ -47,7 +47,7 @@ def test_nodes_abstain_in_random_runs_if_the_protocol_allows_it(readings) -> Non
     assert counts == ({0} if readings == PAPER else {0, 1, 2, 3})
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("has_runs", [True, False])
 def test_an_edit_that_needs_an_honest_abstention_does_not_hold(has_runs, monkeypatch) -> None:
     """If nodes that abstain count as missing, the liar's label has enough support in ``?B_``."""
@@ -72,7 +72,7 @@ def test_an_edit_that_needs_an_honest_abstention_does_not_hold(has_runs, monkeyp
     assert result.verdict.value != "holds"
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("options", "cases", "words"),
     [

@@ -38,7 +38,7 @@ def timeless(found: QuestionResult) -> QuestionResult:
     return replace(found, seconds=0)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_one_worker_and_two_give_the_same_answer() -> None:
     one, two = (answer(SWEPT, Limits(workers=workers)) for workers in (1, 2))
     assert timeless(one) == timeless(two)
@@ -60,7 +60,7 @@ def test_a_counterexample_runs_on_the_core_to_its_violation() -> None:
     )
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_counterexample_of_a_sweep_is_the_shortest_of_its_instances() -> None:
     swept = answer(SWEPT)
     alone = [
@@ -82,7 +82,7 @@ def test_a_budget_of_states_that_runs_out_leaves_a_property_undetermined(engine:
     assert all(result["vacuous"] or result["verdict"] != "holds" for result in results.values())
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_budget_of_states_ends_a_search_that_is_stuck_in_the_lies_for_one_state() -> None:
     question = "-n 5 -f 2 --profile synchronous --network rounds --property agreement"
     fields = report(f"{question} --engine reduced --max-states 100")
@@ -101,14 +101,14 @@ def test_a_budget_of_memory_that_runs_out_leaves_a_property_undetermined() -> No
     assert (fields["verdict"], fields["exhausted"]) == ("undetermined", "memory")
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_budget_that_suffices_changes_nothing() -> None:
     unbounded = answer(SWEPT)
     bounded = answer(SWEPT, Limits(seconds=3_600, states=10_000_000, mebibytes=1_000_000))
     assert timeless(unbounded) == timeless(bounded)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_ctrl_c_ends_the_search_and_keeps_its_results(monkeypatch: pytest.MonkeyPatch) -> None:
     settled = 0
 
@@ -127,7 +127,7 @@ def test_ctrl_c_ends_the_search_and_keeps_its_results(monkeypatch: pytest.Monkey
     assert {result.method.name for result in found.results if result} == {"SINGLE_VIEWS"}
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("engine", ["full", "reduced"])
 def test_progress_tells_where_the_search_is(engine: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(budget, "_SECONDS_BETWEEN_CHECKS", 0.001)  # The search may be very short.
@@ -141,7 +141,7 @@ def test_progress_tells_where_the_search_is(engine: str, monkeypatch: pytest.Mon
     assert all(progress.kibibytes > 1_000 for progress in reports)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_counterexample_that_does_not_replay_raises_an_internal_error(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -186,7 +186,7 @@ ENDLESS = {
 """Questions whose search takes minutes or never ends; each uses a different part of the checker."""
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("question", ENDLESS.values(), ids=ENDLESS)
 def test_a_budget_of_time_ends_every_search(question: Question) -> None:
     found = answer(question, Limits(seconds=0.5))
@@ -195,7 +195,7 @@ def test_a_budget_of_time_ends_every_search(question: Question) -> None:
     assert found.seconds < 10
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_search_for_a_shorter_stuck_run_ends_with_its_allowance() -> None:
     """Each instance costs work, even if it is settled without a state."""
     entry = property_named("termination")

@@ -102,7 +102,7 @@ def drawn(random: Random, names: list[str]) -> Question:
     )
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @has_endless_search
 def test_a_verdict_does_not_depend_on_the_properties_beside_it() -> None:
     beside_a_limit = set()
@@ -129,7 +129,7 @@ def weaker_questions(question: Question) -> list[Question]:
     return weaker
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @has_endless_search
 def test_a_weaker_fault_loses_no_proof_of_safety() -> None:
     kept = set()
@@ -248,7 +248,7 @@ def refute_every_proof(monkeypatch) -> None:
     monkeypatch.setattr(proof, "forbidden_step", step)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_refuted_proof_closes_only_its_own_properties(monkeypatch) -> None:
     refute_every_proof(monkeypatch)
     question = asked("agreement", "blame-soundness", "termination", nodes=2, faults=0, labels=1)
@@ -278,7 +278,7 @@ def test_without_lies_a_search_follows_a_refuted_proof(monkeypatch) -> None:
     assert "node 0 errs" in next(failure_notes(question, found))
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(("is_edited", "proved_at"), [(False, 4), (True, 4), (True, 5)])
 def test_edited_rules_hold_only_at_a_size_that_is_proved(is_edited, proved_at, monkeypatch) -> None:
     monkeypatch.setattr(proof, "is_edited", lambda _: is_edited)

@@ -14,7 +14,7 @@ from tests.checker.helpers.partial_answers import asked, verdicts
 QUESTION = asked("validity,agreement,termination", labels=3, byzantine=(0,))
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("handling", [ctrl_c_ends_searches, nullcontext], ids=["command", "python"])
 @pytest.mark.parametrize(
     ("module", "name", "expected"),

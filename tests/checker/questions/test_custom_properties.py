@@ -76,7 +76,7 @@ def random_question(random: Random) -> Question:
     )
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_random_properties_get_the_verdict_of_the_full_search() -> None:
     seeds = seed_range(ci=10, soak=60)
     verdicts = Counter[str]()
@@ -174,7 +174,7 @@ def despite_errors(record: Record):
         return ()
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "read", [lambda record: record.outcomes, lambda record: record[2], despite_errors]
 )
@@ -193,7 +193,7 @@ def test_an_undeclared_part_of_a_record_is_read_all_the_same(read, options, pair
     )
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("workers", [1, 2])
 def test_a_true_property_of_undeclared_rewards_holds(workers: int) -> None:
     unpaid = never(
@@ -203,7 +203,7 @@ def test_a_true_property_of_undeclared_rewards_holds(workers: int) -> None:
     assert answer(question, Limits(workers=workers)).verdict.value == "holds"
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_outcomes_of_evidence_show_undeclared_rewards() -> None:
     paid = never(lambda records, _: any(one.rewards for one in records.values()), pairwise=True)
     assert verdict(Question(4, 1, HARDENED, byzantine=(), properties=(paid,))) == "violated"

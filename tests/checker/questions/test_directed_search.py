@@ -16,7 +16,7 @@ from poqi_checker.question import Question
 from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED, LITERAL
 
-pytestmark = pytest.mark.slow  # Runs searches of the checker.
+pytestmark = pytest.mark.slow  # Runs a search.
 
 LIAR_DECIDES = Question(
     4, 1, replace(HARDENED, support=1), properties=(property_named("decided-validity"),)

@@ -22,7 +22,7 @@ from tests.checker.helpers.random_questions import random_question
 from tests.checker.helpers.replayed_counterexamples import assert_replays
 from tests.soaking import scaled, seed_range
 
-pytestmark = pytest.mark.slow  # Runs searches of the checker.
+pytestmark = pytest.mark.slow  # Runs a search.
 
 
 def assert_same_answers(question: Question, one: QuestionResult, other: QuestionResult) -> None:

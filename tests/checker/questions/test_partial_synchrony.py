@@ -79,7 +79,7 @@ def test_the_shipped_rules_decide():
     assert "in time" in result.reason
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_every_random_run_of_the_shipped_rules_ends_and_replays():
     for number in range(10):
         drawn = random_run(DRAWN, 1, number)
@@ -128,7 +128,7 @@ def test_a_message_that_quotes_a_missing_signature_never_arrives(monkeypatch):
     assert not arrives()
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_timely_runs_vary_the_delays_and_fill_buffers():
     delays = set()
     most_kept = 0
@@ -146,7 +146,7 @@ def test_timely_runs_vary_the_delays_and_fill_buffers():
     assert (delays, most_kept) == ({0, DELAY}, 5)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_loop_is_tested_on_each_of_its_first_thousand_repetitions(monkeypatch):
     """The leader waits for all predictions, except in one ballot; its timer is not in the run."""
     old = "    if not is_valid_evidence("
@@ -188,7 +188,7 @@ def test_a_loop_ends_where_peers_can_verify_its_messages(monkeypatch):
     assert confirmed_shift(run, 50) is None
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_steps_that_do_not_repeat_are_no_loop():
     run = timely_run()
     begun = tuple(one for one in run.deliveries if one.round < 10)

@@ -16,7 +16,7 @@ from poqi_core.protocols import broadcast, rules
 from poqi_core.readings import SYNCHRONOUS
 from tests.checker.helpers.edited_functions import edit
 
-pytestmark = pytest.mark.slow  # Runs searches of the checker.
+pytestmark = pytest.mark.slow  # Runs a search.
 
 
 @pytest.fixture

@@ -19,7 +19,7 @@ from poqi_core.readings import HARDENED, SYNCHRONOUS
 from poqi_traces import read, record, replay, show, write
 from tests.checker.helpers.edited_functions import edit
 
-pytestmark = pytest.mark.slow  # Runs searches of the checker.
+pytestmark = pytest.mark.slow  # Runs a search.
 
 
 def asking(name: str, nodes: int = 4, faults: int = 1, **options) -> Question:

@@ -62,7 +62,7 @@ def test_each_pattern_up_to_renaming_labels_comes_once(
         assert tuple(node for node, label in enumerate(pattern) if label is None) == placement
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @settings(max_examples=60)
 @given(nodes=SMALL, faults=st.integers(0, 3), labels=SMALL, samples=st.integers(1, 2))
 def test_the_instances_are_as_many_as_the_formula_says(

@@ -68,7 +68,7 @@ def test_each_step_is_possible_in_rounds_and_liars_relay_only_what_was_sent(
     assert split is Split.AHEAD or [*mistimed_lies(run)] == []
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("split", Split, ids=lambda split: split.name)
 @pytest.mark.parametrize("seed", seed_range(ci=4, soak=80))
 def test_repeated_outcomes_give_the_decisions_of_the_plain_run(seed: int, split: Split) -> None:

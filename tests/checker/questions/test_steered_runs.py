@@ -49,7 +49,7 @@ def violations(question: Question, aim: Aim | None, count: int) -> list:
     return [drawn.run for drawn in runs if drawn.violated]
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_steered_runs_reach_a_late_ballot_unless_the_question_forbids_it(monkeypatch) -> None:
     limit_retries(monkeypatch, 12)
     aim = Aim.of(time_out_in(11))
@@ -60,7 +60,7 @@ def test_steered_runs_reach_a_late_ballot_unless_the_question_forbids_it(monkeyp
     assert not violations(replace(FOUR, ballots=5), aim, 10)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_step_among_four_nodes_steers_the_runs_of_seven(monkeypatch) -> None:
     limit_retries(monkeypatch, 3 * 7)
     runs = RandomRuns(replace(FOUR, nodes=7, faults=2), FOUR.properties)
@@ -74,7 +74,7 @@ def test_no_aim_without_a_step_that_runs_can_reach() -> None:
     assert Aim.of(time_out_in(1)._replace(events=())) is None
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "question",
     [

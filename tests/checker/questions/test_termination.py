@@ -66,12 +66,12 @@ def run_of(result: PropertyResult) -> Run:
 
 
 class TestStuckStates:
-    @pytest.mark.slow  # Runs searches of the checker.
+    @pytest.mark.slow  # Runs a search.
     @pytest.mark.parametrize("network", NETWORKS)
     def test_a_silent_primary_stops_everybody_who_has_no_time_out(self, network: str) -> None:
         assert len(run_of(ask("?AAA", network)).deliveries) == 3
 
-    @pytest.mark.slow  # Runs searches of the checker.
+    @pytest.mark.slow  # Runs a search.
     @pytest.mark.parametrize("network", NETWORKS)
     @pytest.mark.parametrize("pattern", ["AAAA", "AAAB", "BAAA"])
     def test_three_of_four_that_agree_decide(self, network: str, pattern: str) -> None:
@@ -191,6 +191,6 @@ def compare_with_the_oracle(first_seed: int, number: int) -> set[bool | None]:
     return found
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_verdicts_are_those_of_a_search_for_fair_runs() -> None:
     assert compare_with_the_oracle(24, scaled(ci=4, soak=24)) == {True, False, None}

@@ -68,7 +68,7 @@ def name_runs(played) -> str:
     return f"{question.readings.agree_on}-{question.network}-{question.samples}"
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("played", RUNS, ids=name_runs)
 def test_each_listed_run_is_played_and_survived(played, monkeypatch) -> None:
     monkeypatch.setattr(tested_in_ci, "RUNS", ())
@@ -77,7 +77,7 @@ def test_each_listed_run_is_played_and_survived(played, monkeypatch) -> None:
     assert (runs.violations, runs.error) == ({}, None)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("name", "index"), [(name, index) for name in PREMISES for index in range(len(PREMISES[name]))]
 )
@@ -159,7 +159,7 @@ def test_a_premise_is_tested_for_other_readings_sizes_and_rules(monkeypatch) -> 
     assert not meets_premises(LISTED.config)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_scope_says_that_runs_were_left_out(judged) -> None:
     for nodes, is_left_out in (4, True), (3, False):
         question = replace(LISTED, nodes=nodes, byzantine=None if is_left_out else ())

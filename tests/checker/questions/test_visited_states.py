@@ -19,7 +19,7 @@ def test_every_method_has_a_name_that_fits_a_table() -> None:
         assert 0 < len(PropertyResult("agreement", Verdict.HOLDS, method=method).method_name) <= 24
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("question", "method"),
     [
@@ -47,7 +47,7 @@ def test_a_verdict_lacks_the_states_of_other_searches() -> None:
     assert found.states == sum(apart)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_states_of_one_node_are_those_that_it_met_also_from_the_cache(monkeypatch, tmp_path):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     met, goes_on = [], alone._NodeAlone.goes_on
@@ -66,7 +66,7 @@ def test_the_states_of_one_node_are_those_that_it_met_also_from_the_cache(monkey
         )
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_states_within_a_view_count_once_for_all_cases_and_in_every_check() -> None:
     question = asked("view-consistency", byzantine=(), labels=2)
     first, again = answer(question, FIRST), answer(question, FIRST)

@@ -92,7 +92,7 @@ def test_a_quorum_of_honest_nodes_with_the_same_label_certifies_it() -> None:
     assert attained.blocked, "a silent primary without a timeout"
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_in_a_conflict_the_core_decides_what_a_faulty_node_has_proposed() -> None:
     """After a conflict, a faulty node can make others decide a label that nobody predicted.
 

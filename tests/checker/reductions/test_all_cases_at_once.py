@@ -54,7 +54,7 @@ def other_readings():
                     yield replace(PAPER, **{entry.name: value})
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "question",
     [
@@ -85,7 +85,7 @@ def test_single_views_settle_agreement_only_if_quorums_meet() -> None:
     assert set(by_single_views(Question(5, 1, properties=asked))) == {"decided-validity"}
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "change",
     [
@@ -149,7 +149,7 @@ def test_counting_leaves_open_what_some_evidence_violates() -> None:
     assert set(by_counts(repaired(4, 1, samples=2, properties=asked))) == {"agreement"}
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "change",
     [
@@ -174,7 +174,7 @@ def test_counting_steps_aside_if_an_edit_breaks_its_premise(change, monkeypatch)
     assert not by_counts(repaired(7, 2, samples=2))
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_ten_nodes_need_no_list_of_their_cases() -> None:
     asked = properties_named(["agreement"])
     question = Question(10, 3, network="rounds", samples=2, properties=asked)
@@ -184,7 +184,7 @@ def test_ten_nodes_need_no_list_of_their_cases() -> None:
     assert by_counts(repair) == {"agreement": (Verdict.HOLDS, False)}
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_question_is_refused_only_for_cases_that_it_would_have_to_search(monkeypatch) -> None:
     monkeypatch.setattr("poqi_checker.poqi_protocol.planner.directed.run_of", lambda *_: None)
     monkeypatch.setattr("poqi_checker.poqi_protocol.planner.searches.MOST_INSTANCES", 10)
@@ -197,7 +197,7 @@ def test_a_question_is_refused_only_for_cases_that_it_would_have_to_search(monke
         answer(replace(question, properties=question.properties[1:]))
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("predictions", "name"),
     [

@@ -31,7 +31,7 @@ def composed(nodes: int, faults: int, pattern: str | None = None) -> Question:
     return Question(nodes, faults, engine="composed", predictions=predictions)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("network", ["asynchronous", "rounds"])
 @pytest.mark.parametrize(
     ("nodes", "faults", "pattern", "broken"),
@@ -56,7 +56,7 @@ def test_large_systems_are_exhausted_up_to_a_conflict(
     assert {one.run.network for one in answered.results if one.run is not None} <= {network}
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("nodes", "patterns"),
     [
@@ -76,7 +76,7 @@ def test_agreement_breaks(nodes: int, patterns: str) -> None:
     assert_replays(answered)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_shortest_run_replaces_the_run_of_composed_views() -> None:
     question = replace(composed(5, 1, "?AABB"), views=1, properties=(property_named("agreement"),))
     (first,) = answer(question).results
@@ -89,7 +89,7 @@ def test_a_shortest_run_replaces_the_run_of_composed_views() -> None:
     assert rank_of(best.run) == rank_of(reduced.run)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_shortest_runs_are_only_searched_in_instances_that_can_have_them() -> None:
     question = Question(4, 1, properties=(property_named("view-consistency"),))
     found = answer(question)
@@ -102,7 +102,7 @@ def test_shortest_runs_are_only_searched_in_instances_that_can_have_them() -> No
     assert (early.shortest, early.engine) == (False, "composed")
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_composed_views_find_the_same_counterexamples_as_the_reduced_engine() -> None:
     """The ``composed`` and ``reduced`` engines are compared on random variants of the protocol.
 
@@ -128,7 +128,7 @@ def test_composed_views_find_the_same_counterexamples_as_the_reduced_engine() ->
     assert violated > 1
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_in_rounds_composed_views_never_contradict_the_engine_for_rounds() -> None:
     """In lock-step rounds, the ``composed`` engine agrees with ``reduced`` or gives no verdict.
 

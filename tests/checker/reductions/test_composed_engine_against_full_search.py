@@ -202,7 +202,7 @@ def assert_shown(instance: Instance, everything: Set[Records], watched: Collecti
         assert any(covers(one, records, watched) for one in candidates), instance
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_two_samples_show_what_the_unreduced_engine_sees() -> None:
     """With two samples, the ``composed`` engine finds the same records as a full search."""
     violated: set[str] = set()
@@ -233,7 +233,7 @@ def test_the_search_goes_as_the_example_in_several_samples_says() -> None:
     ]
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("nodes", "samples", "seeds"),
     # In seed 79, a node that begins a sample in a later view also begins the next sample later.

@@ -19,7 +19,7 @@ from tests.checker.helpers.plain_rounds import OF_SIGNED, PlainRounds
 from tests.checker.helpers.random_questions import questions_about_faults, questions_in_small_rounds
 from tests.soaking import scaled
 
-pytestmark = pytest.mark.slow  # Runs searches of the checker.
+pytestmark = pytest.mark.slow  # Runs a search.
 
 
 def in_turn(*sources: Iterator[Question]) -> Iterator[Question]:

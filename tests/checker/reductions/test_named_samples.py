@@ -15,7 +15,7 @@ from tests.checker.helpers.single_methods import holding_in_all_cases
 NAMED = replace(PAPER, name_sample="yes")
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("patterns", "violated"),
     [

@@ -62,24 +62,24 @@ def test_the_plain_search_agrees(question: Question) -> None:
     assert replace(alone, method=plain.method) == plain
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_where_nobody_decides_integrity_stays_vacuous() -> None:
     question = question_of("ABC,ABC")
     assert not holds_alone(question)
     assert answer(question).results[0].vacuous
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_liars_that_follow_the_protocol_complete_a_quorum_of_all_nodes() -> None:
     assert holds_alone(question_of("AA???,AB???", faults=2, network="rounds"))
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_liars_decide_nothing_for_honest_nodes_that_disagree() -> None:
     assert not holds_alone(question_of("AB?,AB?"))
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_three_samples_and_seven_nodes_need_no_search_of_all_nodes() -> None:
     for nodes, faults, samples in (4, 1, 3), *in_soak((7, 2, 2)):
         found = answer(Question(nodes, faults, samples=samples, properties=(INTEGRITY,)))
@@ -99,7 +99,7 @@ def _if_the_primary_has_most(node: Node) -> bool:
     return node.state.rewards[node.primary] == max(node.state.rewards) >= Fraction(1)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "keeps",
     [

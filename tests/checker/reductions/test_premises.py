@@ -14,7 +14,7 @@ from tests.checker.helpers.random_questions_for_views import VARIED, random_valu
 from tests.soaking import scaled, seed_range
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_no_reading_breaks_a_premise() -> None:
     for random in map(Random, seed_range(ci=4, soak=60)):
         changes = random_values(random, random.sample(VARIED, random.randrange(len(VARIED))))

@@ -58,7 +58,7 @@ def shortest(question: Question) -> dict[str, int | None]:
     return {result.name: result.steps for result in answer(question, limits).results}
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "name",
     scaled(ci=IN_CI, soak=QUESTIONS),
@@ -77,7 +77,7 @@ def test_a_sweep_finds_the_same_as_checking_every_pattern(name: str) -> None:
     assert shortest(question) == alone
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_sweep_from_one_start_view_covers_every_other() -> None:
     question = Question(4, 1, PAPER, labels=2, adversary_labels=1, engine="composed")
     expected = shortest(question)

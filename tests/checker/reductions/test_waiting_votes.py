@@ -19,7 +19,7 @@ UNCACHED_TEST = premises.lets_votes_wait.__wrapped__.__wrapped__
 It returns whether a node behaves the same if votes of faulty nodes are delayed."""
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "readings", [PAPER, LITERAL, HARDENED], ids=["paper", "literal", "hardened"]
 )

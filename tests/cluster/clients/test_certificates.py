@@ -34,7 +34,6 @@ def certificate(folder: Path) -> dict:
     return json.loads((folder / "answer.cert").read_text())
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
 def test_two_of_four_nodes_are_enough_as_one_of_them_is_honest(folder, certificate):
     report = verified(folder, certificate, INPUTS)
     assert report["names"] == ["3", "5"]

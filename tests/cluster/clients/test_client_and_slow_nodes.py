@@ -57,7 +57,7 @@ def nodes(tmp_path):
     frozen.close()
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_frozen_node_costs_a_client_little_and_once(nodes, monkeypatch):
     monkeypatch.setattr(https, "_PATIENCE", 0.2)
     client = NodeRequests(nodes, "", PATIENCE)
@@ -68,7 +68,7 @@ def test_a_frozen_node_costs_a_client_little_and_once(nodes, monkeypatch):
     client.close()
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_every_node_is_asked_at_once_and_each_has_its_time(nodes):
     client = NodeRequests(nodes, "", seconds=3)
     said = dict(client.send(range(4), "GET", "/v1/status", at_once=True))
@@ -79,7 +79,7 @@ def test_every_node_is_asked_at_once_and_each_has_its_time(nodes):
     client.close()
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_once_enough_have_answered_a_frozen_node_is_not_waited_for(nodes, monkeypatch):
     monkeypatch.setattr(https, "_PATIENCE", 0.2)
     client = NodeRequests(nodes, "", PATIENCE)

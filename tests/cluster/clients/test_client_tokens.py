@@ -82,7 +82,7 @@ def test_a_client_waits_as_long_as_its_rate_says(monkeypatch: pytest.MonkeyPatch
     assert asked == pytest.approx(10 * 100 - 90, abs=10)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_client_in_python_waits_when_all_nodes_tell_it_to(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -109,7 +109,7 @@ def test_a_client_in_python_waits_when_all_nodes_tell_it_to(
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_running_node_reads_its_settings_anew(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

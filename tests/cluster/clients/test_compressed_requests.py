@@ -33,7 +33,7 @@ def test_every_kind_of_compressed_body_is_unpacked(body: bytes) -> None:
     assert _unpack(body) == DATA
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Reads a large input.
 @pytest.mark.parametrize(
     ("body", "reason"),
     [

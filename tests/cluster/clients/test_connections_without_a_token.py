@@ -34,7 +34,7 @@ async def until_closed(reader, writer):
     return said
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_only_a_connection_with_a_token_stays_open(tmp_path, monkeypatch):
     monkeypatch.setattr(strangers, "SECONDS_TO_SHOW_TOKEN", 2.0)
 

@@ -24,7 +24,7 @@ class HangingModel(QuickModel):
         return tuple(map(int, inputs[:, 0]))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_an_input_that_hangs_every_model_delays_others_once_and_briefly(tmp_path, monkeypatch):
     monkeypatch.setattr(queue, "_LONG", 0.2)
 
@@ -54,7 +54,7 @@ def pool():
     return requests, ask
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_flood_leaves_room_for_others(pool):
     _, ask = pool
     with pytest.raises(BusyError, match="this client has too many"):
@@ -72,7 +72,7 @@ def test_who_asks_for_little_is_not_behind_all_that_others_ask_for(pool):
     assert [part.request for part in next_batch(requests)] == large[:1]
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_answered_requests_take_no_more_memory_than_their_limit(pool, monkeypatch):
     """The memory limit includes Python's overhead, which dominates for short requests."""
     monkeypatch.setattr("poqi_cluster.node.requests._MOST", 1 << 20)
@@ -105,7 +105,7 @@ class DeadlyModel(QuickModel):
         return tuple(ABSTAINS if label == 66 else label for label in labels)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_an_input_that_crashes_all_models_costs_no_other_input_its_label(tmp_path):
     async def scenario(lab):
         asked = lab.nodes[0].classify(inputs(1, 66, 3, 4))

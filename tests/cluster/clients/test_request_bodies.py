@@ -53,7 +53,7 @@ def ask(lab, token, label, size):
     return asyncio.create_task(response(lab.nodes[0], "/v1/classify", body, token))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_the_bodies_of_a_client_over_its_limit_are_not_parsed(tmp_path, capsys, parser):
     async def scenario(operators):
         lab = operators.lab
@@ -72,7 +72,7 @@ def test_the_bodies_of_a_client_over_its_limit_are_not_parsed(tmp_path, capsys, 
     run_with_operators(tmp_path, capsys, scenario, nodes=[0])
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_short_body_waits_only_for_the_one_in_progress(tmp_path, capsys, parser):
     async def scenario(operators):
         lab = operators.lab

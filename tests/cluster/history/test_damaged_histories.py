@@ -31,7 +31,7 @@ def is_healthy(node):
     return health_of(node, ())["healthy"]
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_history_that_has_stopped_is_unhealthy_and_fails_its_audit(tmp_path, capsys):
     create_single(tmp_path)
     file, copy = tmp_path / "lab" / "node0" / HISTORY_FILE, tmp_path / "copy"
@@ -94,7 +94,7 @@ def test_a_signed_history_that_leaves_out_a_decision_fails_its_audit(tmp_path):
     assert violation == "entry 2 is wrong: it does not follow the entry before it"
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_damaged_history_is_unhealthy_and_does_not_stop_the_backup_of_others(tmp_path, capsys):
     archive = tmp_path / "lab.tgz"
 
@@ -120,7 +120,7 @@ def test_a_damaged_history_is_unhealthy_and_does_not_stop_the_backup_of_others(t
     assert "lab/node2/backup.json" in names
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_backup_may_take_longer_than_the_journal_lasts(tmp_path, capsys, monkeypatch):
     monkeypatch.setattr(journal, "_LONGEST_JOURNAL", 1)
     create_single(tmp_path)

@@ -96,7 +96,7 @@ def named_files(folder="lab"):
     return " ".join(f"--file {file}" for file in files_of(Path(folder)))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_the_history_is_searched_by_input_and_time(run):
     found = [json.loads(line) for line in run("history lab --input early.npy --json").splitlines()]
     assert [(one["sample"], one["label"]) for one in found] == [(0, 7), (1, 3)]
@@ -110,7 +110,7 @@ def test_the_history_is_searched_by_input_and_time(run):
     assert "sent in a batch with others" in run("history lab --text unknown", 1)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_the_table_of_votes_names_the_poisoned_model(run, capsys):
     assert "on 1,352 inputs" in run("history lab --out votes.csv")
     rows = list(csv.DictReader(Path("votes.csv").read_text().splitlines()))
@@ -169,7 +169,7 @@ EDITS = [
 ]
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_an_audit_names_the_node_at_which_any_row_was_changed_or_removed(run):
     files = files_of(Path("lab"))
     assert "audit passed" in run(f"audit lab {named_files()} --since early --save early")
@@ -188,7 +188,7 @@ def test_an_audit_names_the_node_at_which_any_row_was_changed_or_removed(run):
     assert "node 1 could not be checked" in run("audit lab", 3)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_only_running_nodes_make_a_history_current(run):
     last = json.loads(run("history lab --last 1 --json"))["time"]
     for files, status in ("", 3), (named_files(), 0):
@@ -202,7 +202,7 @@ def test_only_running_nodes_make_a_history_current(run):
     assert "too few running nodes" in run(f"audit lab {named_files()}", 3)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_an_audit_of_what_is_new_finds_any_change_there_and_reads_nothing_old(run):
     files, early = files_of(Path("lab")), Path("early").read_text("utf-8")
     nightly = f"audit lab {named_files()} --since early --only-new"
@@ -228,7 +228,7 @@ def test_an_audit_of_what_is_new_finds_any_change_there_and_reads_nothing_old(ru
     assert "add --pruned 4" in run(nightly, 3)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_an_earlier_head_shows_that_all_operators_have_rewritten_the_history(run, tmp_path):
     run("audit lab --save late", 3)
 
@@ -248,7 +248,7 @@ def test_an_earlier_head_shows_that_all_operators_have_rewritten_the_history(run
     assert "another decision" in run("prove early.cert --cluster lab", 1)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_certificate_is_proved_to_be_in_the_history_offline(run):
     assert "entry 1 of 8" in run("prove early.cert --cluster lab")
     shutil.copy("lab/cluster.toml", ".")
@@ -270,7 +270,7 @@ def test_a_certificate_is_proved_to_be_in_the_history_offline(run):
     assert "is not a proof" in run(verify, 2)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize(
     ("words", "told"),
     [
@@ -291,7 +291,7 @@ def test_misuse_gets_one_clear_line(run, words, told):
     assert told in run(words, 2)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_reading_the_history_needs_a_right_of_its_own(tmp_path, capsys):
     def get(lab, token, node, path):
         with closing(NodeRequests(description_in(lab.folder), token, PATIENCE)) as requests:
@@ -326,7 +326,7 @@ def test_reading_the_history_needs_a_right_of_its_own(tmp_path, capsys):
     run_with_operators(tmp_path, capsys, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_cluster_without_a_history_begins_one(tmp_path, capsys):
     folder = tmp_path / "lab"
     cluster = description_in(create_cluster(folder))
@@ -356,7 +356,7 @@ def test_a_cluster_without_a_history_begins_one(tmp_path, capsys):
     run_with_operators(tmp_path, capsys, scenario, nodes=range(3))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_the_last_whole_history_cannot_leave_and_a_lost_one_is_begun_again(
     tmp_path, capsys, monkeypatch
 ):
@@ -392,7 +392,7 @@ def test_the_last_whole_history_cannot_leave_and_a_lost_one_is_begun_again(
     run_with_operators(tmp_path, capsys, scenario, nodes=[0])
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_recovery_begins_another_history_that_shows_what_was_lost(run, tmp_path, monkeypatch):
     async def decide(lab):
         with monkeypatch.context() as patch:  # Only the journals have this decision.
@@ -445,7 +445,7 @@ def verifier(tmp_path_factory):
     return verified
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_go_verifies_head_inclusion_and_consistency(run, verifier):
     run("history lab --tiles export")
     run("prove early.cert --cluster lab")
@@ -458,7 +458,7 @@ def test_go_verifies_head_inclusion_and_consistency(run, verifier):
     assert verifier() == ["head", "consistency"]
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_go_reads_a_running_node_and_accepts_f_plus_one_signatures_but_not_f(
     run, verifier, tmp_path, capsys
 ):
@@ -491,7 +491,7 @@ def test_go_reads_a_running_node_and_accepts_f_plus_one_signatures_but_not_f(
     run_with_operators(tmp_path, capsys, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_go_verifies_a_history_of_several_tiles_and_refuses_a_fork(run, verifier, tmp_path):
     shutil.rmtree("lab")
     create_single(tmp_path)

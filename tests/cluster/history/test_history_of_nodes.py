@@ -35,7 +35,7 @@ def labels_found(folder):
     return [node.labels for node in found.nodes]
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_that_jumps_or_joins_fetches_what_it_lacks(tmp_path, monkeypatch):
     monkeypatch.setattr(requests, "_MOST", 0)  # Peers keep no proofs, so a late node must jump.
 
@@ -60,7 +60,7 @@ def test_a_node_that_jumps_or_joins_fetches_what_it_lacks(tmp_path, monkeypatch)
     assert not any(inputs(*[3] * 300).tobytes() in file.read_bytes() for file in files_of(folder))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_one_node_gives_the_history_back_to_all_others_though_no_head_covers_it(
     tmp_path, monkeypatch
 ):
@@ -104,7 +104,7 @@ LIES = [
 ]
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_with_a_gap_takes_no_lie_of_a_peer(tmp_path, monkeypatch):
     async def scenario(lab):
         for label in range(3):
@@ -137,7 +137,7 @@ def test_a_node_with_a_gap_takes_no_lie_of_a_peer(tmp_path, monkeypatch):
     assert labels_found(run_lab(tmp_path, scenario)) == [1800] * 4
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_the_journal_gives_back_what_a_killed_node_had_not_written(tmp_path, monkeypatch):
     """The journal is rotated several times, and only that makes the node write its history."""
     monkeypatch.setattr(keeper, "_SAVE_EVERY", PATIENCE)
@@ -161,7 +161,7 @@ def test_the_journal_gives_back_what_a_killed_node_had_not_written(tmp_path, mon
     assert labels_found(run_lab(tmp_path, scenario, nodes=[0])) == [7200]
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_full_disk_stops_the_node_and_loses_no_answer(tmp_path):
     create_single(tmp_path)
 
@@ -182,7 +182,7 @@ def test_a_full_disk_stops_the_node_and_loses_no_answer(tmp_path):
     assert found >= sum(len(one.result().labels) for one in asked if one.done()) > 0
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_joins_after_pruning_and_the_history_still_extends_an_earlier_head(
     tmp_path, monkeypatch
 ):
@@ -218,7 +218,7 @@ def test_a_node_joins_after_pruning_and_the_history_still_extends_an_earlier_hea
     assert "were pruned" in audit_of(folder, heads[5]).doubt
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_with_another_history_gets_no_signature_and_is_reported(tmp_path, monkeypatch):
     async def scenario(lab):
         await one_history(lab)

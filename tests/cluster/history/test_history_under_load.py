@@ -26,7 +26,7 @@ from tests.cluster.helpers.cluster_world import PATIENCE, free_port
 from tests.cluster.helpers.histories import edit
 from tests.soaking import in_soak, scaled
 
-pytestmark = pytest.mark.slow  # Runs nodes, or their parts.
+pytestmark = pytest.mark.slow  # Runs real nodes.
 
 KILLS = scaled(ci=1, soak=5)
 """The number of kills before, between and after the changes."""

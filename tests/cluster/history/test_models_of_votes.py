@@ -49,7 +49,7 @@ def votes_in(folder):
     ]
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_the_last_vote_has_the_model_that_was_loaded_for_it(tmp_path, monkeypatch):
     async def scenario(lab):
         await lab.nodes[0].classify(inputs(1))
@@ -107,7 +107,7 @@ def test_waiting_requests_get_their_labels_from_the_new_model():
     asyncio.run(asyncio.wait_for(scenario(), PATIENCE))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("seed", seed_range(ci=1, soak=4))
 def test_models_and_nodes_restart_at_random_moments(tmp_path, monkeypatch, seed):
     async def ask(lab, client):
@@ -143,7 +143,7 @@ def write_model(label, first=""):
     return hashlib.sha256(source.encode()).hexdigest()
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_file_that_is_replaced_counts_from_the_next_start_of_its_process(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)
@@ -164,7 +164,7 @@ def test_a_file_that_is_replaced_counts_from_the_next_start_of_its_process(tmp_p
     assert votes == [("node0", digest, label) for label, digest in digests.items()]
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_all_processes_of_a_model_run_the_file_that_was_loaded_last(tmp_path, monkeypatch):
     async def scenario():
         await first.start()

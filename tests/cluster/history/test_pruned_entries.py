@@ -50,7 +50,7 @@ def verdicts(folder, since):
     return {audit_of(folder, since, only_new=only_new).verdict for only_new in (False, True)}
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("is_agreed", [True, False])
 @pytest.mark.parametrize(("kind", "limit"), [("days", 1e-6), ("gigabytes", 1e-5)])
 def test_a_raised_limit_explains_what_it_has_pruned_and_nothing_later(
@@ -98,7 +98,7 @@ def test_a_limit_does_not_explain_what_was_still_young_when_it_was_lifted(
     assert audit_of(folder).verdict == ("undetermined" if is_lifted else "holds")
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_the_word_of_f_nodes_on_their_earlier_limits_explains_nothing(tmp_path):
     async def scenario(lab):
         for label in range(3):
@@ -136,7 +136,7 @@ def pad(file, tiles):
         store.save()
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_gets_the_upper_tiles_of_what_it_has_skipped_though_a_peer_lies(
     tmp_path, monkeypatch
 ):

@@ -14,7 +14,7 @@ from poqi.main import main
 from tests.cluster.helpers.histories import create_single
 from tests.cluster.helpers.operators import run_with_operators
 
-pytestmark = pytest.mark.slow  # Runs nodes, or their parts.
+pytestmark = pytest.mark.slow  # Runs real nodes.
 
 PAGE = Path(__file__).parents[3] / "docs/guide/history.md"
 

@@ -68,7 +68,7 @@ def test_the_next_node_is_asked_if_one_is_silent_or_wrong():
     assert (spared.found, spared.silent) == ({"right": "RIGHT"}, [])
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("frozen", [(1, 3), *in_soak((0,))])
 def test_frozen_nodes_are_not_waited_for(tmp_path, capsys, frozen):
     certificate, folder = tmp_path / "7.cert", tmp_path / "lab"
@@ -95,7 +95,7 @@ def test_frozen_nodes_are_not_waited_for(tmp_path, capsys, frozen):
             port.close()
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("route", ["entries", *in_soak("search", "hashes")])
 def test_a_node_that_falls_silent_later_is_not_waited_for(tmp_path, capsys, monkeypatch, route):
     certificate, folder = tmp_path / "7.cert", tmp_path / "lab"
@@ -110,7 +110,7 @@ def test_a_node_that_falls_silent_later_is_not_waited_for(tmp_path, capsys, monk
     run_with_operators(tmp_path, capsys, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_an_audit_waits_for_a_node_that_the_others_hear_from(tmp_path, capsys, monkeypatch):
     first_question = iter([True])
     release = hold_requests(

@@ -27,7 +27,7 @@ from tests.cluster.helpers.histories import create_single, files_of, one_history
 from tests.cluster.helpers.new_members import begun
 from tests.cluster.helpers.operators import run_with_operators
 
-pytestmark = pytest.mark.slow  # Runs nodes, or their parts.
+pytestmark = pytest.mark.slow  # Runs real nodes.
 
 YEAR = 365 * DAY
 

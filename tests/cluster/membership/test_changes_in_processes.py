@@ -14,7 +14,7 @@ from tests.cluster.helpers.clients_without_pause import POQI, Clients
 from tests.cluster.helpers.cluster_world import free_port
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_seven_processes_lose_no_answer_while_nodes_are_replaced_killed_and_moved(tmp_path):
     (tmp_path / "quick.py").write_text(
         "def first(inputs):\n    return [int(i[0]) for i in inputs]\n"

@@ -30,7 +30,7 @@ from tests.cluster.helpers.new_members import NewMember, begun
 from tests.soaking import in_soak
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_whose_disk_is_gone_is_replaced_while_clients_ask(tmp_path):
     answers = {}
 
@@ -60,7 +60,7 @@ def test_a_node_whose_disk_is_gone_is_replaced_while_clients_ask(tmp_path):
     check_journals(lab)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("killed", [(1,), (0, 1, 2, 3)])
 def test_nodes_that_are_killed_between_two_epochs_get_to_the_next(tmp_path, monkeypatch, killed):
     """All nodes stop after deciding a membership change, but before they have stored its proof.
@@ -85,7 +85,7 @@ def test_nodes_that_are_killed_between_two_epochs_get_to_the_next(tmp_path, monk
     check_journals(run_lab(tmp_path, scenario))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_that_was_away_while_members_changed_believes_the_proof(tmp_path):
     async def scenario(lab):
         await lab.ask(1)
@@ -106,7 +106,7 @@ def test_a_node_that_was_away_while_members_changed_believes_the_proof(tmp_path)
     check_journals(run_lab(tmp_path, scenario))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_the_old_keys_of_a_replaced_node_count_for_nothing(tmp_path):
     """Somebody starts the replaced node from an old copy of its folder.
 
@@ -130,7 +130,7 @@ def test_the_old_keys_of_a_replaced_node_count_for_nothing(tmp_path):
     check_journals(run_lab(tmp_path, scenario))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_member_that_leaves_tells_the_others_first(tmp_path, monkeypatch):
     """Node 0 leaves the cluster, and sends the proof of this change to nodes 2 and 3.
 
@@ -152,7 +152,7 @@ def test_a_member_that_leaves_tells_the_others_first(tmp_path, monkeypatch):
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_that_knows_nobody_any_more_needs_two_files_of_another(tmp_path):
     """All other nodes got new keys while node 3 was away, so it cannot connect to them.
 
@@ -187,7 +187,7 @@ def unless_decided(take, sender, frame):
         take(sender, frame)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_of_two_changes_at_once_the_first_counts(tmp_path):
     async def scenario(lab):
         changes = [NewMember(lab, 4, (0, 1, 2)).change for _ in range(2)]
@@ -203,7 +203,7 @@ def test_of_two_changes_at_once_the_first_counts(tmp_path):
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_change_that_too_few_have_approved_is_refused(tmp_path):
     async def scenario(lab):
         new = NewMember(lab, 2, (0, 1))
@@ -213,7 +213,7 @@ def test_a_change_that_too_few_have_approved_is_refused(tmp_path):
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("changes", [2, *in_soak(25)])
 def test_no_answer_is_lost_while_nodes_are_replaced_and_killed(tmp_path, changes):
     """In each change, one node is replaced, and another one is killed at a random moment."""
@@ -280,7 +280,7 @@ def test_a_node_just_stops_if_its_folder_was_put_aside_when_it_left(tmp_path, mo
         asyncio.run(service.run())
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_refuses_a_change_after_which_too_few_would_run(tmp_path):
     async def scenario(lab):
         await lab.kill(3)

@@ -136,7 +136,7 @@ class Cloud:
             process.wait()
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_no_answer_is_lost_in_many_changes_of_members_while_nodes_are_killed(tmp_path):
     (tmp_path / "quick.py").write_text(MODEL)
     lab, port = tmp_path / "lab", str(free_port(20))

@@ -16,7 +16,7 @@ from tests.cluster.helpers.cluster_world import QuickModel, check_journals, inpu
 from tests.cluster.helpers.new_members import begun
 from tests.cluster.helpers.operators import run_with_operators
 
-pytestmark = pytest.mark.slow  # Runs nodes, or their parts.
+pytestmark = pytest.mark.slow  # Runs real nodes.
 
 
 async def join(operators, number, folder):

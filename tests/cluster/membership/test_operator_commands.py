@@ -23,7 +23,7 @@ from tests.cluster.helpers.new_members import begun
 from tests.cluster.helpers.operators import run_with_operators
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_an_operator_of_all_nodes_needs_one_command_for_each_change(tmp_path, capsys):
     async def scenario(operators):
         lab, folder = operators.lab, operators.lab.folder
@@ -90,7 +90,7 @@ def asked_as_the_first_release_does(cluster, token, node, label):
     return answer.status, answer.read().decode()
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_client_of_the_first_release_is_told_which_file_to_copy(tmp_path, capsys, monkeypatch):
     monkeypatch.setattr(replies, "_AT_ONCE", PATIENCE)  # A busy machine retries slowly.
 
@@ -116,7 +116,7 @@ def test_a_client_of_the_first_release_is_told_which_file_to_copy(tmp_path, caps
     run_with_operators(tmp_path, capsys, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_operators_who_have_one_node_each_approve_a_change_one_after_another(tmp_path, capsys):
     async def scenario(operators):
         lab, folder = operators.lab, tmp_path / "operator"

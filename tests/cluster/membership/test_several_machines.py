@@ -42,7 +42,7 @@ def has_private_key(folder, node):
     return any(secret in content for secret in secrets for content in files)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_keys_are_rotated_only_in_the_folder_from_which_the_node_runs(tmp_path, capsys):
     async def scenario(operators):
         lab, folder, own = operators.lab, operators.lab.folder, operators.machine(1)
@@ -68,7 +68,7 @@ def test_keys_are_rotated_only_in_the_folder_from_which_the_node_runs(tmp_path, 
     run_on_machines(tmp_path, capsys, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_replace_brings_back_no_old_settings(tmp_path, capsys):
     async def scenario(operators):
         folder = operators.lab.folder
@@ -110,7 +110,7 @@ def test_a_lost_node_has_the_model_that_an_honest_peer_remembers(
     assert model_of(Operator(tmp_path / "lab"), 3) == model
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_recover_keeps_only_the_nodes_that_are_left(tmp_path, capsys):
     """Of the two lost nodes, ``lab`` has an old copy that has run, and one that never has."""
 
@@ -140,7 +140,7 @@ def test_recover_keeps_only_the_nodes_that_are_left(tmp_path, capsys):
     run_on_machines(tmp_path, capsys, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_moves_to_another_machine_and_its_old_folder_cannot_run(tmp_path, capsys):
     async def scenario(operators):
         lab, folder, old = operators.lab, operators.lab.folder, operators.machine(2)
@@ -172,7 +172,7 @@ def test_a_node_moves_to_another_machine_and_its_old_folder_cannot_run(tmp_path,
     run_on_machines(tmp_path, capsys, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_cluster_is_created_from_keys_that_never_leave_their_machines(tmp_path, capsys):
     folder, port = tmp_path / "lab", str(free_port(2))
     nodes = [tmp_path / f"machine{number}" / f"node{number}" for number in range(4)]
@@ -202,7 +202,7 @@ def test_a_cluster_is_created_from_keys_that_never_leave_their_machines(tmp_path
     run_on_machines(tmp_path, capsys, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_the_backup_of_one_node_restores_the_cluster_with_new_keys(tmp_path, capsys):
     async def scenario(operators):
         lab, folder, own = operators.lab, operators.lab.folder, operators.machine(1)
@@ -239,7 +239,7 @@ def test_the_backup_of_one_node_restores_the_cluster_with_new_keys(tmp_path, cap
     run_on_machines(tmp_path, capsys, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_backup_is_whole_while_nodes_begin_new_journals(tmp_path, capsys, monkeypatch):
     monkeypatch.setattr("poqi_cluster.storage.journal._LONGEST_JOURNAL", 20_000)
     monkeypatch.setattr("poqi_cluster.node.replica.STATE_EVERY", 5)

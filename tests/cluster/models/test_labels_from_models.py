@@ -121,7 +121,7 @@ def asked(function: str, inputs: Inputs, folder: Path, monkeypatch: pytest.Monke
     return asyncio.run(ask())
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Starts a model's process.
 def test_one_input_that_fails_takes_no_other_one_its_vote(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -133,7 +133,7 @@ def test_one_input_that_fails_takes_no_other_one_its_vote(
     assert "the model answers 'maybe', but the classes are bad, good" in problem
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Starts a model's process.
 def test_a_model_that_always_fails_is_not_asked_about_every_input(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -141,14 +141,14 @@ def test_a_model_that_always_fails_is_not_asked_about_every_input(
     assert said == "ValueError: asked about 4096"
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Starts a model's process.
 def test_a_model_that_says_nan_is_doubted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     labels, problem = asked("nan", np.array([[1], [2], [3]]), tmp_path, monkeypatch)
     assert labels == (1, ABSTAINS, ABSTAINS)
     assert problem == ("it gave NaN, infinity or the same score for all classes for 2 of 3 inputs")
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Starts a model's process.
 @pytest.mark.parametrize(
     ("own", "classes", "labels"),
     [
@@ -195,7 +195,7 @@ def label(rows):
 """
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Starts a model's process.
 def test_an_input_that_ends_the_process_of_the_model_takes_no_other_one_its_label(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

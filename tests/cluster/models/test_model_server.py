@@ -38,7 +38,7 @@ SCORES = output("scores", "FP32", 2, 2, data=[0.1, 0.9, 0.8, 0.2])
 NAMES = output("predict", "BYTES", 2, 1, data=["ham", "spam"])
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Starts a model server.
 def test_inputs_get_the_name_and_type_that_the_model_wants() -> None:
     wants = {"inputs": [{"name": "pixels", "datatype": "FP32", "shape": [-1, 2]}]}
     with serving(wants, SCORES) as server:
@@ -51,7 +51,7 @@ def test_inputs_get_the_name_and_type_that_the_model_wants() -> None:
             answers(address(server), ["a text"])
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Starts a model server.
 def test_fractions_are_refused_for_a_model_that_takes_integers() -> None:
     wants = {"inputs": [{"name": "ids", "datatype": "INT64", "shape": [-1, 2]}]}
     reason = "INT64 for its input ids, but the values do not fit"
@@ -59,7 +59,7 @@ def test_fractions_are_refused_for_a_model_that_takes_integers() -> None:
         answers(address(server), ROWS / 2)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Starts a model server.
 def test_a_server_that_does_not_describe_its_inputs_gets_them_in_their_own_type() -> None:
     with serving({}, NAMES) as server:
         assert answers(address(server), ["you won", "see you"]) == ["ham", "spam"]
@@ -67,7 +67,7 @@ def test_a_server_that_does_not_describe_its_inputs_gets_them_in_their_own_type(
         assert server.asked["inputs"][0]["shape"] == [2]
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Starts a model server.
 def test_the_fields_of_a_record_are_the_inputs_of_the_model() -> None:
     names = {"inputs": [{"name": "age", "datatype": "FP32", "shape": [-1, 1]}, {"name": "job"}]}
     with serving(names, SCORES) as server:
@@ -81,7 +81,7 @@ def test_the_fields_of_a_record_are_the_inputs_of_the_model() -> None:
             answers(address(server), ROWS)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Starts a model server.
 def test_scores_are_found_beside_labels_and_of_two_rows_one_is_named() -> None:
     with serving({"outputs": [{"name": "predict"}, {"name": "scores"}]}, NAMES, SCORES) as server:
         assert answers(address(server), ROWS) == [1, 0]
@@ -94,7 +94,7 @@ def test_scores_are_found_beside_labels_and_of_two_rows_one_is_named() -> None:
         assert server.asked["outputs"] == [{"name": "scores"}]
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Starts a model server.
 @pytest.mark.parametrize(
     "said", ['{"error": "no memory"}', "Traceback (most recent call last):\n  ...\nno memory\n"]
 )
@@ -115,7 +115,7 @@ def test_a_node_starts_before_the_server_of_its_model(capsys: pytest.CaptureFixt
         assert read_answer(model(ROWS), 2).labels == (1, 0)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Starts a model server.
 def test_numbers_go_as_bytes_in_batches_that_the_server_takes() -> None:
     """FP16 numbers are sent as binary data, in batches within the Triton server's limit."""
     tensor = {"name": "rows", "datatype": "FP16", "shape": [-1, 4]}
@@ -129,7 +129,7 @@ def test_numbers_go_as_bytes_in_batches_that_the_server_takes() -> None:
         assert server.asked["outputs"] == [{"name": "rows", "parameters": {"binary_data": True}}]
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Starts a model server.
 @pytest.mark.parametrize(("shape", "sent"), [([2], [2]), ([1, 2], [1, 2]), ([3, 2], [3, 2])])
 def test_a_model_that_takes_one_input_or_always_as_many_gets_that(
     shape: list[int], sent: list[int]
@@ -140,7 +140,7 @@ def test_a_model_that_takes_one_input_or_always_as_many_gets_that(
         assert server.asked["inputs"][0]["shape"] == sent
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Starts a model server.
 def test_grey_pictures_get_the_axis_of_their_colour() -> None:
     wants = {"inputs": [{"name": "x", "datatype": "FP32", "shape": [-1, 1, 4, 5]}]}
     with serving(wants, SCORES) as server:
@@ -148,7 +148,7 @@ def test_grey_pictures_get_the_axis_of_their_colour() -> None:
         assert server.asked["inputs"][0]["shape"] == [2, 1, 4, 5]
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Starts a model server.
 def test_records_for_one_tensor_need_the_order_of_its_columns() -> None:
     """If a model takes records as one tensor, the user must list the tensor's columns in order.
 

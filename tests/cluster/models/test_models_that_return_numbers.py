@@ -48,7 +48,7 @@ def test_answers_that_are_too_large_or_not_numbers_are_refused_with_the_reason()
             labels_from_numbers(answer, 2, 6)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_nodes_decide_the_median_and_prove_it(tmp_path):
     """One node lies, and another one has no answer for the second input."""
     create_cluster(tmp_path / "lab", "--kind", "numbers", "--decimals", 1)
@@ -70,7 +70,7 @@ def test_nodes_decide_the_median_and_prove_it(tmp_path):
     check_journals(run_lab(tmp_path, scenario))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_members_change_where_answers_are_numbers(tmp_path, capsys):
     """A cluster whose models return numbers can change its members.
 
@@ -95,7 +95,7 @@ def test_members_change_where_answers_are_numbers(tmp_path, capsys):
     run_with_operators(tmp_path, capsys, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_model_server_with_one_output_gives_numbers():
     output = {"name": "rent", "datatype": "FP64", "shape": [2, 1], "data": [715.25, 1022]}
     with serving({"inputs": [{"name": "flat"}]}, output) as server:

@@ -13,7 +13,7 @@ from poqi_core.messages.prediction import ABSTAINS
 from tests.cluster.helpers.cluster_world import QuickModel, inputs
 from tests.cluster.helpers.simulated_cluster import run_simulated
 
-pytestmark = pytest.mark.slow  # Runs nodes, or their parts.
+pytestmark = pytest.mark.slow  # Runs real nodes.
 
 MODEL = """
 import os

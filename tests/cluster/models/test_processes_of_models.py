@@ -13,7 +13,7 @@ import pytest
 from poqi_cluster.inputs import inputs_of
 from poqi_cluster.models.worker import ModelProcess
 
-pytestmark = pytest.mark.slow  # Runs nodes, or their parts.
+pytestmark = pytest.mark.slow  # Runs real nodes.
 
 MODELS = """
 import concurrent.futures, ctypes, multiprocessing, os, signal, subprocess, time

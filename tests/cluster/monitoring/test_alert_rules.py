@@ -70,7 +70,7 @@ def check(tmp_path, changes, firing, *, scrape, evaluate, seconds):
     assert ran.returncode == 0, ran.stdout + ran.stderr
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize(("scrape", "evaluate"), [(15, 15), (15, 60), (60, 15), (60, 60)])
 def test_rare_requests_raise_no_alert_even_if_scrapes_meet_them(tmp_path, scrape, evaluate):
     rare = {
@@ -84,7 +84,7 @@ def test_an_idle_cluster_raises_no_alert(tmp_path):
     check(tmp_path, {}, None, scrape=15, evaluate=60, seconds=3600)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("alert", ALERTS)
 def test_each_alert_fires_alone_for_its_fault(tmp_path, alert):
     seconds = {"PoqiReleasesDiffer": 25 * 3600, "PoqiSlow": 900}.get(alert, 360)

@@ -14,7 +14,7 @@ from tests.cluster.helpers.cluster_world import inputs, run_lab
 from tests.cluster.helpers.simulated_cluster import run_simulated
 from tests.soaking import seed_range
 
-pytestmark = pytest.mark.slow  # Runs nodes, or their parts.
+pytestmark = pytest.mark.slow  # Runs real nodes.
 
 
 @pytest.fixture(autouse=True)

@@ -15,7 +15,7 @@ from tests.cluster.helpers.histories import create_single
 from tests.cluster.helpers.http_requests import response
 from tests.cluster.helpers.operators import run_with_operators
 
-pytestmark = pytest.mark.slow  # Runs nodes, or their parts.
+pytestmark = pytest.mark.slow  # Runs real nodes.
 
 BODY = b'{"inputs": [[1, 7]]}'
 

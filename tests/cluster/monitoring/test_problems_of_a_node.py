@@ -60,7 +60,7 @@ async def health_of(lab: Lab, number: int) -> dict[str, object]:
     return health
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_model_without_a_label_is_reported_as_a_problem_of_its_node(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         lab.models[3].answer, lab.models[3].problem = (ABSTAINS,), "it gave NaN"
@@ -94,7 +94,7 @@ def test_health_says_that_too_few_nodes_are_connected(tmp_path: Path) -> None:
     run_lab(tmp_path, scenario, range(2))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_inputs_that_no_model_can_read_are_no_problem_of_a_node(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         for model in lab.models:
@@ -107,7 +107,7 @@ def test_inputs_that_no_model_can_read_are_no_problem_of_a_node(tmp_path: Path) 
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize(
     ("failing", "answer", "requests"),
     [
@@ -141,7 +141,7 @@ def test_every_node_says_that_the_models_give_no_labels(tmp_path, failing, answe
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_with_another_certificate_says_so(tmp_path: Path) -> None:
     lab, other = Lab(tmp_path / "lab"), Lab(tmp_path / "other")
     file = lab.folder / "node3" / "tls.pem"
@@ -160,7 +160,7 @@ def test_a_node_with_another_certificate_says_so(tmp_path: Path) -> None:
     run_lab(tmp_path, scenario, range(3))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_that_others_look_for_at_a_wrong_address_says_so(tmp_path: Path) -> None:
     lab, wrong = Lab(tmp_path / "lab"), f"127.0.0.1:{free_port(1)}"
     for number in range(3):
@@ -181,7 +181,7 @@ def test_a_node_that_others_look_for_at_a_wrong_address_says_so(tmp_path: Path) 
     run_lab(tmp_path, scenario, range(3))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_removed_node_that_comes_back_ends_with_a_sentence(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -207,7 +207,7 @@ def test_a_removed_node_that_comes_back_ends_with_a_sentence(
     assert "is no longer a member of the cluster; the node has stopped" in caplog.text
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("how", ["deleted", "emptied", "replaced"])
 def test_a_lost_journal_is_reported_while_the_node_runs(tmp_path: Path, how: str) -> None:
     async def scenario(lab: Lab) -> None:
@@ -228,7 +228,7 @@ def test_a_lost_journal_is_reported_while_the_node_runs(tmp_path: Path, how: str
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_is_not_healthy_until_it_has_caught_up(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -261,7 +261,7 @@ def test_a_node_is_not_healthy_until_it_has_caught_up(
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_one_peer_that_claims_to_be_ahead_makes_no_node_unhealthy(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         await lab.ask(1)

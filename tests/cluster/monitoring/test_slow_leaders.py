@@ -141,7 +141,7 @@ async def rounds(lab, number):
             await lab.caught_up()
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("delay", [0.25, 100])
 def test_a_member_is_named_from_its_second_slow_turn_to_its_next_quick_one(tmp_path, delay):
     async def scenario(lab):
@@ -160,7 +160,7 @@ def test_a_member_is_named_from_its_second_slow_turn_to_its_next_quick_one(tmp_p
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_name_ends_90_seconds_after_the_last_slow_turn(tmp_path):
     async def scenario(lab):
         delay_proposals(lab, {3: 0.25})
@@ -173,7 +173,7 @@ def test_a_name_ends_90_seconds_after_the_last_slow_turn(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_name_ends_with_a_restart(tmp_path):
     async def scenario(lab):
         delay_proposals(lab, {3: 0.25})
@@ -186,7 +186,7 @@ def test_a_name_ends_with_a_restart(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("slow_turns", [1, 2])
 def test_a_skipped_turn_neither_names_a_member_nor_clears_it(tmp_path, slow_turns):
     async def scenario(lab):
@@ -199,7 +199,7 @@ def test_a_skipped_turn_neither_names_a_member_nor_clears_it(tmp_path, slow_turn
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize(
     ("delays", "model", "expected"),
     [
@@ -222,7 +222,7 @@ def test_how_long_a_turn_must_be(tmp_path, delays, model, expected):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize(
     ("excuse", "expected"),
     [((2,), [[], [], [3]]), ((3, 9), [[3], [3], [3]])],
@@ -239,7 +239,7 @@ def test_a_leader_that_says_that_a_third_node_holds_it_up_is_not_named(tmp_path,
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_leader_with_a_slow_model_is_named_at_the_node_of_the_clients(tmp_path):
     """Its excuse is that its model works for node 0."""
 
@@ -251,7 +251,7 @@ def test_a_leader_with_a_slow_model_is_named_at_the_node_of_the_clients(tmp_path
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("busy", [0, 2])
 def test_a_leader_is_not_named_if_a_peer_secretly_keeps_a_model_busy(tmp_path, busy):
     """Node 3 gives one node a slow input, withdraws it, and does not vote in the turn of node 0."""
@@ -275,7 +275,7 @@ def test_a_leader_is_not_named_if_a_peer_secretly_keeps_a_model_busy(tmp_path, b
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("model", [0.01, 0.3])
 def test_a_leader_from_which_a_peer_keeps_requests_is_not_named(tmp_path, model):
     async def scenario(lab):
@@ -289,7 +289,7 @@ def test_a_leader_from_which_a_peer_keeps_requests_is_not_named(tmp_path, model)
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_request_that_waits_only_at_a_node_that_missed_its_batch_names_nobody(tmp_path):
     """Node 3 shows node 1 another batch, so the request of node 2 goes on waiting there."""
 
@@ -311,7 +311,7 @@ def test_a_request_that_waits_only_at_a_node_that_missed_its_batch_names_nobody(
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_request_that_a_peer_revives_names_nobody(tmp_path):
     """As leader, node 3 names an old request to node 1, where it then waits in node 0's turn."""
 
@@ -331,7 +331,7 @@ def test_a_request_that_a_peer_revives_names_nobody(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_short_waits_for_the_cached_answers_of_peers_do_not_add_up(tmp_path):
     async def scenario(lab):
         lab.network.latency = 0.02

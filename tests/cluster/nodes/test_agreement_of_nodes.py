@@ -39,7 +39,7 @@ from tests.cluster.helpers.histories import stop_the_clock
 from tests.soaking import in_soak
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_four_nodes_agree_and_the_certificate_proves_it(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         certificates = await asyncio.gather(
@@ -54,7 +54,7 @@ def test_four_nodes_agree_and_the_certificate_proves_it(tmp_path: Path) -> None:
     check_journals(run_lab(tmp_path, scenario))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_label_on_which_the_models_are_split_is_called_a_tie(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         for model in lab.models[:2]:
@@ -70,7 +70,7 @@ def test_a_label_on_which_the_models_are_split_is_called_a_tie(tmp_path: Path) -
     check_journals(run_lab(tmp_path, scenario))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_clients_that_ask_again_and_again_are_answered_together(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -95,7 +95,7 @@ def test_clients_that_ask_again_and_again_are_answered_together(
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_dead_leader_costs_one_change_of_ballot(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -136,7 +136,7 @@ def test_a_dead_leader_costs_one_change_of_ballot(
     assert ballots == {1}
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("kills", [6, *in_soak(100)])
 def test_nodes_that_are_killed_at_random_moments_go_on_where_they_were(
     tmp_path: Path, kills: int
@@ -161,7 +161,7 @@ def test_nodes_that_are_killed_at_random_moments_go_on_where_they_were(
     check_journals(run_lab(tmp_path, scenario))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_partition_stops_decisions_and_all_catch_up_when_it_heals(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         await lab.ask(1)
@@ -176,7 +176,7 @@ def test_a_partition_stops_decisions_and_all_catch_up_when_it_heals(tmp_path: Pa
     check_journals(run_lab(tmp_path, scenario))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_that_hears_of_everything_late_proposes_nothing_again(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         lab.partition(3)
@@ -189,7 +189,7 @@ def test_a_node_that_hears_of_everything_late_proposes_nothing_again(tmp_path: P
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_that_was_away_for_long_takes_the_proofs_of_the_others(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         await lab.kill(3)
@@ -204,7 +204,7 @@ def test_a_node_that_was_away_for_long_takes_the_proofs_of_the_others(tmp_path: 
     check_journals(run_lab(tmp_path, scenario))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_the_trace_of_a_cluster_has_the_numbers_of_the_certificates(tmp_path: Path) -> None:
     samples: list[int] = []
 
@@ -225,7 +225,7 @@ def test_the_trace_of_a_cluster_has_the_numbers_of_the_certificates(tmp_path: Pa
     assert len(trace.run.predicted) == samples[8] + 2 - trace.run.start_sample < 20
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_one_question_gets_a_node_the_proofs_of_all_batches_whatever_their_sizes(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -248,7 +248,7 @@ def test_one_question_gets_a_node_the_proofs_of_all_batches_whatever_their_sizes
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_that_was_away_for_longer_than_proofs_are_kept_takes_the_others_state(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -269,7 +269,7 @@ def test_a_node_that_was_away_for_longer_than_proofs_are_kept_takes_the_others_s
     check_journals(run_lab(tmp_path, scenario))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_new_models_answer_anew_and_so_do_those_that_had_failed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -295,7 +295,7 @@ def test_new_models_answer_anew_and_so_do_those_that_had_failed(
     check_journals(run_lab(tmp_path, scenario))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_model_that_fails_costs_its_vote_and_not_the_node(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         lab.models[1].answer = "ValueError: no"
@@ -307,7 +307,7 @@ def test_a_model_that_fails_costs_its_vote_and_not_the_node(tmp_path: Path) -> N
     check_journals(run_lab(tmp_path, scenario))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_model_that_the_others_outvote_is_counted(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         lab.models[2].answer = (9, 2)
@@ -323,7 +323,7 @@ def test_a_model_that_says_nan_abstains_for_that_input_alone() -> None:
     assert read_answer([[0.5, 0.5], [0.4, 0.6]], 2).labels == (ABSTAINS, 1)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_goes_on_with_a_torn_journal_but_not_with_a_damaged_one(tmp_path: Path) -> None:
     """A torn journal ends in the middle of a record, as when a node is killed while it writes.
 
@@ -356,7 +356,7 @@ def test_a_node_goes_on_with_a_torn_journal_but_not_with_a_damaged_one(tmp_path:
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_long_journal_is_cut_and_its_end_is_enough_to_go_on(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -388,7 +388,7 @@ def test_a_long_journal_is_cut_and_its_end_is_enough_to_go_on(
     check_journals(run_lab(tmp_path, scenario))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_old_messages_and_garbage_have_no_effect(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         await lab.ask(1)
@@ -410,7 +410,7 @@ def test_old_messages_and_garbage_have_no_effect(tmp_path: Path) -> None:
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_messages_that_are_lost_with_a_connection_are_not_logged(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -425,7 +425,7 @@ def test_messages_that_are_lost_with_a_connection_are_not_logged(
     assert not [record for record in caplog.records if record.name == "asyncio"]
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_connections_from_outside_the_cluster_are_refused_and_delay_nobody(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         other = Lab(tmp_path / "other")
@@ -449,7 +449,7 @@ def test_connections_from_outside_the_cluster_are_refused_and_delay_nobody(tmp_p
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_nothing_leaves_a_node_whose_disk_has_failed_once(tmp_path: Path, monkeypatch) -> None:
     async def scenario(lab: Lab) -> None:
         node, sent = lab.nodes[1], list[bytes]()
@@ -469,7 +469,7 @@ def test_nothing_leaves_a_node_whose_disk_has_failed_once(tmp_path: Path, monkey
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_nobody_is_blamed_if_journals_are_read_one_after_the_other(tmp_path: Path) -> None:
     """The journals are copied one by one while the nodes are running.
 
@@ -488,7 +488,7 @@ def test_nobody_is_blamed_if_journals_are_read_one_after_the_other(tmp_path: Pat
     check_journals(seen)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_with_an_old_copy_of_its_journal_is_convicted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -47,7 +47,7 @@ def test_the_containerfile_copies_what_the_build_needs_and_nothing_that_is_gone(
     assert all(source.exists() for source in copied)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_the_steps_of_the_containerfile_give_a_node_that_answers(tmp_path):
     pytest.importorskip("hatchling")
     source, installed, models = (tmp_path / name for name in ("source", "installed", "models"))
@@ -93,7 +93,7 @@ def kept_by_root(folder):
     return [path for path in paths if (path.stat().st_uid, path.stat().st_gid) != (USER, USER)]
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @as_root
 def test_what_root_writes_into_a_nodes_folder_belongs_to_its_owner(tmp_path, capsys):
     create_single(tmp_path)

@@ -14,7 +14,7 @@ def created(tmp_path_factory):
     return create_folders(tmp_path_factory.mktemp("created"))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("seed", seed_range(ci=72, soak=500))
 def test_no_drawn_fault_breaks_a_promise(created, tmp_path, seed):
     run = DrawnRun(seed)

@@ -44,7 +44,7 @@ def _impatient(monkeypatch: pytest.MonkeyPatch) -> None:
     stop_the_clock(monkeypatch)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.usefixtures("_impatient")
 def test_a_leader_that_announces_nonsense_is_replaced(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
@@ -63,7 +63,7 @@ def test_a_leader_that_announces_nonsense_is_replaced(tmp_path: Path) -> None:
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.usefixtures("_impatient")
 def test_a_leader_that_announces_something_else_again_and_again_is_replaced(
     tmp_path: Path,
@@ -84,7 +84,7 @@ def test_a_leader_that_announces_something_else_again_and_again_is_replaced(
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_wrong_sizes_do_not_move_labels_to_other_inputs(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         asked = (1,), (2, 3), (4, 5)
@@ -98,7 +98,7 @@ def test_wrong_sizes_do_not_move_labels_to_other_inputs(tmp_path: Path) -> None:
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.usefixtures("_impatient")
 def test_a_node_signs_one_answer_for_a_batch_whatever_its_leader_announces(
     tmp_path: Path, monkeypatch
@@ -126,7 +126,7 @@ def test_a_node_signs_one_answer_for_a_batch_whatever_its_leader_announces(
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_peer_that_asks_for_the_same_again_and_again_costs_little_memory(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         large = np.full((1, 300_000), 7, np.uint8)
@@ -152,7 +152,7 @@ def test_inputs_are_numbers(kind: str) -> None:
         read_inputs(InputsFrame(kind, (1, 1), b"12345678"))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_an_input_that_breaks_models_costs_its_own_client_an_answer_and_no_other(
     tmp_path: Path,
     monkeypatch,
@@ -175,7 +175,7 @@ def test_an_input_that_breaks_models_costs_its_own_client_an_answer_and_no_other
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.usefixtures("_impatient")
 def test_nodes_that_waited_alone_for_long_meet_the_others_again(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
@@ -191,7 +191,7 @@ def test_nodes_that_waited_alone_for_long_meet_the_others_again(tmp_path: Path) 
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_flood_of_messages_is_kept_within_limits(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         liar, victim = lab.nodes[0], lab.nodes[1]

@@ -80,7 +80,7 @@ def misreported(frame, liar):
     return [old, SignedStatement(999, old.signed, old.signature), *moved]
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("epoch", [0, 1])
 def test_true_signatures_under_another_sample_stop_nobody(tmp_path, caplog, epoch):
     async def scenario(lab):
@@ -101,7 +101,7 @@ def test_true_signatures_under_another_sample_stop_nobody(tmp_path, caplog, epoc
     assert caplog.text.count("node 3 says that this node's journal is an old copy") == 3
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_peer_cannot_fill_the_journal(tmp_path):
     async def scenario(lab):
         await lab.ask(1)
@@ -122,7 +122,7 @@ def test_a_peer_cannot_fill_the_journal(tmp_path):
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_inputs_that_cannot_be_joined_stop_nobody(tmp_path):
     async def scenario(lab):
         victim = lab.nodes[0]
@@ -142,7 +142,7 @@ def test_no_median_of_numbers_is_taken_for_a_membership_change():
     assert "the smallest possible number is -3999997852516352" in problem
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_only_what_operators_have_approved_gets_into_the_list_of_members(tmp_path):
     async def scenario(lab):
         change, before = NewMember(lab, 4, (0, 1, 2)).change, lab.nodes[0].folder.cluster
@@ -165,7 +165,7 @@ def test_only_what_operators_have_approved_gets_into_the_list_of_members(tmp_pat
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_change_is_proved_although_an_earlier_vote_on_it_has_failed(tmp_path):
     async def scenario(lab):
         name, data = change_request(NewMember(lab, 4, (0, 1, 2)).change)
@@ -238,7 +238,7 @@ async def offer_entries(lab, random, count):
             await asyncio.sleep(0.002)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("seed", seed_range(ci=1, soak=3))
 def test_random_changes_to_frames_of_every_kind_stop_nobody(tmp_path, seed):
     async def scenario(lab):

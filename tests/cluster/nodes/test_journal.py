@@ -57,7 +57,7 @@ def restore(folder):
     return node
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_nodes_go_on_with_the_journals_of_the_first_release(outage, tmp_path):
     async def scenario(lab):
         states = [node.status() for node in lab.nodes.values()]
@@ -69,7 +69,7 @@ def test_nodes_go_on_with_the_journals_of_the_first_release(outage, tmp_path):
     check_journals(run_lab(tmp_path, scenario))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Reads a journal again for each bit.
 def test_every_flipped_bit_is_noticed(outage):
     """Journal records are length-prefixed, so a flipped bit can corrupt a length.
 
@@ -182,7 +182,7 @@ def test_a_journal_names_what_wrote_it_and_a_later_format_is_refused(outage):
         restore(outage / "node0")
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("acts", ["says something else", "ignores what was said"])
 def test_nodes_that_were_all_stopped_answer_with_a_core_that_acts_otherwise(
     tmp_path, monkeypatch, acts
@@ -224,7 +224,7 @@ def test_nodes_that_were_all_stopped_answer_with_a_core_that_acts_otherwise(
     check_journals(run_lab(tmp_path, scenario))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_whose_new_core_acts_otherwise_does_not_contradict_itself(tmp_path, monkeypatch):
     """Node 3 restarts during a sample, with protocol code that reads its journal otherwise.
 
@@ -268,7 +268,7 @@ def test_a_node_whose_new_core_acts_otherwise_does_not_contradict_itself(tmp_pat
     check_journals(run_simulated(tmp_path, scenario))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_journal_that_ends_too_early_between_two_records_is_noticed_by_the_others(tmp_path):
     """The journal is truncated at a record boundary, so it looks intact to its own node.
 

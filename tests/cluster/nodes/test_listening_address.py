@@ -87,7 +87,7 @@ def test_a_node_listens_where_its_setting_says(tmp_path: Path) -> None:
         listen_for_nodes(node)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_change_of_members_keeps_an_address_that_an_operator_has_edited(tmp_path: Path) -> None:
     """The operator has changed the port in the node's own copy of ``cluster.toml``.
 

@@ -11,7 +11,7 @@ from tests.cluster.helpers.simulated_cluster import run_simulated
 from tests.cluster.helpers.timed_requests import seconds_to_answer
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize(("error", "is_refused"), [(TOLERANCE - 1, False), (TOLERANCE + 1, True)])
 def test_a_wrong_time_fails_the_first_ballot_even_if_the_clocks_are_disputed(
     tmp_path, monkeypatch, error, is_refused

@@ -16,7 +16,7 @@ from tests.cluster.helpers.cluster_world import Lab, run_lab
 from tests.cluster.helpers.operators import run_with_operators
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_an_old_copy_stays_refused_after_its_peers_have_restarted(tmp_path, capsys):
     async def scenario(operators):
         lab, folder, copy = operators.lab, operators.lab.folder / "node3", tmp_path / "copy"
@@ -43,7 +43,7 @@ def test_an_old_copy_stays_refused_after_its_peers_have_restarted(tmp_path, caps
     run_with_operators(tmp_path, capsys, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize(("peers", "has_message"), [([0], True), ([0, 1], False)])
 def test_one_proof_exposes_an_old_copy_and_so_do_two_words(tmp_path, peers, has_message):
     """PoQI 0.7.0 reports a signature without its message."""
@@ -74,7 +74,7 @@ def test_one_proof_exposes_an_old_copy_and_so_do_two_words(tmp_path, peers, has_
     run_lab(tmp_path, scenario, nodes=(0, 1, 3))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_nodes_that_one_peer_has_made_mark_themselves_are_not_lost(tmp_path, capsys):
     async def scenario(operators):
         lab = operators.lab
@@ -94,7 +94,7 @@ def test_nodes_that_one_peer_has_made_mark_themselves_are_not_lost(tmp_path, cap
     run_with_operators(tmp_path, capsys, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_one_journal_cannot_make_recover_take_the_others_for_old_copies(tmp_path, capsys):
     async def scenario(operators):
         lab = operators.lab

@@ -82,7 +82,7 @@ def labels(tmp_path, text, token=None):
         return wait_for_answer(lambda: client.classify([text]), PATIENCE, lambda: None).labels
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @linux
 def test_reloads_during_the_start_and_a_killed_model_do_not_end_a_node(tmp_path):
     def is_known():
@@ -110,7 +110,7 @@ def test_reloads_during_the_start_and_a_killed_model_do_not_end_a_node(tmp_path)
         assert node.wait(PATIENCE) == 0
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @linux
 def test_a_node_stops_whatever_its_clients_and_its_model_do(tmp_path):
     with running(tmp_path) as node, ThreadPoolExecutor(1) as pool:
@@ -129,7 +129,7 @@ def test_a_node_stops_whatever_its_clients_and_its_model_do(tmp_path):
         until(lambda: has_ended(int((tmp_path / "pid").read_text())))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @linux
 def test_systemd_is_told_before_the_model_is_loaded_and_can_stop_the_nodes_then(tmp_path):
     (tmp_path / "hold").touch()

@@ -21,7 +21,7 @@ SMALL = [(1, 2), (1, 65_500), (1, 65_537), (MOST_INPUTS, 20)]
 LARGE = [(1, MOST_BYTES), (MOST_INPUTS, MOST_BYTES // MOST_INPUTS)]
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize(
     ("nodes", "faults", "shapes"),
     [
@@ -55,7 +55,7 @@ def test_a_proposal_with_the_longest_numbers_is_not_too_long(nodes):
     assert largest_size(BatchFrame(0, ()), nodes * MOST_INPUTS) == 1 << 20
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_sixteen_nodes_decide_the_largest_batch_of_numbers(tmp_path, monkeypatch):
     """Their votes take more than a megabyte."""
     monkeypatch.setattr(timeouts, "_LEAST_PATIENCE", 60)  # All nodes share one thread.

@@ -14,7 +14,7 @@ from tests.cluster.helpers.cluster_world import PATIENCE, free_port
 from tests.cluster.helpers.operators import run_with_operators
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_slow_look_up_leaves_the_time_for_connecting(tmp_path, capsys, monkeypatch):
     create(tmp_path / "lab", ["localhost"] * 2, [""], 0, (), free_port(4))
     look_up, names = socket.getaddrinfo, []

@@ -46,7 +46,7 @@ def signed_times(node):
     return errors
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("leader", [0, 1, 3])
 def test_a_picture_that_a_peer_never_calls_ready_is_answered(tmp_path, leader):
     async def scenario(lab):
@@ -61,7 +61,7 @@ def test_a_picture_that_a_peer_never_calls_ready_is_answered(tmp_path, leader):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_picture_is_decided_at_once_if_the_leader_gets_it_last(tmp_path):
     async def scenario(lab):
         await with_models(lab, *[0.01] * 4)
@@ -73,7 +73,7 @@ def test_a_picture_is_decided_at_once_if_the_leader_gets_it_last(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_failed_ballot_brings_in_a_node_that_has_no_request(tmp_path):
     """Node 3 keeps its batch from node 2, and would go through the ballots in its place."""
 
@@ -92,7 +92,7 @@ def test_a_failed_ballot_brings_in_a_node_that_has_no_request(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_nodes_do_not_wait_in_a_ballot_that_a_needed_node_has_left(tmp_path):
     """Node 3 is down, and node 2 times out while the model of node 1 is slow for once."""
 
@@ -106,7 +106,7 @@ def test_nodes_do_not_wait_in_a_ballot_that_a_needed_node_has_left(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_running_timer_shrinks_with_the_timeout(tmp_path):
     """The timers start after a call of 3 s, and the next call is quick."""
 
@@ -121,7 +121,7 @@ def test_a_running_timer_shrinks_with_the_timeout(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_leader_cannot_backdate_a_decision_by_sending_its_inputs_late(tmp_path):
     async def scenario(lab):
         await with_models(lab, *[0.01] * 4)
@@ -135,7 +135,7 @@ def test_a_leader_cannot_backdate_a_decision_by_sending_its_inputs_late(tmp_path
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_leader_cannot_choose_the_time_after_many_failed_ballots(tmp_path):
     async def scenario(lab):
         await with_models(lab, *[0.01] * 4)
@@ -154,7 +154,7 @@ def test_a_leader_cannot_choose_the_time_after_many_failed_ballots(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_clocks_that_all_differ_cannot_stop_a_cluster(tmp_path, monkeypatch):
     """Each node hears other clocks, and so would refuse the time of every other leader."""
 
@@ -173,7 +173,7 @@ def test_clocks_that_all_differ_cannot_stop_a_cluster(tmp_path, monkeypatch):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_peer_cannot_lengthen_timeouts_by_announcing_inputs_and_sending_them_late(tmp_path):
     """The inputs reach the leader at once, and the others just before they would fetch them."""
 
@@ -195,7 +195,7 @@ def test_a_peer_cannot_lengthen_timeouts_by_announcing_inputs_and_sending_them_l
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_that_keeps_its_inputs_gets_no_vote_on_them(tmp_path):
     async def scenario(lab):
         await with_models(lab, *[0.01] * 4)
@@ -211,7 +211,7 @@ def test_a_node_that_keeps_its_inputs_gets_no_vote_on_them(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_models_that_take_longer_than_usual_are_waited_for_without_work(tmp_path):
     """No node abstains for a timeout, and none is busy meanwhile, even if the leader is away."""
 
@@ -230,7 +230,7 @@ def test_models_that_take_longer_than_usual_are_waited_for_without_work(tmp_path
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_leader_cannot_make_nodes_abstain_by_leaving_out_their_new_models(tmp_path, monkeypatch):
     async def scenario(lab):
         await until_turn_of(lab, 3)
@@ -263,7 +263,7 @@ def test_a_peer_cannot_withdraw_the_request_of_another_node_for_good(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_peer_cannot_lengthen_timeouts_by_delaying_honest_votes(tmp_path):
     """Node 3 gives its inputs only to the leader, and tells the others that they are coming."""
 
@@ -287,7 +287,7 @@ def test_a_peer_cannot_lengthen_timeouts_by_delaying_honest_votes(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_useless_votes_clear_no_suspicion(tmp_path, monkeypatch):
     async def scenario(lab):
         await with_models(lab, *[0.6] * 4)
@@ -304,7 +304,7 @@ def test_useless_votes_clear_no_suspicion(tmp_path, monkeypatch):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize(
     ("models", "latency", "nodes"),
     [
@@ -326,7 +326,7 @@ def test_timeouts_adapt_to_honest_peers_that_are_slow(tmp_path, models, latency,
     run_simulated(tmp_path, scenario, range(nodes))
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_an_outage_does_not_lengthen_the_next_timeouts(tmp_path):
     async def scenario(lab):
         await with_models(lab, *[0.01] * 4)
@@ -342,7 +342,7 @@ def test_an_outage_does_not_lengthen_the_next_timeouts(tmp_path):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("is_leader_silent", [False, True])
 def test_nodes_that_have_lost_the_inputs_of_their_votes_answer_the_next_request(
     tmp_path, is_leader_silent
@@ -367,7 +367,7 @@ def test_nodes_that_have_lost_the_inputs_of_their_votes_answer_the_next_request(
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_honest_peers_are_heard_again_in_each_ballot(tmp_path, monkeypatch):
     """A peer's quota of messages is for one ballot, however many fail before one is decided."""
     monkeypatch.setattr(catchup, "_MOST_JOURNALED", 8)
@@ -384,7 +384,7 @@ def test_honest_peers_are_heard_again_in_each_ballot(tmp_path, monkeypatch):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize("late", [0.15, 0.35, 0.45])
 def test_retries_end_although_the_nodes_count_them_differently(tmp_path, late):
     """A node whose model misses a decision has more retries left than its peers."""
@@ -404,7 +404,7 @@ def test_retries_end_although_the_nodes_count_them_differently(tmp_path, late):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_client_gets_its_retries_for_a_request_that_a_peer_has_revived(tmp_path):
     async def scenario(lab):
         shown = new_input(1)
@@ -428,7 +428,7 @@ def test_a_client_gets_its_retries_for_a_request_that_a_peer_has_revived(tmp_pat
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_leader_that_enters_its_ballot_long_before_its_peers_is_followed(tmp_path):
     """Node 3 gives only node 0 a request, and is silent; the time of node 0's batch grows old."""
 

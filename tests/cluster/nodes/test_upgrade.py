@@ -17,7 +17,7 @@ from poqi_cluster.storage.export import trace_of
 from tests.cluster.helpers.cluster_world import PATIENCE, free_port, inputs, run_lab
 from tests.cluster.helpers.new_members import NewMember, begun
 
-pytestmark = pytest.mark.slow  # Runs nodes, or their parts.
+pytestmark = pytest.mark.slow  # Runs real nodes.
 
 ROOT = Path(__file__).parents[3]
 FIRST_RELEASE, SECOND_FORMAT = "d83d1e6", "1f481b8"

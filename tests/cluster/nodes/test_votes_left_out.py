@@ -34,7 +34,7 @@ async def answer_to(lab, votes):
     return (*certificate.labels, *certificate.ties)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize(
     ("votes", "label", "is_marked"),
     [
@@ -52,7 +52,7 @@ def test_the_answer_without_one_honest_vote(tmp_path, votes, label, is_marked):
     run_simulated(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize(("is_left_out", "label"), [(False, CAT), (True, DOG)])
 def test_a_vote_that_was_left_out_decides_a_later_tie(tmp_path, is_left_out, label):
     async def scenario(lab):

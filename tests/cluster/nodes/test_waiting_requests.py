@@ -23,7 +23,7 @@ async def answered(*certificates):
         return [(await certificate).labels for certificate in certificates]
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_nodes_that_come_back_to_a_backlog_answer_it(tmp_path, monkeypatch):
     """A backlog of requests is sent to a returning node in chunks.
 
@@ -41,7 +41,7 @@ def test_nodes_that_come_back_to_a_backlog_answer_it(tmp_path, monkeypatch):
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_requests_whose_clients_have_left_are_dropped_by_all_nodes(tmp_path):
     def holds(node):
         return [label for label, name in enumerate(names) if node._requests.is_held(name)]
@@ -62,7 +62,7 @@ def test_requests_whose_clients_have_left_are_dropped_by_all_nodes(tmp_path):
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_long_request_goes_over_a_slow_link_once_and_holds_up_no_other(tmp_path, monkeypatch):
     """A short request is answered while the long one is still in transit.
 
@@ -99,7 +99,7 @@ def test_a_long_request_goes_over_a_slow_link_once_and_holds_up_no_other(tmp_pat
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_that_missed_more_than_it_is_told_at_a_time_asks_again(tmp_path, monkeypatch):
     """A node has missed 20 decisions, and the others send it the proofs of 4 at a time."""
     proofs = CoreAndJournal.proofs
@@ -116,7 +116,7 @@ def test_a_node_that_missed_more_than_it_is_told_at_a_time_asks_again(tmp_path, 
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_that_was_away_for_long_is_told_everything(tmp_path):
     async def scenario(lab):
         await lab.kill(3)
@@ -128,7 +128,7 @@ def test_a_node_that_was_away_for_long_is_told_everything(tmp_path):
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_peer_that_is_silent_counts_as_away_until_it_is_heard_again(tmp_path, monkeypatch):
     """Node 0 soon detects that node 3 is silent.  TCP alone would need minutes to notice."""
     monkeypatch.setattr(transport, "_CHECK_EVERY", 0.2)

@@ -46,7 +46,7 @@ PROTOCOLS = (
 )
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "options",
     ["--fault none", "--network lossy --losses 1", "--network lossy --partition 0,1/2,3"],
@@ -55,7 +55,7 @@ def test_the_advice_about_termination(options, capsys) -> None:
     assert refused_advice(f"-n 4 -f 1 --profile hardened {options}", capsys) == []
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "protocol",
     [
@@ -124,7 +124,7 @@ def follow_advice(seed: int, capsys) -> int:
     return len(commands)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_what_drawn_questions_suggest_runs_and_keeps_the_rest_of_the_question(capsys) -> None:
     assert sum(follow_advice(seed, capsys) for seed in seed_range(ci=24, soak=400)) > 10
 
@@ -146,7 +146,7 @@ protocol = Protocol([Idler], never={"a leader": lambda all: all[0].leads})
 """
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_custom_protocol_says_vacuous(tmp_path, capsys) -> None:
     (tmp_path / "idle.py").write_text(IDLE)
     assert main(["check", str(tmp_path / "idle.py")]) == 0
@@ -158,7 +158,7 @@ def test_a_custom_protocol_says_vacuous(tmp_path, capsys) -> None:
     assert main(["check", str(tmp_path / "idle.py"), "--verbose"]) == 0
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("has_numba", [True, False])
 def test_a_long_search_says_how_to_get_the_compiled_one(
     has_numba, tmp_path, capsys, monkeypatch

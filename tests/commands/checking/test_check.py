@@ -71,7 +71,7 @@ def test_five_nodes_can_be_split_by_a_faulty_primary(capsys: Capture) -> None:
     )
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_an_unchecked_final_decision_is_found_and_its_run_replays(
     capsys: Capture, tmp_path: Path
 ) -> None:
@@ -128,7 +128,7 @@ def test_a_budget_that_runs_out_is_neither_success_nor_failure(
     assert "0 of 1 cases were finished when" in answer["scope"]
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_output_says_if_a_run_may_not_be_a_shortest_one(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -159,7 +159,7 @@ def test_ctrl_c_ends_with_what_is_known(monkeypatch: pytest.MonkeyPatch, capsys:
     assert "0 of 1 cases were finished when Ctrl-C" in ask(capsys, question, 3)["scope"]
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("question", "expected"),
     [
@@ -183,7 +183,7 @@ def test_a_question_whose_answer_says_little_gets_a_warning(
     assert bool(expected) == bool(printed)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_scope_says_which_labels_the_adversary_has(capsys: Capture) -> None:
     """With the pattern ``?AC``, faulty nodes can also use B, which no honest node predicts."""
     question = "-n 3 -f 1 --views 1 --property integrity --predictions"

@@ -32,7 +32,7 @@ lamp = Protocol(
 """
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_file_is_checked(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "lamp.py"
     file.write_text(PROTOCOL)
@@ -66,7 +66,7 @@ protocol = Protocol(
 """
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_violation_is_told_at_once(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -90,7 +90,7 @@ def test_a_violation_is_told_at_once(
     assert trace.is_file()
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_json_has_the_fields_that_are_promised(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -108,7 +108,7 @@ def test_json_has_the_fields_that_are_promised(
     assert checked["scope"].startswith("Scope: every run of 1 process; messages arrive")
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_counterexample_is_written_shown_and_drawn(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -129,7 +129,7 @@ def test_a_counterexample_is_written_shown_and_drawn(
     assert "a custom protocol" in capsys.readouterr().err
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_many_processes_keep_their_names_in_a_picture(tmp_path: Path) -> None:
     file, trace, picture = (tmp_path / name for name in ("a.py", "a.itf.json", "a.svg"))
     names = PROTOCOL.replace("class Light", "class StreetLight").replace("[Light]", "[Lamps] * 7")
@@ -139,7 +139,7 @@ def test_many_processes_keep_their_names_in_a_picture(tmp_path: Path) -> None:
     assert picture.read_text().count(">lamps</text>") == 7
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_deadlock_says_that_nothing_is_left_to_do_and_who_waits(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -173,7 +173,7 @@ protocol = Protocol([Door, Guest, Guest], in_the_end={"two are in": lambda all: 
     assert checked.startswith(capsys.readouterr().out.strip())
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_counterexample_comes_by_a_pipe_or_from_a_later_release(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -190,7 +190,7 @@ def test_a_counterexample_comes_by_a_pipe_or_from_a_later_release(
     assert "PoQI 9.1 reads it" in capsys.readouterr().err
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_random_runs_find_a_violation_and_shorten_it(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -203,7 +203,7 @@ def test_random_runs_find_a_violation_and_shorten_it(
     assert "no violation in 3 random runs" in capsys.readouterr().out
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_trace_is_shrunk_on_the_file_of_its_protocol(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -262,7 +262,7 @@ def test_what_is_wrong_is_said_in_a_line(
     assert said in line
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_output_and_exit_status_of_a_protocol_file_are_no_part_of_the_answer(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -282,7 +282,7 @@ def test_without_a_file_it_asks_for_the_nodes(capsys: pytest.CaptureFixture[str]
     assert "there is no Python file nothing.py" in capsys.readouterr().err
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "command",
     [
@@ -309,7 +309,7 @@ def test_an_old_counterexample_is_kept_with_a_warning(
     assert Path("out.json").read_bytes() == old
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_deadlock_names_the_message_that_was_lost_for_good(tmp_path, capsys) -> None:
     file = tmp_path / "ping.py"
     file.write_text("""

@@ -162,7 +162,7 @@ QUORUM = "return 2 * self.faults + 1"
 LARGER_QUORUM = "return 2 * self.faults + 2"
 
 
-@pytest.mark.slow  # Starts checks.
+@pytest.mark.slow  # Starts other programs.
 def test_a_backup_beside_the_edited_core_is_the_unchanged_side(tmp_path: Path) -> None:
     copy_core(tmp_path / "poqi_core", QUORUM, LARGER_QUORUM)
     copy_core(tmp_path / "poqi_core (old)")
@@ -171,7 +171,7 @@ def test_a_backup_beside_the_edited_core_is_the_unchanged_side(tmp_path: Path) -
     assert json.loads(found.stdout)["unchanged"]["agreement"]["verdict"] == "violated"
 
 
-@pytest.mark.slow  # Starts checks.
+@pytest.mark.slow  # Starts other programs.
 def test_nothing_is_imported_from_the_working_folder_or_beside_the_copy(tmp_path: Path) -> None:
     copy_core(tmp_path / "old/poqi_core", QUORUM, LARGER_QUORUM)
     for file in "random.py", "old/random.py", "poqi_core/__init__.py":
@@ -185,7 +185,7 @@ def test_nothing_is_imported_from_the_working_folder_or_beside_the_copy(tmp_path
     assert "agreement  vacuous    violated in 3 steps" in found.stdout
 
 
-@pytest.mark.slow  # Starts checks.
+@pytest.mark.slow  # Starts other programs.
 def test_a_print_in_a_rule_goes_to_stderr(tmp_path: Path) -> None:
     talks = """print('{"my": "quorum"}', end=''); """
     copy_core(tmp_path / "poqi_core", QUORUM, talks + LARGER_QUORUM)
@@ -196,7 +196,7 @@ def test_a_print_in_a_rule_goes_to_stderr(tmp_path: Path) -> None:
     assert ('"my"' in found.stdout, '"my"' in found.stderr) == (False, True)
 
 
-@pytest.mark.slow  # Starts checks.
+@pytest.mark.slow  # Starts other programs.
 def test_a_note_says_that_a_folder_has_the_same_rules(tmp_path: Path) -> None:
     copy_core(tmp_path / "backup", QUORUM, f"{QUORUM}  # A comment.")
     note = "note: backup has the same rules as yours"
@@ -218,7 +218,7 @@ def test_a_folder_that_python_would_pass_over_is_refused(tmp_path: Path, capsys)
     assert "__init__.py" in capsys.readouterr().err
 
 
-@pytest.mark.slow  # Starts checks.
+@pytest.mark.slow  # Starts other programs.
 def test_a_copy_that_cannot_be_imported_is_no_difference(tmp_path: Path) -> None:
     copy_core(tmp_path / "old", QUORUM, "return (")
     found = compare(tmp_path, "--unchanged", "old")
@@ -247,7 +247,7 @@ def test_the_table_fits_the_terminal_and_loses_no_word(words, monkeypatch) -> No
     assert (text.count("before"), text.count("after")) == (2 * words[0], 2 * words[1])
 
 
-@pytest.mark.slow  # Starts checks.
+@pytest.mark.slow  # Starts other programs.
 def test_a_warning_about_the_question_is_printed_once(tmp_path: Path) -> None:
     found = compare(tmp_path, "--reading", "quorum=majority", "--predictions", "A?")
     assert found.stderr.count("the quorums tolerate only 0") == 1

@@ -116,7 +116,7 @@ def test_a_node_beyond_the_last_ballot_is_not_called_stuck() -> None:
         assert "Nothing is violated so far" in explorer.page(walk)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_questions_too_large_to_explore_by_hand_are_refused(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -75,7 +75,7 @@ def test_the_explorer_offers_initial_states_and_next_events() -> None:
         assert explorer.file("0") == "there is no such run: no initial state is chosen"
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_walk_that_breaks_something_becomes_a_counterexample(
     capsys: pytest.CaptureFixture[str],
 ) -> None:

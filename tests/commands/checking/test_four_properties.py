@@ -28,7 +28,7 @@ def result_of(name: str, report: dict) -> dict:
     return next(one for one in report["results"] if one["property"] == name)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "options",
     [
@@ -44,7 +44,7 @@ def test_the_four_come_first_and_one_sample_proves_no_order(options, capsys) -> 
     assert ["holds" in line for line in lines[1:4]] == [options[-4:] != "AAAA", False, False]
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "options",
     [
@@ -63,7 +63,7 @@ def test_the_suggested_commands_give_the_missing_verdicts(options, capsys) -> No
         assert not result["vacuous"] or "no node broadcasts" in result["reason"], one
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("name", "options", "reason"),
     [
@@ -96,7 +96,7 @@ def test_a_property_with_nothing_to_break_says_why(name, options, reason, capsys
     assert reason in (result["reason"] or "")
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_lost_broadcast_violates_validity(tmp_path, capsys) -> None:
     trace = str(tmp_path / "run.json")
     options = "-n 2 -f 0 --profile synchronous --network lossy --losses 1 --property validity"
@@ -135,7 +135,7 @@ def test_side_by_side_each_violation_has_a_command_that_shows_it(capsys) -> None
         assert f"but: {conjunct}" in " ".join(ran.stdout.split())
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_side_by_side_named_samples_are_checked_only_on_request(capsys, monkeypatch) -> None:
     """The repaired protocol gets no answer, since its proof would take long."""
     answer, named = four_properties.answer, []
@@ -161,7 +161,7 @@ def test_side_by_side_named_samples_are_checked_only_on_request(capsys, monkeypa
     assert ("\n  trusted " in first, "\n  trusted " in verbose) == (False, True)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_side_by_side_too_many_nodes_get_commands_that_work(capsys, monkeypatch) -> None:
     monkeypatch.setenv("COLUMNS", "1000")
     assert main(["compare", "--paper", "-n", "22", "-f", "7"]) == 2
@@ -246,7 +246,7 @@ def test_side_by_side_an_impossible_protocol_is_not_called_too_large(capsys) -> 
     assert "combinations" not in capsys.readouterr().err
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(("nodes", "is_explained"), [(7, True), (8, False)])
 def test_above_seven_nodes_a_run_is_neither_shrunk_nor_explained(
     nodes, is_explained, capsys, monkeypatch

@@ -50,7 +50,7 @@ protocol = Protocol([Idler], never=never)
 """
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(("given", "names"), [("a,b", ["a", "b"]), ("b, or c", ["b, or c"])])
 def test_a_name_of_a_custom_property_can_have_a_comma(given: str, names, tmp_path) -> None:
     (tmp_path / "own.py").write_text(OWN)
@@ -58,7 +58,7 @@ def test_a_name_of_a_custom_property_can_have_a_comma(given: str, names, tmp_pat
     assert [result["property"] for result in results] == names
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_reason_for_vacuous_covers_that_of_each_case() -> None:
     question = "-n 4 -f 1 --network rounds --fault silence --views 1 --property agreement"
     (whole,) = report(f"{question} --faulty-nodes 3")["results"]
@@ -70,7 +70,7 @@ def test_the_reason_for_vacuous_covers_that_of_each_case() -> None:
     assert whole["reason"] == f"in each case, {', or '.join(sorted(reasons))}"
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("protocol", "options"),
     [
@@ -89,7 +89,7 @@ def test_a_printed_command_repeats_the_options_that_matter(protocol: str, option
         assert report(f"{command.removeprefix('poqi check')} --max-states 1 --first")["results"]
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("network", "verdict"), [("rounds", "holds"), ("lossy --losses 1", "violated")]
 )

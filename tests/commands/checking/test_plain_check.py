@@ -84,7 +84,7 @@ def test_only_hardened_is_asked_without_rounds(profile: str) -> None:
     assert tuple(entry.name for entry in question.properties) == OF_THE_PAPER
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_four_lead_with_the_verdicts_of_their_own_question(capsys) -> None:
     status, text = checked(TWO_NODES, capsys)
     assert status == 1
@@ -109,7 +109,7 @@ def test_the_four_lead_with_the_verdicts_of_their_own_question(capsys) -> None:
         assert shown.startswith("agreement is violated after")
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_released_fields_are_about_one_sample_as_before(capsys) -> None:
     plain = json.loads(checked(f"{TWO_NODES} --json", capsys)[1])
     before = json.loads(checked(f"{TWO_NODES} --network asynchronous --json", capsys)[1])
@@ -118,7 +118,7 @@ def test_the_released_fields_are_about_one_sample_as_before(capsys) -> None:
     assert {name: plain[name] for name in released} == {name: before[name] for name in released}
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_violation_of_the_four_alone_fails_the_check(only_termination, tmp_path, capsys) -> None:
     file = tmp_path / "run.json"
     status, text = checked(f"{TWO_NODES} --json --trace {file}", capsys)
@@ -137,7 +137,7 @@ def test_a_violation_of_the_four_alone_fails_the_check(only_termination, tmp_pat
     assert result.descriptions["validity"].startswith("holds (by the network's assumption")
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_four_are_finished_beyond_their_share_of_work(monkeypatch, capsys) -> None:
     monkeypatch.setattr(plain_check, "MOST_STATES", 1)
     status, text = checked("-n 3 -f 0 --reading quorum=majority --workers 2", capsys)
@@ -145,7 +145,7 @@ def test_the_four_are_finished_beyond_their_share_of_work(monkeypatch, capsys) -
     assert (status, words) == (0, ["holds"] * 3)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_users_limit_also_ends_the_four_and_a_refusal_of_theirs_is_none(capsys) -> None:
     status, text = checked(f"{TWO_NODES} --max-seconds 0.000001", capsys)
     assert (status, verdict_lines(text)[1][1]) == (3, "undetermined the time was up")
@@ -171,7 +171,7 @@ def test_synchronous_is_checked_in_rounds_unless_a_network_is_named(capsys) -> N
     assert checked(f"{options} --network asynchronous", capsys)[0] == 2
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_verbose_has_the_audit_and_the_first_screen_what_limits_a_holds(capsys) -> None:
     _, first = checked(TWO_NODES, capsys)
     _, verbose = checked(f"{TWO_NODES} --verbose", capsys)
@@ -201,7 +201,7 @@ def test_a_verdict_has_the_same_words_everywhere(capsys) -> None:
     )
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_hardened_has_four_verdicts_after_a_third_of_the_random_runs(monkeypatch, capsys) -> None:
     monkeypatch.setattr(proof, "runs_for", lambda question: 9)
     monkeypatch.setattr(directed, "count_tested_runs", lambda *_: 0)  # So the check plays them.

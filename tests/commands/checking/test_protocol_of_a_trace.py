@@ -9,7 +9,7 @@ import pytest
 from poqi.main import main
 from tests.traces.helpers.served_explorer import exploring
 
-pytestmark = pytest.mark.slow  # Runs searches of the checker.
+pytestmark = pytest.mark.slow  # Runs a search.
 
 PROTOCOL = """
 from poqi import Process, Protocol, timer

@@ -98,7 +98,7 @@ def suggested(said: str) -> list[list[str]]:
     return [shlex.split(line)[1:] for line in said.splitlines() if line.startswith("  poqi ")]
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("name", "options", "rules"),
     [

@@ -30,7 +30,7 @@ def replayed(trace: poqi_traces.Trace, options: str, folder: Path, capsys) -> tu
     return status, " ".join("".join(capsys.readouterr()).split())
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_named_samples_end_one_attack_and_not_another(tmp_path: Path, capsys) -> None:
     across, within = attack("agreement"), attack("view-consistency")
     with pytest.raises(DepartureError, match="about another input") as error:
@@ -55,7 +55,7 @@ def test_a_run_that_still_violates_is_a_run_of_the_other_rules(before: str, afte
     assert poqi_traces.record(run, "view-consistency").breach == trace.breach
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("name", "options", "status", "words"),
     [

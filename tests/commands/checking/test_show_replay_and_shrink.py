@@ -155,7 +155,7 @@ class TestShow:
             "node 2 decided label C for sample 0, which no honest node predicted"
         )
 
-    @pytest.mark.slow  # Runs searches of the checker.
+    @pytest.mark.slow  # Runs a search.
     def test_a_page_and_a_picture_are_written(
         self, tmp_path: Path, capsys: pytest.CaptureFixture[str]
     ) -> None:
@@ -259,7 +259,7 @@ class TestReplay:
 
 
 class TestShrink:
-    @pytest.mark.slow  # Runs searches of the checker.
+    @pytest.mark.slow  # Runs a search.
     def test_what_is_left_is_written_and_shrinking_it_changes_nothing(
         self, tmp_path: Path, capsys: pytest.CaptureFixture[str]
     ) -> None:

@@ -36,7 +36,7 @@ def test_it_holds_by_assumption_where_no_honest_message_is_lost(options, capsys)
     assert "the network's assumption" in result["reason"]
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("loss", ["--losses 1", "--partition 0,1/2,3"])
 def test_a_lost_proposal_violates_it(loss, tmp_path, capsys) -> None:
     file = tmp_path / "run.json"
@@ -49,7 +49,7 @@ def test_a_lost_proposal_violates_it(loss, tmp_path, capsys) -> None:
     assert not any(isinstance(getattr(event, "message", None), PrePrepare) for event in events)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_run_violates_it_exactly_if_a_node_misses_the_proposal() -> None:
     question = Question(
         4, 1, network="lossy", losses=1, predictions=parse_patterns("AAAB"), views=1
@@ -67,7 +67,7 @@ def test_a_run_violates_it_exactly_if_a_node_misses_the_proposal() -> None:
     assert verdicts == {False, True}
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_without_a_lost_proposal_in_random_runs_it_is_undetermined(capsys) -> None:
     options = "--network lossy --partition 0,1/2,3@rounds=9 --predictions AAAA --property validity"
     assert result_of(options, capsys)["verdict"] == "undetermined"

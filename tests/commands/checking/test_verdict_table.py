@@ -124,7 +124,7 @@ def test_python_prints_the_table_of_the_command_and_json_has_its_states(check) -
         assert details[result["property"]].startswith(method)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("name", ["agreement", "total-order", "unanimity"])
 def test_a_pass_that_a_second_sample_overturns_leads_with_the_violation(name, check) -> None:
     question = f"-n 4 -f 1 --property {name}"

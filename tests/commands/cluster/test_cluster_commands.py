@@ -73,7 +73,7 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     assert not re.search("Traceback|SpawnProcess", said.read())
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_client_that_was_interrupted_gets_no_answer_to_another_question(
     lab: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -89,7 +89,7 @@ def test_a_client_that_was_interrupted_gets_no_answer_to_another_question(
     assert cluster.classify(digits[1]).labels == (2,)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_an_image_is_classified_and_the_certificate_holds_without_a_network(
     lab: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -128,7 +128,7 @@ def test_nodes_that_do_not_start_are_waited_for_as_long_as_somebody_likes(
     assert "poqi cluster start starts the nodes" in said
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_text_gets_a_label_with_a_proof(
     lab: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -159,7 +159,7 @@ def _request(
     return data
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_programs_speak_http_and_json(lab: Path) -> None:
     token = (lab / "token").read_text().strip()
     inputs = load_inputs(lab / "images" / "3.png")
@@ -215,7 +215,7 @@ def test_the_folder_of_a_node_is_enough_to_ask_and_watch_the_cluster(
     )
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_large_request_is_read_while_the_node_goes_on(lab: Path) -> None:
     pixels = np.tile(load_inputs(lab / "images" / "3.png"), (1, 8, 8))
     body = json.dumps({"inputs": pixels.tolist()}).encode()
@@ -248,7 +248,7 @@ def _kill(folder: Path) -> None:
         fcntl.flock(lock, fcntl.LOCK_EX)
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_the_others_go_on_while_a_node_is_frozen_and_after_it_was_killed(lab: Path) -> None:
     victim = _processes(lab / "node2")
     for pid in victim:
@@ -269,7 +269,7 @@ def test_the_others_go_on_while_a_node_is_frozen_and_after_it_was_killed(lab: Pa
     assert again.wait(PATIENCE) == 0
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_that_cannot_write_stops_and_says_why(lab: Path) -> None:
     journal = lab / "node2" / "journal"
     _kill(lab / "node2")
@@ -304,7 +304,7 @@ def _held(folder: Path) -> tuple[int, int, int]:
     return memory, files, sum(file.stat().st_size for file in folder.iterdir()) >> 20
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_under_load_with_kills_a_node_needs_no_more_and_more(tmp_path: Path) -> None:
     """The memory, open files and disk usage of node 0 stay bounded.
 

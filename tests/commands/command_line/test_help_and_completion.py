@@ -28,7 +28,7 @@ OPERATING = "add approve backup create keygen move prove recover remove replace 
 """Commands of ``poqi cluster`` that are for operators, and have no JSON output."""
 
 
-@pytest.mark.slow  # Tries many or large inputs.
+@pytest.mark.slow  # Imports all commands.
 def test_every_help_begins_with_the_purpose_and_commands_to_copy(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -80,7 +80,7 @@ def test_the_version_is_said(capsys: Capture) -> None:
     assert output_of(capsys, "--version") == f"poqi {poqi.__version__}\n"
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_trace_file_alone_is_shown(capsys: Capture) -> None:
     assert output_of(capsys, str(TRACE)) == output_of(capsys, "show", str(TRACE))
 

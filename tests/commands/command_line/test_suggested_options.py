@@ -59,7 +59,7 @@ def test_the_warning_about_missing_votes_fits_its_command(
     assert list_unknown_options(command, warnings) == []
 
 
-@pytest.mark.slow  # Runs a search of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_check_that_prints_its_run_names_the_command_for_the_other_steps(capsys, monkeypatch):
     command = "check -n 4 -f 1 --network rounds --predictions ?ABA,?BAA --property participation"
     command += " --first"

@@ -39,7 +39,7 @@ def test_the_line_says_how_far_it_is(progress: Progress, line: str) -> None:
     assert in_a_line(progress, 10.0) == line
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_sentences_are_as_wide_as_the_terminal(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -63,7 +63,7 @@ def without_times(text: str) -> list[str]:
     return re.sub(r"[0-9.]+ s\b", "N s", text).split()
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_a_verdict_has_a_colour_on_a_terminal(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -106,7 +106,6 @@ def test_a_search_of_counted_cases_estimates_its_rest(monkeypatch: pytest.Monkey
         assert f"48 of {total} cases, about {(total - 48) // 2} s left" in last
 
 
-@pytest.mark.slow  # Tries many or large inputs.
 @pytest.mark.parametrize(
     ("progress", "line"),
     [

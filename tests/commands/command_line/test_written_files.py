@@ -67,7 +67,7 @@ def test_an_answer_whose_file_cannot_be_written_is_printed(capsys: Capture) -> N
     assert printed.err == "poqi check: cannot write /dev/full: No space left on device\n"
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_an_earlier_counterexample_is_called_that(trace: str, capsys: Capture) -> None:
     holds = [word.replace("?AAB", "AAAA") for word in CHECK]
     assert main([*holds, "--trace", trace]) == 0

@@ -148,7 +148,7 @@ def test_counting_gives_what_the_core_does_with_all_evidence(
     assert certified_as_json(tmp_path / "again", scores, truth, capsys, *options) == counted
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Computes certificates.
 @pytest.mark.parametrize(("nodes", "faults"), [(4, 1), (7, 0), (7, 1), (7, 2)])
 def test_the_baselines_lose_what_some_certain_outputs_of_liars_can_take(
     nodes: int, faults: int, tmp_path: Path, capsys
@@ -178,7 +178,7 @@ def test_the_baselines_lose_what_some_certain_outputs_of_liars_can_take(
         assert found[name]["every_placement"]["differ"] == differ
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Computes certificates.
 def test_a_hundred_models_are_certified_against_any_third_of_them(tmp_path: Path, capsys) -> None:
     scores = np.eye(2)[[[0, 1]] * 99 + [[0, 0]]]
     methods = certified_as_json(tmp_path, scores, [0, 1], capsys, "-f", "33")
@@ -225,7 +225,7 @@ def estimates(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(suggestion.Witnesses, "shows", lambda *_: False)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Computes certificates.
 def test_estimates_are_marked_and_undetermined_in_each_output(data, estimates, capsys) -> None:
     asked = command(data, "-f", "1", "--profile", "paper")
     assert main(asked) == 3

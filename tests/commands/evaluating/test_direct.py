@@ -24,7 +24,7 @@ def votes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> pd.DataFrame:
     return table
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 @pytest.mark.parametrize(
     ("option", "weights"),
     [
@@ -50,7 +50,7 @@ def test_many_voters_get_the_labels_of_agree(votes, option, weights, capsys) -> 
     assert (overruled > 0) == (weights is not None)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 @pytest.mark.parametrize(
     ("options", "message"),
     [

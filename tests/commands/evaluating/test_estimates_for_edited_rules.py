@@ -23,7 +23,7 @@ from poqi_core.protocols import hardened, outcome_from_evidence, plurality, publ
 from poqi_core.readings import HARDENED, PAPER, PROFILES, SYNCHRONOUS
 from tests.checker.helpers.edited_functions import edit, run_source
 
-pytestmark = pytest.mark.slow  # Runs searches of the checker, and runs a proof.
+pytestmark = pytest.mark.slow  # Runs a search and a proof.
 
 RENAMES = hardened, "_leader", "    return ", "    pass\n    return "
 EDITS_OUTCOME = plurality, "plurality", "-one)", "one)"

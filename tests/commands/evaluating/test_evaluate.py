@@ -151,7 +151,7 @@ def test_a_network_with_shifted_classes_gets_a_warning(
     assert shown.err == f"poqi evaluate: warning: {warning}\n"
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 def test_few_samples_of_large_files_take_little_memory(data: Path) -> None:
     """Each file has 80 MB, but only a few of its rows are needed."""
     for node in range(4):

@@ -106,7 +106,7 @@ WRITERS: tuple[Writer, ...] = (
 )
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize("write", WRITERS, ids=lambda write: write.__name__.strip("_"))
 def test_every_format_gives_the_same_answer(
     write: Writer, tmp_path: Path, capsys: pytest.CaptureFixture[str]
@@ -119,7 +119,6 @@ def test_every_format_gives_the_same_answer(
     assert result["warnings"] == []
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_without_labels_the_agreed_ones_are_saved_with_their_names(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -199,7 +198,6 @@ def test_the_name_of_a_column_can_begin_with_an_equals_sign(
     assert json.loads(capsys.readouterr().out)["accuracy"]["nodes"] == [0.75] * 4
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_control_characters_in_names_do_not_reach_the_terminal(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -221,7 +219,6 @@ def test_control_characters_in_names_do_not_reach_the_terminal(
     assert {*pd.read_csv(tmp_path / "-agreed.csv")["agreed_label"]} == {*names}, "as they are"
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_a_report_says_what_the_columns_were_taken_for(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -236,7 +233,6 @@ def test_a_report_says_what_the_columns_were_taken_for(
     assert [name for name, role in columns.items() if role == "class"] == ["ship", "cat"]
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_labels_beside_the_folder_of_the_outputs_are_found(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -344,7 +340,6 @@ def test_labels_of_networks_are_not_taken_for_their_outputs(
     assert "its whole numbers can be votes" in capsys.readouterr().err
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 @pytest.mark.parametrize("named", [True, False])
 def test_a_pattern_of_the_shell_can_match_the_labels_too(
     named: bool, tmp_path: Path, capsys: pytest.CaptureFixture[str]

@@ -157,7 +157,6 @@ def test_masks_and_numbers_have_a_file_each(
     assert "to agree on the numbers themselves, use --kind numbers" in capsys.readouterr().err
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_questions_that_are_asked_again_are_no_model(
     votes: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -242,7 +241,6 @@ def test_pictures_differ_in_size_and_true_masks_are_matched_by_name(
     assert "the images differ in size; name an .npz file" in capsys.readouterr().err
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_samples_can_have_several_labels(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -229,7 +229,7 @@ def test_a_deadlock_says_who_waits_for_what(capsys: pytest.CaptureFixture[str]) 
     assert facts["told"] == {"6": {"0": 1, "1": 7, "2": 7, "3": 1, "4": 3, "5": 3}}
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_the_commands_for_traces_take_an_excerpt(
     deadlock: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

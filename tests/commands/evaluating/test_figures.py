@@ -108,7 +108,7 @@ def test_a_run_can_be_repeated(report) -> None:
     assert first["messages"] != other["messages"]
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Simulates nodes.
 @pytest.mark.parametrize("nodes", [1, 3, 4, 7])
 def test_counted_votes_are_reported_as_simulated_ones(report, nodes: int) -> None:
     random = np.random.default_rng(nodes)

@@ -28,7 +28,6 @@ def words() -> str:
     return " ".join(unescape(re.sub(r"<style>.*?</style>|<[^>]*>", " ", page, flags=re.S)).split())
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_evaluate_counts_most_votes_and_names_the_classes(capsys: Captured) -> None:
     assert main(["evaluate", "--samples", "200", "--json", *PAGE]) == 0
     accuracy = json.loads(capsys.readouterr().out)["accuracy"]
@@ -49,7 +48,7 @@ def test_robustness_adds_its_sentence_and_table(capsys: Captured) -> None:
     assert "Warning: 5 models tolerate one liar" in words()
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Computes certificates.
 def test_certify_adds_its_table_and_names_the_liars(capsys: Captured) -> None:
     liars = ["-f", "2", "--faulty-nodes", "2,3", "--profile", "hardened"]
     assert main(["certify", *liars, "--samples", "50", *PAGE]) == 0

@@ -67,7 +67,7 @@ KINDS = "logits", "votes", "texts", "numbers", "multilabel", "masks", "boxes"
 PANELS = {"long": [f"{LONG}{n}" for n in range(4)], "many": [f"network_{n}" for n in range(25)]}
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize("panel", PANELS)
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_vote_on_any_answers_fits_and_names_its_profile(kind: str, panel: str, poqi) -> None:

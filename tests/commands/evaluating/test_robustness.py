@@ -92,7 +92,7 @@ def test_a_reading_changes_what_the_nodes_follow(
     assert "samples cannot be certified" in capsys.readouterr().err
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Computes certificates.
 def test_all_samples_count_and_the_first_few_get_a_warning(tmp_path: Path, capsys) -> None:
     rows = ["neg,neg,neg,neg,neg"] * 1000 + ["pos,pos,neg,neg,pos"] * 1000
     (tmp_path / "votes.csv").write_text("\n".join(["a,b,c,d,truth", *rows]), encoding="utf-8")

@@ -50,7 +50,7 @@ def test_votes_that_overtake_the_proposal_break_participation() -> None:
     assert (result.verdict.value, result.steps) == ("violated", 8)
 
 
-@pytest.mark.slow  # Runs searches of the checker.
+@pytest.mark.slow  # Runs a search.
 def test_participation_holds_where_all_nodes_agree() -> None:
     asked = Question(4, 1, predictions=parse_patterns("AAAA"), properties=(PARTICIPATION,))
     assert answer(asked).results[0].verdict.value == "holds"

@@ -126,7 +126,7 @@ def torch(folder: Path) -> None:
     torch.save({"labels": TRUE}, folder / "labels.pt")
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize(
     "write",
     [
@@ -242,7 +242,7 @@ def long(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
     return tmp_path
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 def test_the_first_samples_need_no_more_than_the_first_rows(long: Path) -> None:
     """Later rows are counted but not parsed, so an error in the last row does not matter."""
     reading = first(long)
@@ -256,7 +256,7 @@ def test_the_first_samples_need_no_more_than_the_first_rows(long: Path) -> None:
             poqi.agree(long)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 @pytest.mark.filterwarnings("ignore:The default engine for reading")
 def test_a_missing_row_is_noticed_even_if_few_samples_are_read(long: Path) -> None:
     """One of two models lacks a row, which would misalign all of its later samples."""
@@ -267,7 +267,7 @@ def test_a_missing_row_is_noticed_even_if_few_samples_are_read(long: Path) -> No
     assert re.search("has 2,999 samples|other models have 2,999", refusal_of(long, "--samples", 5))
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 def test_rows_of_several_lines_and_empty_ones_are_counted_right(tmp_path: Path) -> None:
     """The samples are texts with line breaks, and a spreadsheet has added empty rows at the end."""
     texts = [f'They said "{sample}".\nI left;\n\n' for sample in range(3000)]
@@ -282,7 +282,7 @@ def test_rows_of_several_lines_and_empty_ones_are_counted_right(tmp_path: Path) 
     assert reading.truth.values.tolist() == TRUE[:5].tolist()
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 def test_all_labels_tell_whether_they_count_from_1(long: Path) -> None:
     """A file numbers the three classes 1 to 3 instead of 0 to 2, so label 1 is read as class 0.
 
@@ -308,7 +308,7 @@ def test_large_arrays_lie_in_temporary_files(
     assert vectors == pytest.approx(PROBABILITIES)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 @pytest.mark.parametrize("room", [0, 20_000, 60_000])
 def test_a_long_table_needs_no_room_on_the_disk(
     room: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -325,7 +325,7 @@ def test_a_long_table_needs_no_room_on_the_disk(
     assert pytest.approx(frame.to_numpy()) == vote.predictions.T
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 def test_a_long_table_is_read_right_where_it_is_plain_and_where_it_is_not(tmp_path: Path) -> None:
     texts = [f"{sample}.png" for sample in range(6000)]
     texts[2500] = 'two\nlines, "and" a mark'
@@ -377,7 +377,7 @@ def test_a_cell_that_is_lacking_between_spaces_is_noticed(tmp_path: Path) -> Non
         poqi.agree(tmp_path)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 def test_the_names_of_many_samples_are_compared_quickly() -> None:
     names = tuple(f"{sample}.png" for sample in range(20_000))
     answers = dict.fromkeys(names, "cat")
@@ -388,7 +388,7 @@ def test_the_names_of_many_samples_are_compared_quickly() -> None:
     assert process_time() - began < 20
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 def test_one_long_text_does_not_make_the_others_large(tmp_path: Path) -> None:
     """One very long text in a column must not inflate the memory used for the other texts."""
     texts = ["long " * 20_000, *(f"review {sample}" for sample in range(1, 3000))]

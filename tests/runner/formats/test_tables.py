@@ -180,7 +180,7 @@ MANY = pd.DataFrame({"cat": np.linspace(0.01, 0.99, 5000), "dog": np.linspace(0.
 IMAGES = [f"{row}.png" for row in range(5000)]
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 @pytest.mark.parametrize(
     ("ending", "write"),
     [
@@ -205,7 +205,7 @@ def test_later_rows_are_skipped_only_if_all_belong_to_one_model(
         assert (table.rows, table.unread) == (rows, 5000 - rows)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 def test_text_that_repeats_takes_little_memory(tmp_path: Path) -> None:
     """A long-format table, with a row per sample and class, repeats each sample's name."""
     names = np.repeat([f"a long name of the picture {sample}.png" for sample in range(300)], 100)
@@ -253,7 +253,6 @@ def places(size: int, end: int) -> bytes:
     return b"".join(place.to_bytes(size, "little") for place in (0, 5, end))
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_a_wide_table_is_read_without_a_warning_of_numpy(tmp_path: Path) -> None:
     rows = np.random.default_rng(1).normal(size=(20, 200))
     np.savetxt(tmp_path / "wide.csv", rows, delimiter=",")

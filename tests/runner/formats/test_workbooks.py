@@ -100,7 +100,6 @@ def two_sheets(path: Path, first: str, second: str, *, begin: int = 0) -> Path:
     return path
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_every_model_of_every_sheet_takes_part(tmp_path: Path) -> None:
     vote = vote_on(two_sheets(tmp_path / "a.xlsx", "vgg res", "vit mob"))
     assert (vote.nodes, len(vote.samples)) == (("vgg", "res", "vit", "mob"), 30)

@@ -45,7 +45,7 @@ def question_about(answers: object, doubt: str, least: int = 2) -> str:
     return str(question.value)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize(
     "fields",
     [
@@ -66,7 +66,6 @@ def test_prices_times_and_ratings_are_not_taken_for_scores(
     assert poqi.agree(tmp_path, kind="logits").nodes == MODELS
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_a_note_with_numbers_does_not_beat_the_answers_of_a_crowd(tmp_path: Path) -> None:
     rows = [
         (task, "Batch:12;Form:98;", f"{task}{name}", name, PETS[VOTES[number, row]])
@@ -79,7 +78,6 @@ def test_a_note_with_numbers_does_not_beat_the_answers_of_a_crowd(tmp_path: Path
     assert re.search(r"Answer\.pet +3 +(cat|dog|fox), ", question)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_a_mean_of_the_models_is_no_model(tmp_path: Path) -> None:
     models = dict(zip(MODELS, SHARES.round(9), strict=True))
     assert poqi.agree(file_of(tmp_path, **models, avg=SHARES.mean(axis=0).round(9))).nodes == MODELS
@@ -90,7 +88,6 @@ def test_a_mean_of_the_models_is_no_model(tmp_path: Path) -> None:
     question_about(file_of(tmp_path, blend=blend, **models), "blend in .* seems to be a mean")
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_true_labels_are_not_taken_for_answers_in_any_order_of_rows(tmp_path: Path) -> None:
     for number, name in enumerate(MODELS):
         records = (
@@ -107,13 +104,11 @@ def test_true_labels_are_not_taken_for_answers_in_any_order_of_rows(tmp_path: Pa
     assert re.search(r"runs/\*/said +3 ", question)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_numbers_whose_order_never_changes_are_no_scores(tmp_path: Path) -> None:
     places = folder_of(tmp_path, lambda n: {"lat": 40 + SHARES[n], "lon": SHARES[n] - 70})
     question_about(places, "give one answer to all samples in lat, lon", least=1)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 @pytest.mark.filterwarnings("ignore:no vote for y")
 def test_a_model_cannot_give_itself_more_votes_without_a_word(tmp_path: Path) -> None:
     scores = np.eye(3)[TRUE] * 0.7 + 0.1
@@ -127,7 +122,6 @@ def test_a_model_cannot_give_itself_more_votes_without_a_word(tmp_path: Path) ->
     assert (result.nodes, result.answers.tolist()) == (MODELS, PETS[TRUE].tolist())
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_one_file_has_one_vote_beside_others(
     tmp_path: Path,
 ) -> None:
@@ -154,7 +148,7 @@ def test_one_file_has_one_vote_beside_others(
         assert len(poqi.agree(tmp_path).nodes) == 4
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize("honest", [PETS, np.arange(3)], ids=["words", "numbers"])
 @pytest.mark.parametrize("lies", [np.array([*"xyz"]), np.arange(5, 8), np.array([0.1, 0.6, 0.9])])
 def test_two_columns_never_push_out_four(
@@ -174,7 +168,7 @@ def test_more_flags_than_models_do_not_stop_the_vote(tmp_path: Path) -> None:
     assert poqi.agree(file_of(tmp_path, **columns)).nodes == MODELS
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize("key", ["tweet", "filename"])
 @pytest.mark.parametrize("numbered", [False, True])
 def test_a_key_that_differs_between_models_does_not_split_samples(
@@ -211,7 +205,6 @@ def test_the_mean_of_votes_in_a_cell_is_no_model(write: Callable[[list[int]], ob
         poqi.agree(table.assign(p_no=1 - table.p_yes))
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_reaction_times_are_not_advised_as_logits(tmp_path: Path) -> None:
     trials = folder_of(tmp_path, lambda n: {"rt": 0.6 + SHARES[n], "response": PETS[VOTES[n]]})
     assert re.search(r"response +3 ", question_about(trials, "nothing shows that it scores"))

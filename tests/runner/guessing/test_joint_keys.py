@@ -35,7 +35,7 @@ KEYS = pd.DataFrame(
 )
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @pytest.mark.parametrize(("shuffles", "drops"), [(False, 0), (True, 0), (True, 1)])
 def test_the_key_that_gives_the_fewest_samples_wins(shuffles, drops, tmp_path):
     for seed in seed_range(ci=3, soak=50):
@@ -72,7 +72,6 @@ def write_votes(folder, columns, *, shuffles):
         table.to_csv(folder / f"{model}.csv", index=False)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 @pytest.mark.parametrize("shuffles", [False, True])
 def test_a_count_that_differs_in_each_row_names_no_sample(shuffles, tmp_path):
     keys = {"fold": np.arange(120) // 40, "doc": [f"d{row % 40}" for row in range(120)]}

@@ -172,7 +172,7 @@ def test_cancelled_annotations_have_no_vote_and_their_tasks_stay(tmp_path: Path)
     assert answers_in(exported(tasks, tmp_path, "JSON")) == [None, None, *MAJORITY[2:]]
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @FORMS
 @pytest.mark.parametrize("numbers", ["same", "later", "shuffled"])
 def test_an_export_for_each_annotator(form: str, numbers: str, tmp_path: Path) -> None:
@@ -189,7 +189,6 @@ def test_an_export_for_each_annotator(form: str, numbers: str, tmp_path: Path) -
     assert vote_on(tmp_path).nodes == ("ann", "bob", "eve")
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 @FORMS
 def test_exports_of_different_tasks_are_parts(form: str, tmp_path: Path) -> None:
     exported(tasks_of()[:10], tmp_path, form, "first")
@@ -209,7 +208,7 @@ BATCHES: dict[str, Callable[[int, int], Task]] = {
 }
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @FORMS
 @pytest.mark.parametrize("data", BATCHES)
 def test_tasks_are_one_only_if_all_their_data_agree(form: str, data: str, tmp_path: Path) -> None:

@@ -168,7 +168,7 @@ def json_with_a_matrix_for_each_model(folder: Path) -> None:
     (folder / "all.json").write_text(json.dumps(held | {"class_names": ANIMALS}))
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize(
     "write",
     [
@@ -309,7 +309,7 @@ def classes_on_the_second_axis(folder: Path) -> None:
     np.save(folder / "all.npy", PROBABILITIES.transpose(1, 2, 0))
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize(
     ("write", "question"),
     [
@@ -381,7 +381,6 @@ def test_an_option_says_that_the_models_are_rows(tmp_path: Path) -> None:
     assert np.array(vote.classes)[vote.predictions].tolist() == np.array(ANIMALS)[ANSWERS].tolist()
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_more_than_fifty_models_can_vote(tmp_path: Path) -> None:
     votes = pd.DataFrame({f"worker{n}": np.array(ANIMALS)[ANSWERS[n % 3]] for n in range(70)})
     votes.to_csv(tmp_path / "votes.csv")

@@ -26,7 +26,7 @@ def assert_that_all_vote(votes: Columns, others: Columns, folder: Path, **option
         assert answers_of(given) == expected, type(given)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 def test_no_panel_of_fitted_models_is_refused(tmp_path: Path) -> None:
     for seed in seed_range(ci=16, soak=320):
         votes, truth, options = panel(seed)
@@ -43,7 +43,7 @@ LIES = {
 }
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize("lie", LIES)
 @pytest.mark.parametrize("share", [0, 0.03, 0.5])
 def test_one_liar_does_not_stop_the_vote(lie: str, share: float, tmp_path: Path) -> None:

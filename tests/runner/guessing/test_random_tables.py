@@ -190,7 +190,7 @@ def check(seed: int, folder: Path) -> str:
     return ""
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 def test_random_tables_are_read_right_or_asked_about(tmp_path: Path) -> None:
     asked = []
     for seed in range(80):

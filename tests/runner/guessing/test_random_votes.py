@@ -42,7 +42,7 @@ def read(folder: Path) -> tuple[Answers, dict[str, str]]:
     return answers, {sample: names[n] for sample, n in zip(samples, vote.truth, strict=True)}
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @pytest.mark.parametrize("seed", range(40))
 def test_a_table_of_votes_is_read_alike_whatever_is_in_its_cells(seed: int, tmp_path: Path) -> None:
     random = Random(seed)

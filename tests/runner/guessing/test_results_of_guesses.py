@@ -81,7 +81,7 @@ TWINS: dict[str, Callable[[Random, object], object]] = {
 }
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @SEEDS
 @pytest.mark.parametrize("twin", TWINS)
 @pytest.mark.parametrize("doubled", [1, 3])
@@ -106,7 +106,6 @@ def test_no_model_votes_twice_unseen(seed: int, twin: str, doubled: int, tmp_pat
     assert vote_on(path, answer=[*votes, *twins]).nodes == (*votes, *twins)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_raw_texts_and_the_answers_parsed_from_them_are_one_model(tmp_path: Path) -> None:
     random = Random(1)
     columns = {}
@@ -118,7 +117,7 @@ def test_raw_texts_and_the_answers_parsed_from_them_are_one_model(tmp_path: Path
         assert vote_on(given, schema=parsed).nodes == (*columns,)[::2]
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @SEEDS
 def test_models_that_are_alike_for_good_reasons_pass(seed: int, tmp_path: Path) -> None:
     random = Random(seed)
@@ -141,7 +140,7 @@ def test_models_that_are_alike_for_good_reasons_pass(seed: int, tmp_path: Path) 
         assert models_in(report) == [*votes]
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @SEEDS
 @pytest.mark.parametrize("shuffled", [1, 3])
 def test_a_key_by_which_models_disagree_is_asked_about(

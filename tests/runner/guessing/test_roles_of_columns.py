@@ -43,7 +43,7 @@ def tables(
     return folder
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize("outputs", [PROBABILITIES, LOGITS], ids=["probabilities", "logits"])
 @pytest.mark.parametrize(
     ("header", "row", "samples"),
@@ -76,7 +76,7 @@ def test_only_what_a_network_says_about_a_class_is_a_class(
         assert report_on(tmp_path)["classes"] == CLASSES
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize(
     ("classes", "labels"),
     [
@@ -114,7 +114,6 @@ def test_a_column_that_is_only_called_like_true_labels_does_not_hide_them(tmp_pa
     assert true_labels(outputs, truth=file) == TRUE.tolist()
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_columns_and_rows_are_matched_by_their_names(tmp_path: Path) -> None:
     files = []
     for node in range(4):
@@ -134,7 +133,7 @@ def test_names_can_look_like_numbers_to_python(names: tuple[str, ...], tmp_path:
     assert (len(vote.labels), vote.classes) == (SAMPLES, names)
 
 
-@pytest.mark.slow  # Computes certificates.
+@pytest.mark.slow  # Tries many forms of input.
 def test_numbers_for_classes_in_several_orders_are_asked_about(tmp_path: Path) -> None:
     save(tmp_path / "a.csv", NAMES, PROBABILITIES[0])
     save(tmp_path / "b.csv", NAMES[::-1], PROBABILITIES[1][:, ::-1])
@@ -148,7 +147,7 @@ def test_numbers_for_classes_in_several_orders_are_asked_about(tmp_path: Path) -
     assert re.match(r"c has no vote: .*c\.npy does not say which class is which", warning)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize(
     ("name", "said", "is_true"),
     [
@@ -171,7 +170,6 @@ def test_a_models_own_answer_is_never_the_truth(
             true_labels(outputs)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_a_file_of_answers_among_the_outputs_is_no_truth(tmp_path: Path) -> None:
     tables(tmp_path, NAMES, lambda node, sample: [], LOGITS)
     save(tmp_path / "m4.csv", ["label"], [[NAMES[answer]] for answer in ANSWERS[0]])
@@ -194,7 +192,6 @@ def one_hot(folder: Path, first: Row) -> list[Path]:
     return [save(folder / f"m{node}.csv", first, rows) for node in range(3)]
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_a_first_row_that_could_be_names_or_a_sample(tmp_path: Path) -> None:
     """The first row ``0,1`` is a sample, unless an option or another file shows it is a header."""
     files = tuple(one_hot(tmp_path, ["0", "1"]))
@@ -208,7 +205,7 @@ def test_a_first_row_that_could_be_names_or_a_sample(tmp_path: Path) -> None:
     assert len(vote_on([*files, tmp_path / "other.npy"]).labels) == 20
 
 
-@pytest.mark.slow  # Computes certificates.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize("first", ["0", "3"])
 @pytest.mark.filterwarnings("ignore:.* has only one model")
 def test_the_outputs_tell_whether_labels_have_a_header(first: str, tmp_path: Path) -> None:

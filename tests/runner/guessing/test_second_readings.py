@@ -48,7 +48,7 @@ def assert_that_the_first_offer_is_right(given: object, doubt: str, truth: list)
     assert len(vote_on(given, schema=guess).answers)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @SEEDS
 @pytest.mark.parametrize(
     ("labels", "cell"),
@@ -71,7 +71,7 @@ def test_a_status_does_not_vote_beside_the_choices(
         assert_that_the_first_offer_is_right(given, "the votes in answer hardly vary", truth)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @SEEDS
 @pytest.mark.parametrize("gold", [0, 0.3, 1])
 def test_tasks_by_workers_are_found_whatever_they_are_called(
@@ -137,7 +137,6 @@ def test_other_fields_beside_a_rare_class_are_no_second_reading(
     assert (result.answers.tolist(), warnings) == (truth, [])
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 @pytest.mark.parametrize("is_lasting", [False, True])
 def test_patients_by_visits_are_no_crowd(is_lasting: bool, tmp_path: Path) -> None:
     truth, votes = said(Random(0), [*"abc"], 90)

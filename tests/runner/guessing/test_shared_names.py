@@ -53,7 +53,7 @@ NAMES = {
 }
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @pytest.mark.parametrize("shuffles", [False, True])
 @pytest.mark.parametrize("header", NAMES)
 def test_the_folds_of_a_model_are_not_one(header, shuffles, tmp_path):
@@ -68,14 +68,12 @@ def test_the_folds_of_a_model_are_not_one(header, shuffles, tmp_path):
         assert samples == FOLDS * ROWS, seed
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_the_offered_schema_keeps_the_true_labels(tmp_path):
     write(tmp_path, folds(0, "image_path", NAMES["image_path"]))
     offer = refusal_of(tmp_path).partition("# if image_path")[2].partition("# as guessed")[0]
     assert 'truth = "truth"' in offer
 
 
-@pytest.mark.slow  # Tries many or large inputs.
 def test_models_can_have_the_names_under_different_headers(tmp_path):
     tables = folds(0, "imagename", NAMES["image_path"])
     for name in [name for name in tables if name.startswith("resnet")]:
@@ -83,7 +81,6 @@ def test_models_can_have_the_names_under_different_headers(tmp_path):
     offered_for(write(tmp_path, tables), "are one sample by idx, although they differ in imagename")
 
 
-@pytest.mark.slow  # Tries many or large inputs.
 def test_an_offer_in_another_question_has_a_tested_key(tmp_path):
     random = np.random.default_rng(0)
     tables = folds(0, "imagename", NAMES["image_path"])
@@ -104,7 +101,7 @@ def test_folds_in_one_long_table_are_not_one():
     assert len(vote_on(long.reset_index(drop=True)).answers) == FOLDS * ROWS
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize("key", ["idx", "imagename"])
 def test_names_that_differ_only_in_their_folder_get_a_warning(key, tmp_path):
     tables = folds(0, "imagename", lambda _, fold, number: f"{fold}/{number // FOLDS}.png")
@@ -149,7 +146,7 @@ OTHERS = {
 }
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @pytest.mark.parametrize("header", OTHERS)
 def test_a_column_that_names_no_samples_changes_nothing(header, tmp_path):
     for seed in seed_range(ci=2, soak=30):

@@ -73,7 +73,6 @@ def test_no_model_votes_twice_from_its_own_file(doubled: int, tmp_path: Path) ->
         assert vote_on(tmp_path, schema=single).predictions.shape == (3, 60)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 @pytest.mark.parametrize(("worker", "item"), [("amt_worker_ids", "orig_id"), ("who", "what")])
 def test_no_offer_lets_items_vote_on_workers_with_a_habit(worker: str, item: str) -> None:
     random, rows = np.random.default_rng(0), []

@@ -232,7 +232,7 @@ def test_misuse_is_refused_before_any_question(
     assert api.asked == []
 
 
-@pytest.mark.slow  # Runs nodes, or their parts.
+@pytest.mark.slow  # Runs real nodes.
 def test_a_node_takes_the_same_name(api: Api) -> None:
     Path("prompt.txt").write_text("{input}")
 

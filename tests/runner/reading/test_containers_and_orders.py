@@ -123,7 +123,7 @@ def assert_that_the_command_decides_alike(path: Path, answers: list[str] | None)
     assert [label or "None" for label in saved.agreed_label] == answers
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @seeds(2, 125)
 def test_a_column_for_each_model(seed: int, tmp_path: Path) -> None:
     random = Random(seed)
@@ -140,7 +140,7 @@ def test_a_column_for_each_model(seed: int, tmp_path: Path) -> None:
             assert_that_the_command_decides_alike(given, answers)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @seeds(1, 30)
 def test_a_row_for_each_answer(seed: int, tmp_path: Path) -> None:
     random = Random(seed)
@@ -201,7 +201,7 @@ CELLS = {
 }
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @seeds(1, 12)
 @pytest.mark.parametrize("form", CELLS)
 def test_voters_in_the_cells_of_a_row(seed: int, form: str, tmp_path: Path) -> None:

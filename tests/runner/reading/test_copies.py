@@ -27,7 +27,6 @@ def saved(path: Path, numbers: np.ndarray, decimals: str = "%.6f") -> None:
     np.savetxt(path, numbers, decimals, ",", header=CLASSES, comments="")
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_a_copy_by_the_browser_is_named_with_the_option_that_leaves_it_out(
     tmp_path: Path,
 ) -> None:
@@ -79,7 +78,7 @@ def in_layout(votes: dict[str, np.ndarray], layout: str, folder: Path) -> object
     return {"lists": votes, "columns": wide, "rows": long}[layout]
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @pytest.mark.parametrize("layout", ["lists", "columns", "rows", "files"])
 @pytest.mark.parametrize("kind", [None, "numbers"])
 def test_exactly_the_copies_are_named_in_every_layout(layout: str, kind: str, tmp_path: Path):

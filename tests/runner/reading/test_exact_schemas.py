@@ -154,7 +154,7 @@ def test_the_other_forms_that_the_manual_shows(
     assert pd.read_csv("agreed.csv")["tag"].tolist() == ["car"]
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @pytest.mark.parametrize("seed", range(30))
 def test_other_fields_do_not_change_what_a_path_means(seed: int, tmp_path: Path) -> None:
     random = Random(seed)

@@ -25,7 +25,7 @@ def runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
             pd.DataFrame({"id": [*"abcd"], "label": PETS}).to_csv(path, index=False)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize("pattern", ["*.csv", "*/pred.csv", "*/"])
 def test_any_collection_of_names_is_read_like_paths(pattern: str) -> None:
     names = sorted(map(str, Path().glob(pattern)))

@@ -12,7 +12,7 @@ from poqi.main import main
 MODELS = ("ann", "bob", "eve", "joe")
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 @pytest.mark.parametrize("largest", [1, 1.05])
 def test_a_long_table_of_fractions_can_be_numbers_or_scores(largest: float) -> None:
     values = np.random.default_rng(0).random((30, 4)) * largest

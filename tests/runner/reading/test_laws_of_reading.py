@@ -148,7 +148,7 @@ def laid_out(world: World) -> Layout:
     return world.random.choice(LAYOUTS)(world)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @seeds(6, 24)
 def test_one_door_and_what_releases_read(seed: int, tmp_path: Path) -> None:
     """Files and data frames give the answers that were written, with a schema and without."""
@@ -162,7 +162,7 @@ def test_one_door_and_what_releases_read(seed: int, tmp_path: Path) -> None:
             assert said_in(world.read(source, **keys)) == world.said
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @seeds(6, 24)
 def test_order_means_nothing(seed: int, tmp_path: Path) -> None:
     world = World(seed)
@@ -179,7 +179,7 @@ def test_order_means_nothing(seed: int, tmp_path: Path) -> None:
         assert said_in(world.read(source)) == world.said
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @seeds(6, 24)
 def test_the_printed_schema_reads_the_same(
     seed: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
@@ -254,7 +254,7 @@ def test_a_liars_table_without_a_row_that_can_be_read_stops_nothing(tmp_path: Pa
     test_a_liar_cannot_use_the_reader(20_261_363, tmp_path)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @seeds(18, 180)
 def test_a_liar_cannot_use_the_reader(seed: int, tmp_path: Path) -> None:
     world = World(seed)
@@ -267,7 +267,7 @@ def test_a_liar_cannot_use_the_reader(seed: int, tmp_path: Path) -> None:
             assert others_are_as_before(world.read(source, **keys), world, liar)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many drawn inputs.
 @seeds(2, 12)
 def test_a_liar_cannot_stop_the_vote_with_its_file(seed: int, tmp_path: Path) -> None:
     world = World(seed)
@@ -312,7 +312,7 @@ WHOLE_LIES = (
 )  # fmt: skip
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize("honest", HONEST.values(), ids=HONEST)
 def test_whatever_one_model_returns_in_python_the_vote_goes_on(honest: object) -> None:
     expected = poqi.agree([honest] * 4).answers.tolist()

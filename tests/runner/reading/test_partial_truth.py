@@ -64,7 +64,6 @@ def test_accuracy_is_that_of_pandas(
     assert report["accuracy"]["poqi"] == pytest.approx(right.mean())
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_reports_say_how_many_samples_count(capsys: pytest.CaptureFixture[str]) -> None:
     written()
     assert main(["evaluate", *FILES]) == 0
@@ -147,7 +146,7 @@ def test_a_header_does_not_stand_in_for_a_missing_row(capsys: pytest.CaptureFixt
     assert (report["labelled"], report["accuracy"]["nodes"][0]) == (39, 1)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize("samples", [3, 100])
 @pytest.mark.parametrize("form", ["array", "counted", "shuffled", "named outputs"])
 def test_labels_with_one_sample_of_each_class_are_not_the_numbers_of_samples(

@@ -149,7 +149,7 @@ def networks(classes: int, samples: int = 500) -> list[NDArray[np.float64]]:
     return found
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize(("classes", "decimals"), [(2, 2), (10, 2), (100, 3), (1000, 4)])
 def test_logits_and_probabilities_are_told_apart(
     tmp_path: Path, classes: int, decimals: int
@@ -196,7 +196,7 @@ def test_twenty_thousand_classes_take_little_memory() -> None:
     assert most < 5 * 2**20
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 @pytest.mark.parametrize("name", SHIPPED)
 def test_real_networks_give_no_warning_however_few_samples(name: str) -> None:
     names, vectors, labels, *_ = read(shipped_outputs(name)).labelled_scores()

@@ -70,7 +70,7 @@ def test_a_pattern_does_not_take_the_index_of_a_frame() -> None:
     assert poqi.agree([frame] * 4, scores="{class}").answers.tolist() == PETS
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 def test_a_long_table_of_whole_numbers_stays_sparse() -> None:
     numbers = np.random.default_rng(0)
     tasks = np.repeat(np.arange(6000), 3)
@@ -106,7 +106,7 @@ def test_models_in_place_of_their_answers_are_refused_by_name() -> None:
         poqi.agree([Forest()] * 4)
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 @pytest.mark.parametrize("odd", ["", "a,b,0.5", '"a,1",b,0.5', ",,", "a" * 50 + ",b,1", "a,b,NA"])
 def test_a_long_file_is_read_like_a_short_one(
     odd: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -145,7 +145,7 @@ def test_the_number_of_a_column_is_not_that_of_a_voter_in_a_list(
         assert [*map(float, result.answers)] == [0, 1, 2] * 3
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 def test_json_with_too_many_keys_for_a_table_is_read_by_a_schema() -> None:
     pets = ["cat", "dog", "fox"] * 1400
     workers = [[f"w{(task + turn) % 4100}" for turn in range(2)] for task in range(len(pets))]

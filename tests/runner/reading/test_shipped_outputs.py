@@ -12,7 +12,7 @@ from poqi_runner.reading.bundled import SHIPPED, read_outputs, shipped_outputs
 from tests.runner.helpers.read_files import vote_on
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Reads a large input.
 @pytest.mark.parametrize("name", SHIPPED)
 def test_the_shipped_outputs_are_what_their_note_says(name: str) -> None:
     path = shipped_outputs(name)

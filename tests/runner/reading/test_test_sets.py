@@ -33,7 +33,7 @@ def write_tables(folder: Path, header: str, first: list[str], scores: NDArray[np
         (folder / f"net{model}.csv").write_text("\n".join([header, *lines]))
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize(
     ("column", "lead", "in_blocks"), [*product(("y_true", "label"), (0.7, 3, 9), (True, False))]
 )
@@ -52,7 +52,6 @@ def test_a_balanced_binary_test_set_in_order_keeps_its_samples(
         assert labels.values.tolist() == truth.tolist()
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 @pytest.mark.parametrize(("classes", "lead"), [*product((2, 3), (2, 12))])
 def test_a_sorted_test_set_with_a_column_for_each_class_keeps_its_samples(
     tmp_path: Path, classes: int, lead: float
@@ -77,7 +76,7 @@ def test_columns_without_a_header_are_reported_as_classes(tmp_path: Path) -> Non
     assert report_on(tmp_path)["columns"] == {"column 0": "class", "column 1": "class"}
 
 
-@pytest.mark.slow  # Reads whole files of answers.
+@pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize("shape", [(8, 8, 3), (3, 8, 8), (8, 8), (60, 60), (64,)])
 def test_true_labels_are_found_beside_the_inputs(tmp_path: Path, shape: tuple[int, ...]) -> None:
     np.save(tmp_path / "all.npy", probabilities(TRUTH))
@@ -94,7 +93,6 @@ def test_true_labels_are_found_beside_the_inputs(tmp_path: Path, shape: tuple[in
         assert true_labels(tmp_path / "all.npy", truth=tmp_path / f"{name}.npz") == TRUTH.tolist()
 
 
-@pytest.mark.slow  # Reads whole files of answers.
 def test_models_in_an_array_are_selected_by_number_or_by_the_name_of_the_array(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
