@@ -15,7 +15,7 @@ from poqi_core.messages.prediction import ABSTAINS, Label, label_or_batch_of, la
 from poqi_core.properties import property_named
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Names, Run
-from poqi_runner.agreement.vote import create_simulation, vote_on
+from poqi_runner.agreement.vote import create_simulation, mixes_samples, vote_on
 from poqi_runner.kinds.classes.evaluation import needs_no_messages
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.simulation.excerpt import SampleRun, cut_from_count, cut_from_simulation
@@ -261,7 +261,7 @@ def _simulated(
     if (kept := scores.kept) is None:
         return cut(None, progress), ""
     found = cut(lambda number: kept[number].tolist(), progress)
-    if len(found.inputs) == 1 and rules.readings.stop_after_decision == "yes":
+    if not mixes_samples(found.run.config):
         return found, ""
     # If a message counts towards another sample, so does the index that the simulation sends.
     exact = cut(lambda number: kept[sample].tolist(), progress)

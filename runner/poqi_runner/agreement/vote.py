@@ -8,6 +8,7 @@ import numpy as np
 
 from poqi_common.arguments import spell_either
 from poqi_common.core_edits import describe_edits, edited_rules
+from poqi_core import Config
 from poqi_core.history import Entry
 from poqi_core.protocols.rules import most_faults
 from poqi_runner.agreement.result import Agreement
@@ -233,6 +234,11 @@ def create_simulation(scores: VoteScores, rules: Rules) -> Simulation:
     return Simulation(config, scores.vectors, attack, network)
 
 
+def mixes_samples(config: Config) -> bool:
+    """Return whether a message of these nodes can count towards another sample than its own."""
+    return not (config.uses_evidence or config.names_samples)
+
+
 def simulate(
     answers: NodeAnswers,
     scores: VoteScores,
@@ -262,12 +268,10 @@ def simulate(
     decisions = Decisions(scores.classes_at(labels), decided_by)
     evidence = evidence_of_nodes(simulation.config, scores.classes_at(simulation.signed))
     agreement = _agreement(answers, rules, decisions, evidence)
-    config = simulation.config
-    may_mix_samples = not (config.uses_evidence or config.names_samples)
-    caveats = (MIXED_NUMBERINGS,) if may_mix_samples and scores.kept is not None else ()
+    is_in_doubt = scores.kept is not None and mixes_samples(simulation.config)
     return replace(
         agreement,
-        caveats=(*agreement.caveats, *caveats),
+        caveats=(*agreement.caveats, MIXED_NUMBERINGS) if is_in_doubt else agreement.caveats,
         histories=_Histories(histories),
         disagreements=undecided[[decided_by[sample] == "disagreement" for sample in undecided]],
         run=run,

@@ -207,6 +207,25 @@ def test_a_node_that_runs_ahead_needs_the_sample_before(first_class: int) -> Non
     assert ("numbers so many classes anew" in text) == (first_class > 100)
 
 
+def test_a_message_that_waits_from_an_earlier_sample_has_the_class_of_the_evaluation() -> None:
+    votes = np.array(
+        [
+            [0, 112, 35, 116, 35, 177, 69, 185, 137, 244, 11, 272],
+            [1, 110, 35, 115, 34, 175, 69, 185, 139, 245, 10, 272],
+            [299, 110, 35, 115, 35, 175, 69, 187, 138, 243, 10, 273],
+            [1, 111, 35, 114, 33, 175, 69, 187, 137, 243, 11, 274],
+            [299, 111, 36, 114, 33, 175, 71, 186, 139, 243, 11, 272],
+        ]
+    )
+    reading = read({f"model{node}": own for node, own in enumerate(votes)}, ReadRequest())
+    rules = Rules((3,), attack="equivocating", profile="experiments", seed=59160078)
+    sample = evaluate_sample(reading, rules, 11)
+    assert sample.run.start_sample == 11
+    assert any(state.early for state in map(sample.run.initial_state, sample.run.honest))
+    assert kind.compare(reading, rules).result.histories[0][-1] == (11, 273)
+    assert sample.decisions == {0: [273], 1: [], 2: [], 4: [273]}
+
+
 @pytest.fixture(scope="module")
 def deadlock(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Save the trace of a late sample that is stuck after a liar's proposals."""
