@@ -9,6 +9,7 @@ from PIL import Image
 
 from poqi_runner.models.data_sets.items import (
     Item,
+    are_paths,
     item_of,
     number_of_arguments,
     text_of_label,
@@ -82,3 +83,19 @@ def test_labels_are_refused_if_one_is_an_array_but_not_if_they_are_all_the_class
     assert why_no_classes([1, ROW], ()) == "the data set has not one label for each input"
     assert why_no_classes([1, np.ones(1)], ()) == ""
     assert why_no_classes(["a.png", "b.png"], ["a.png", "b.png"]) == ""
+
+
+@pytest.mark.parametrize(
+    ("texts", "needs_ending", "expected"),
+    [
+        (["set/a.png", "set/b.jpg"], True, True),
+        (["set\\a.png", "set\\b.jpg"], True, True),
+        (["set/a", "set/b"], False, True),
+        (["set/a", "set/b"], True, False),
+        (["AC/DC", "Queen"], False, False),
+        (["a.png", "b.png"], True, True),
+        (["sci.med", "sci.space"], False, False),
+    ],
+)
+def test_paths_have_a_folder_or_share_their_endings(texts, needs_ending, expected):
+    assert are_paths(texts, needs_ending=needs_ending) == expected

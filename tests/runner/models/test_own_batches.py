@@ -134,3 +134,8 @@ def test_the_same_labels_in_another_order_show_a_collation_that_sorts(labels, it
 )
 def test_a_batch_falls_into_items_only_if_it_has_texts_or_their_very_arrays(batch, items, kept):
     assert_equal(read(batch, items).items, kept)
+
+
+def test_a_part_is_named_by_the_label_alone():
+    keys = DictKeys((), lambda keys: None, label="0")
+    assert keys.read([1, 0.5]) == Item((1, 0.5))

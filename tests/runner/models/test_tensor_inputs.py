@@ -1,4 +1,7 @@
-"""Tensors and items become inputs that a network gets as in the user's own loop."""
+"""Tensors and items become inputs that a network gets as in the user's own loop.
+
+Tests of ``inputs.objects``, ``inputs.data_sets`` and the hashes of ``inputs.input_set``.
+"""
 
 import sys
 
@@ -71,3 +74,8 @@ def test_an_array_in_a_record_is_hashed_with_its_type_and_formerly_as_its_number
     )
     assert small.hashes != large.hashes
     assert small.former_hashes() == large.former_hashes()
+
+
+def test_a_record_with_a_further_argument_has_kept_its_hash():
+    inputs = read_input_set([({"x": Tensor(ROW), "size": 2}, Tensor([1, 1]), 0)])
+    assert inputs.former_hashes() == inputs.hashes
