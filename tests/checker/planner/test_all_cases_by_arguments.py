@@ -92,3 +92,20 @@ def test_total_order_needs_one_label_in_every_case_and_covers_an_extra_one(argum
         lambda case: None if 2 in case.predicted[0] else SearchSize(),
     )
     assert settled(question) == "open"
+
+
+@pytest.mark.parametrize(
+    ("question", "states"),
+    [
+        (asked("integrity", samples=2), 5),
+        (asked(), 3),
+        # One node has 5 states, and the views have 1 for each row of predictions.
+        (asked("total-order", NAMED, samples=2), 5 + len([*asked().sorted_patterns()])),
+    ],
+)
+def test_the_states_of_an_argument_count_for_verdict_and_answer(question, states, arguments):
+    answer = begun(question)
+    is_of_one_node = question.properties == (all_cases.INTEGRITY,)
+    (all_cases.by_one_node if is_of_one_node else all_cases.by_single_views)(answer, question)
+    whole = answer.whole()
+    assert (whole.results[0].states, whole.states, whole.shared_states) == (states,) * 3

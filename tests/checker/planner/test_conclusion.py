@@ -1,14 +1,16 @@
 """After the methods, a ``holds`` is tested or withdrawn, and a run gets the asked network."""
 
+import time
 from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
-from poqi_checker.budget import Resource
+from poqi_checker.budget import Limits, Resource
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
 from poqi_checker.poqi_protocol.planner import conclusion
 from poqi_checker.poqi_protocol.planner.conclusion import conclude
+from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult
 from poqi_checker.verdict import Verdict
 from poqi_core.history import Record
@@ -120,3 +122,25 @@ def test_a_counterexample_is_shortened_and_gets_the_network_of_the_question(monk
     answer = begun(question)
     answer.take([replace(VIOLATED, run=long)])
     assert conclude(answer).results[0].run == replace(short, network=PARTIALLY_SYNCHRONOUS)
+
+
+def test_a_holds_is_withdrawn_if_the_time_is_up_before_its_runs() -> None:
+    answer = PartialAnswer(asked(), Limits(seconds=1), None, time.monotonic() - 60)
+    answer.take_untested([HOLDS])
+    whole = conclude(answer)
+    assert (verdicts(whole), whole.exhausted) == ("undetermined", Resource.SECONDS)
+
+
+@pytest.mark.parametrize(
+    ("nodes", "result", "is_left"),
+    [
+        (4, replace(HOLDS, method=CheckMethod.COMPOSED), True),
+        (5, replace(HOLDS, method=CheckMethod.COMPOSED), False),
+        (4, replace(HOLDS, method=CheckMethod.VACUOUS), False),
+        (4, VIOLATED, False),
+    ],
+)
+def test_only_a_searched_holds_of_a_listed_size_leaves_its_premises_to_ci(nodes, result, is_left):
+    answer = begun(asked("validity,agreement", nodes=nodes))
+    answer.take([holding("validity", method=CheckMethod.ASSUMED), result])
+    assert conclude(answer).premises_left_to_ci is is_left

@@ -15,9 +15,11 @@ from poqi_checker.poqi_protocol.results.cache import (
     notice_edits,
     recall_proof,
     running_code,
+    search_cached_on_disk,
     until_edited,
 )
 from poqi_checker.poqi_protocol.results.proof_lock import proof_lock
+from poqi_checker.poqi_protocol.results.verdicts import SearchSize
 from poqi_checker.symbolic.read_sets import ReadSet
 from poqi_core.protocols import rules
 
@@ -58,3 +60,15 @@ def test_a_lock_names_only_its_present_holder() -> None:
     for _ in range(2):
         with proof_lock("a proof"):
             assert file.read_text() == str(os.getpid())
+
+
+@pytest.mark.parametrize(("size", "searches"), [(SearchSize(5, 7), 1), (None, 2)])
+def test_a_later_check_recalls_the_size_of_a_search_unless_that_has_failed(size, searches) -> None:
+    asked = []
+
+    def search(subject: int) -> SearchSize | None:
+        asked.append(subject)
+        return size
+
+    assert [search_cached_on_disk(search)(3) for _ in range(2)] == [size, size]
+    assert len(asked) == searches

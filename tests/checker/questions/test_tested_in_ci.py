@@ -184,3 +184,19 @@ def test_the_premises_of_a_certificate_for_the_stored_models_are_listed(monkeypa
     assert main(["certify", "-f", "2", "--profile", "paper", "--samples", "5", "--json"]) == 0
     assert answers["meets_premises"]
     assert all(answers.values())
+
+
+@pytest.mark.parametrize(("count", "played"), [(126, 0), (127, 1)])
+def test_a_check_plays_on_from_the_first_run_that_is_not_listed(count, played, judged) -> None:
+    runs = play(LISTED, count)
+    assert (runs.played, judged["agreement"]) == (played, played)
+
+
+def test_a_run_counts_if_one_of_the_properties_applies_to_it(judged) -> None:
+    question = Question(5, 1, properties=properties_named(["agreement", "unanimity"]))
+    assert play(question, 20).played == judged["agreement"] > judged["unanimity"]
+
+
+def test_premises_are_left_to_ci_only_for_the_listed_sizes() -> None:
+    sizes = Config(4, 1, PAPER, 1), Config(5, 1, PAPER, 1)
+    assert [*map(tested_in_ci.are_premises_tested, sizes)] == [True, False]

@@ -1,13 +1,25 @@
-"""Each verdict names its method, and the states that this method has visited."""
+"""Each verdict names its method, and the states that this method has visited.
+
+The counts come from :mod:`poqi_checker.poqi_protocol.planner.parallel` and
+:mod:`poqi_checker.poqi_protocol.compositional.engine`.
+"""
 
 from dataclasses import replace
+from inspect import unwrap
 
 import pytest
 
 from poqi_checker.answer import answer
-from poqi_checker.budget import Limits
+from poqi_checker.budget import Limits, Resource
 from poqi_checker.poqi_protocol.compositional import alone
-from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult
+from poqi_checker.poqi_protocol.compositional.any_order import decides_one_label
+from poqi_checker.poqi_protocol.results.verdicts import (
+    CheckMethod,
+    PropertyResult,
+    SearchResult,
+    Status,
+    unanswered,
+)
 from poqi_checker.verdict import Verdict
 from tests.checker.helpers.partial_answers import asked
 
@@ -73,3 +85,26 @@ def test_the_states_within_a_view_count_once_for_all_cases_and_in_every_check() 
     assert first.shared_states == again.shared_states > 0
     apart = [replace(question, predictions=case.predicted) for case in question.instances()]
     assert first.shared_states < sum(answer(one, FIRST).shared_states for one in apart)
+
+
+def test_a_verdict_without_a_search_has_no_states() -> None:
+    (result,) = answer(asked("unanimity", nodes=2, faults=0, case="AB", engine="full")).results
+    assert (result.vacuous, result.states) == (True, None)
+
+
+def test_a_property_has_its_share_of_a_search_or_else_all_states() -> None:
+    search = SearchResult(dict.fromkeys(["agreement", "termination"], Status.HOLDS), states=8)
+    assert [search.states_of(name) for name in ("agreement", "integrity")] == [8, 0]
+    assert search._replace(shares={"agreement": 5, "termination": 3}).states_of("agreement") == 5
+
+
+def test_an_answer_that_a_limit_has_ended_is_not_settled_at_once() -> None:
+    answers = (unanswered(asked(), stop) for stop in (None, Resource.SECONDS))
+    assert [found.is_at_once for found in answers] == [True, False]
+
+
+@pytest.mark.parametrize(("case", "is_one"), [("AAAA", True), ("?AAA", True), ("??AB", False)])
+def test_views_decide_one_label_unless_too_many_nodes_lie(case: str, is_one: bool) -> None:
+    question = asked(case=case)
+    visited = unwrap(decides_one_label)(question.instance(question.predictions))
+    assert visited.states > 0 if is_one else visited is None

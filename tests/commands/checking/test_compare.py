@@ -1,4 +1,7 @@
-"""``poqi compare`` shows which verdicts change with an edited rule of the protocol."""
+"""``poqi compare`` shows which verdicts change with an edited rule of the protocol.
+
+The unchanged rules come from :mod:`poqi.checking.baseline`.
+"""
 
 import json
 import os
@@ -251,3 +254,19 @@ def test_the_table_fits_the_terminal_and_loses_no_word(words, monkeypatch) -> No
 def test_a_warning_about_the_question_is_printed_once(tmp_path: Path) -> None:
     found = compare(tmp_path, "--reading", "quorum=majority", "--predictions", "A?")
     assert found.stderr.count("the quorums tolerate only 0") == 1
+
+
+@pytest.mark.slow  # Starts other programs.
+def test_the_last_commit_gives_its_rules_but_no_file_that_hides_a_module(tmp_path: Path) -> None:
+    work = tmp_path / "work"
+    core = copy_core(work / "poqi_core")
+    (work / "random.py").write_text("raise SystemExit('a file of the user was run')")
+    author = ("-c", "user.name=a", "-c", "user.email=a@b", "-c", "commit.gpgsign=false")
+    for words in (("init", "-q"), ("add", "."), (*author, "commit", "-qm", "all")):
+        subprocess.run(["git", *words], cwd=work, check=True)
+    (work / "random.py").unlink()
+    shutil.rmtree(core)
+    copy_core(core, QUORUM, LARGER_QUORUM)
+    found = compare(work, "--json")
+    assert (found.returncode, found.stderr) == (1, "")
+    assert json.loads(found.stdout)["unchanged"]["agreement"]["verdict"] == "violated"

@@ -58,3 +58,16 @@ def test_only_the_first_violation_is_written_and_none_that_is_too_long(
     monkeypatch.setattr(simulation, "is_too_large", lambda run: True)
     result = poqi.simulate(2, 0, "agreement", predictions="AB", runs=20, seed=1)
     assert (result.holds, result.counterexamples) == (False, {})
+
+
+def test_a_missing_trace_is_explained(tmp_path, capsys, monkeypatch) -> None:
+    def told(predictions: str) -> str:
+        options = f"-n 2 -f 0 --predictions {predictions} --property agreement --runs 5 --seed 1"
+        main(["simulate", *options.split(), "--workers=1", "--trace", str(tmp_path / "run.json")])
+        out, err = capsys.readouterr()
+        assert "poqi trace shrink" not in out
+        return " ".join(err.split())
+
+    assert "no counterexample was found" in told("AA")
+    monkeypatch.setattr(simulation, "is_too_large", lambda run: True)
+    assert "violates agreement, is too long for a trace file; --seed 1 --first-run" in told("AB")

@@ -1,4 +1,8 @@
-"""After an edit of the core, a replay says whether the run still violates its property."""
+"""After an edit of the core, a replay says whether the run still violates its property.
+
+Tests of :mod:`poqi.checking.fate`, :mod:`poqi.commands.trace_replay` and
+:mod:`poqi.commands.trace_shrink`.
+"""
 
 import json
 import re
@@ -10,6 +14,7 @@ from pathlib import Path
 import pytest
 
 import poqi_traces
+from poqi.checking.fate import find_fate
 from poqi.help import arguments_of
 from poqi.main import main
 from poqi.options.question import read_question
@@ -145,3 +150,86 @@ def test_the_output_fits_80_columns(command, name, larger_reward, tmp_path, monk
     said = capsys.readouterr().out.replace(str(FOLDER), "")  # A path cannot be wrapped.
     assert said
     assert too_wide(said) == []
+
+
+LYING = str(FOLDER / "lying-primary.itf.json")
+DISAGREEMENT = "node 2 decided label A for sample 0 and node 3 decided label B"
+
+
+def test_without_an_edit_the_replay_tells_the_steps_and_the_violation(capsys) -> None:
+    status, said = replayed(capsys, LYING)
+    assert status == 0
+    assert " ".join(said.split()).endswith(
+        f"the protocol takes the same 2 steps agreement is violated: {DISAGREEMENT}"
+    )
+    said = " ".join(replayed(capsys, LYING, "--reading", "name_sample=yes")[1].split())
+    assert said.endswith(f"still violates agreement, after 2 steps {DISAGREEMENT}")
+
+
+def test_a_run_that_violates_nothing_is_only_compared(tmp_path: Path, capsys) -> None:
+    run = poqi_traces.read(LYING).run
+    file = tmp_path / "run.json"
+    file.write_text(poqi_traces.write(poqi_traces.record(run, None)))
+    for options in [], ["--reading", "name_sample=yes"]:
+        status, said = replayed(capsys, str(file), *options, "--json")
+        assert (status, json.loads(said)["violated_after"]) == (0, None)
+    said = " ".join(replayed(capsys, str(file), "--reading", "name_sample=yes")[1].split())
+    assert said.endswith("nodes send and decide the same in all 2 steps")
+
+
+def test_an_edit_that_leaves_the_attack_asks_for_a_new_record(larger_reward, capsys) -> None:
+    assert "record it again" in " ".join(replayed(capsys, SPLIT)[1].split())
+
+
+def test_another_property_is_judged_only_if_it_is_named() -> None:
+    trace = poqi_traces.read(LYING)
+    assert [find_fate(trace, name).name for name in (None, "integrity")] == [
+        "agreement",
+        "integrity",
+    ]
+    unbroken = poqi_traces.record(trace.run, None)
+    assert (find_fate(unbroken, None).name, find_fate(trace, None).violated_after) == (None, 2)
+
+
+@pytest.mark.parametrize(
+    ("labels", "option"), [((0, 0, 1), []), ((0, 1, 2), ["--labels=3"])], ids=["two", "three"]
+)
+def test_the_suggested_search_has_the_profile_and_the_labels_of_the_run(labels, option) -> None:
+    run = poqi_traces.read(LYING).run
+    run = replace(run, predicted=(dict(zip(run.honest, labels, strict=True)),), deliveries=())
+    trace = poqi_traces.record(run, None, profile="experiments")
+    (command,) = suggested("\n".join(find_fate(trace, "integrity").describe()))
+    named = [word for word in command if word.startswith(("--profile", "--labels"))]
+    assert named == ["--profile=experiments", *option]
+
+
+@pytest.mark.parametrize(
+    ("profile", "samples", "views"),
+    [("mine", 1, 4), ("paper", 2, 4), ("paper", 1, 0)],
+    ids=["unknown profile", "part of the samples", "refused bounds"],
+)
+def test_no_search_is_suggested_for_a_run_that_no_check_covers(profile, samples, views) -> None:
+    run = poqi_traces.read(LYING).run
+    run = replace(run, config=replace(run.config, samples=samples), views=views, deliveries=())
+    fate = find_fate(poqi_traces.record(run, None, profile=profile), "integrity")
+    assert [*fate.describe()][-1] == "other runs may violate it"
+
+
+def test_a_pipe_gets_the_shorter_run_as_a_file_and_the_summary_goes_beside_it(capsys) -> None:
+    assert main(["trace", "shrink", LYING]) == 0
+    out, err = capsys.readouterr()
+    assert "#meta" in json.loads(out)
+    assert "violated in 2 steps; none can be left out" in " ".join(err.split())
+
+
+def test_the_first_name_for_a_shorter_run_has_no_number(tmp_path, monkeypatch, capsys) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    assert main(["trace", "shrink", LYING]) == 0
+    assert suggested(capsys.readouterr().out)[0][-2:] == ["-o", "short.itf.json"]
+
+
+def test_a_file_that_cannot_be_written_is_refused_before_the_run_is_read(tmp_path, capsys) -> None:
+    output = tmp_path / "no" / "short.json"
+    assert main(["trace", "shrink", str(tmp_path / "absent.json"), "-o", str(output)]) == 2
+    assert "there is no folder" in " ".join(capsys.readouterr().err.split())

@@ -3,20 +3,24 @@
 import json
 from collections import Counter
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
+import poqi_traces
 from poqi.checking import question_report
 from poqi.checking.custom_report import CustomSimulationReport
+from poqi.checking.four_properties import PaperComparison
 from poqi.checking.gaps import find_gaps
 from poqi.checking.plain_check import PlainReport
 from poqi.checking.question_report import QuestionReport, build_report
 from poqi.checking.report import print_report
 from poqi.checking.scope import Scope
 from poqi_checker.budget import Resource
-from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, unanswered
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, unanswered
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
+from tests.traces.test_examples import FOLDER
 
 
 @pytest.fixture(autouse=True)
@@ -141,3 +145,79 @@ def test_an_old_trace_file_is_not_mistaken_for_a_new_one(tmp_path, capsys) -> No
     file.touch()
     print_report(report, file, as_json=False)
     assert "is from an earlier run" in capsys.readouterr().err
+
+
+def test_a_holds_for_two_samples_covers_that_for_one() -> None:
+    report = plain(made_up("agreement=holds", 2), made_up("agreement=holds unanimity=holds"))
+    assert report.as_text(is_verbose=False).count("\nagreement  ") == 1
+
+
+def test_validity_has_one_line_also_if_it_was_asked() -> None:
+    text = made_up("validity=holds agreement=holds").as_text(is_verbose=False)
+    assert text.count("\nvalidity  ") == 1
+
+
+@pytest.mark.parametrize(
+    ("file", "pointer"),
+    [
+        (None, " --trace FILE saves the counterexample to agreement."),
+        (Path("run.json"), " Counterexample to agreement: poqi show run.json"),
+        (Path("-"), ""),
+    ],
+)
+def test_the_last_line_leads_to_the_counterexample_unless_it_is_printed(file, pointer) -> None:
+    text = made_up("agreement=violated").as_text(file, is_verbose=False)
+    assert text.splitlines()[-1] == f"1 violated, 1 holds.{pointer}"
+
+
+def test_a_plain_check_advises_on_what_a_limit_has_left_open_for_one_sample() -> None:
+    usual = made_up("unanimity=undetermined acceptance=vacuous", stop=Resource.SECONDS)
+    text = plain(made_up("agreement=holds", 2), usual).as_text(is_verbose=False)
+    assert "on unanimity without a limit:\n  poqi check -n 4 -f 1 --property unanimity\n" in text
+    assert "--property acceptance" not in text
+
+
+def test_too_many_cases_lead_to_random_runs_and_verbose_tells_the_effort() -> None:
+    report = made_up("agreement=undetermined", stop=Resource.CASES)
+    first, verbose = (report.as_text(is_verbose=flag) for flag in (False, True))
+    assert "to try agreement in random runs:\n  poqi simulate -n 4 -f 1 --property" in first
+    assert ["0 of 16 cases searched" in text for text in (first, verbose)] == [False, True]
+
+
+def test_a_violation_within_the_bounds_keeps_its_run_beside_runs_with_two_samples() -> None:
+    report = made_up("agreement=violated unanimity=holds")
+    trace = poqi_traces.read(FOLDER / "lying-primary.itf.json")
+    verdicts = [replace(report.verdicts[0], trace=trace), report.verdicts[1]]
+    runs = made_up("unanimity=undetermined", samples=2).scope.answer
+    assert replace(report, verdicts=verdicts, second_sample=runs).counterexample is trace
+
+
+def test_the_four_have_a_scope_in_json_once_one_of_them_has_a_verdict() -> None:
+    usual = made_up("unanimity=violated")
+    for agreement, has_limit in ("holds", True), ("undetermined", False):
+        four = made_up(f"agreement={agreement} integrity=undetermined", 2)
+        assert ("only tested" in plain(four, usual).as_json(None)["limits"]) == has_limit
+
+
+@pytest.mark.parametrize(("width", "has_meanings"), [(80, True), (81, False)])
+def test_the_comparison_with_the_paper_gives_meanings_if_they_fit(width, has_meanings) -> None:
+    def lines(bounds: str) -> list[str]:
+        scope = made_up("agreement=holds", 2).scope
+        result = PropertyResult("agreement", Verdict.HOLDS, bounds=bounds)
+        longer = replace(scope, answer=replace(scope.answer, results=(result,)))
+        return PaperComparison(longer, scope).as_text(is_verbose=False).splitlines()
+
+    def row(bounds: str) -> str:
+        return next(line for line in lines(bounds) if line.startswith("agreement  "))
+
+    meaning = "honest nodes decide the same label"
+    assert row("x" * 9).endswith(meaning)
+    assert row("x" * (9 + width - len(row("x" * 9)))).endswith(meaning) == has_meanings
+
+
+def test_the_comparison_with_the_paper_says_what_validity_assumes() -> None:
+    scope = made_up("validity=holds", 2).scope
+    result = PropertyResult("validity", Verdict.HOLDS, method=CheckMethod.ASSUMED, reason="links")
+    assumed = replace(scope, answer=replace(scope.answer, results=(result,)))
+    text = PaperComparison(assumed, scope).as_text(is_verbose=False)
+    assert "\nvalidity: holds; assumed: reliable links.\n" in text

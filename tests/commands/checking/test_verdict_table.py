@@ -214,3 +214,30 @@ def test_the_help_explains_the_bounds_and_teaches_a_check_that_states_them(check
     for option in "samples", "views", "labels", "fault", "network":
         assert f"\n  --{option} " in explained
     assert ("--members" in explained, "--members" in named) == (False, True)
+
+
+@pytest.mark.parametrize(("width", "fits"), [(80, True), (81, False)])
+def test_each_part_joins_its_line_if_that_has_at_most_80_columns(width: int, fits: bool) -> None:
+    def lines(row: Row, bounds: str = "b", pointer: str = "") -> list[str]:
+        table = VerdictTable("p", "faults", [(bounds, [row])], pointer=pointer)
+        return format_table(table).splitlines()
+
+    def filling(start: str) -> str:
+        return "x" * (width - len(start))
+
+    row = Row("a", "holds", ["m"])
+    bounds, more, pointer = map(filling, ("p, ", "a  holds  m, ", "1 holds. "))
+    assert lines(row, bounds)[0] == (f"p, {bounds}" if fits else "p")
+    assert lines(row._replace(details=["m", more]))[3] == "a  holds  m" + f", {more}" * fits
+    assert lines(row._replace(reason=more))[3:-1] == (
+        [f"a  holds  m; {more}", ""] if fits else ["a  holds  m", "", f"a: {more}"]
+    )
+    assert lines(row, pointer=pointer)[5:] == (
+        [f"1 holds. {pointer}"] if fits else [pointer, "1 holds."]
+    )
+
+
+def test_the_split_run_is_sought_if_any_of_the_properties_needs_it() -> None:
+    options = f"{TAUGHT} --property integrity,agreement"
+    question = read_check(arguments_of("check", options.split())).build_question()
+    assert find_splitting_predictions(question) is not None

@@ -10,7 +10,14 @@ import pytest
 from poqi.checking import scope, scope_text
 from poqi.checking.comparison import Comparison
 from poqi.checking.scope import Scope
-from poqi.checking.scope_text import list_limits, list_runs
+from poqi.checking.scope_text import (
+    LEFT_TO_CI,
+    describe_reductions,
+    describe_scope,
+    describe_tests,
+    list_limits,
+    list_runs,
+)
 from poqi.checking.verdicts import build_verdict
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.results.deciding_bounds import with_deciding_bounds
@@ -18,6 +25,9 @@ from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyRes
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
 from poqi_core.readings import HARDENED
+from tests.checker.helpers.partial_answers import STEP, found
+
+HOLDS = PropertyResult("agreement", Verdict.HOLDS)
 
 
 @pytest.fixture(autouse=True)
@@ -214,3 +224,102 @@ def test_a_holds_is_a_caveat_only_with_a_reason() -> None:
     report = {"results": [assumed, row("holds", "integrity"), of_a_custom_protocol], "scope": ""}
     text = Comparison(report, report).as_text(is_verbose=False)
     assert text.partition("0 verdicts changed\n")[2] == "agreement: holds (assumed)"
+
+
+RUN = replace(next(Question(4, 1).instances()).run("asynchronous", ()), deliveries=(None,) * 3)
+SEARCHED = {"method": CheckMethod.FULL, "states": 1200}
+EMPTY = {"vacuous": True, "reason": "one label; add another"}
+
+
+@pytest.mark.parametrize(
+    ("result", "row", "words"),
+    [
+        (HOLDS, ("holds", [], ""), "holds"),
+        (replace(HOLDS, **SEARCHED), ("holds", ["plain search, 1,200 states"], ""), "holds"),
+        (replace(HOLDS, method=CheckMethod.PROOF), ("holds", ["proof (z3)"], ""), "holds"),
+        (
+            replace(HOLDS, method=CheckMethod.ASSUMED, reason="by the network"),
+            ("holds", ["assumed: reliable links"], ""),
+            "holds (by the network)",
+        ),
+        (
+            replace(HOLDS, method=CheckMethod.VACUOUS, **EMPTY),
+            ("vacuous", [], "one label"),
+            "vacuous: one label; add another",
+        ),
+        (
+            replace(HOLDS, **SEARCHED, **EMPTY),
+            ("vacuous", ["plain search, 1,200 states"], "one label"),
+            "vacuous: one label; add another",
+        ),
+        (
+            PropertyResult(
+                "agreement", Verdict.VIOLATED, predictions=("?AAB", "?ABB"), run=RUN, **SEARCHED
+            ),
+            ("violated", ["plain search, 1,200 states", "3 steps", "predictions ?AAB,?ABB"], ""),
+            "violated in 3 steps, predictions ?AAB, ?ABB, no fault",
+        ),
+    ],
+)
+def test_a_row_has_the_method_the_states_and_the_case(result, row, words: str) -> None:
+    question = Question(4, 1)
+    verdict = build_verdict(question, unanswered(question, None), result)
+    _, word, details, reason = verdict.as_row()
+    assert ((word, list(details), reason), verdict.describe()) == (row, words)
+    assert (verdict.as_json(None)["method"] is None) == (result.method is None)
+
+
+def test_a_property_that_is_not_checked_says_why() -> None:
+    question = Question(4, 1)
+    answer = unanswered(question, Resource.CASES)
+    verdict = replace(build_verdict(question, answer, answer.results[0]), is_unchecked=True)
+    assert replace(verdict, obstacle="too large").describe() == "not checked: too large"
+    assert replace(verdict, obstacle=None).as_row().reason == ""
+
+
+def test_rules_outside_the_proof_are_not_blamed_on_a_limit() -> None:
+    question = Question(4, 1, HARDENED, properties=properties_named(["agreement"]))
+    answer = replace(unanswered(question, Resource.SECONDS), forbidden_step=STEP)
+    verdict = build_verdict(question, answer, answer.results[0])
+    assert (verdict.stopped_by, verdict.obstacle) == (None, "the proof does not cover these rules")
+    searched = replace(answer, results=(replace(HOLDS, method=CheckMethod.REDUCED),))
+    bounds = dict(list_runs(Scope("hardened", question, searched)))["bounds"]
+    assert bounds.endswith("in the search, and any number in the proof")
+
+
+def searched_scope(result: PropertyResult = HOLDS, **fields) -> Scope:
+    question = Question(4, 1, properties=properties_named([result.name]))
+    return Scope("paper", question, found(question, results=(result,), **fields))
+
+
+@pytest.mark.parametrize(
+    ("fields", "tested"),
+    [
+        ({}, ""),
+        ({"random_runs": 5}, "5 random runs found no violation"),
+        ({"relies_on_ci": True}, f"no random run in this check; {LEFT_TO_CI}"),
+        ({"premises_left_to_ci": True}, f"no random run in this check; {LEFT_TO_CI}"),
+        (
+            {"random_runs": 1, "relies_on_ci": True},
+            f"1 random run found no violation; {LEFT_TO_CI}",
+        ),
+    ],
+)
+def test_only_a_holds_tells_its_random_runs_and_what_is_left_to_the_test_suite(fields, tested):
+    assert describe_tests(searched_scope(**fields)) == tested
+    assert describe_tests(searched_scope(replace(HOLDS, verdict=Verdict.VIOLATED), **fields)) == ""
+
+
+def test_the_scope_of_a_holds_says_who_has_tested_the_reductions() -> None:
+    own, left = searched_scope(), searched_scope(premises_left_to_ci=True)
+    assert describe_scope(own).endswith("reductions are tested on random events, not proved.")
+    assert describe_reductions([own, left]).endswith("by PoQI's test suite, not proved")
+    violated = searched_scope(replace(HOLDS, verdict=Verdict.VIOLATED))
+    assert "reductions" not in describe_scope(violated)
+
+
+def test_a_column_of_short_verdicts_leaves_its_room_to_the_other(monkeypatch) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
+    long = "holds for one sample, 2 ballots per sample and 2 labels"
+    before, after = ({"results": [row(summary)], "scope": ""} for summary in ("violated", long))
+    assert f"agreement  violated   {long}\n" in Comparison(before, after).as_text(is_verbose=False)
