@@ -233,3 +233,8 @@ def test_a_file_that_cannot_be_written_is_refused_before_the_run_is_read(tmp_pat
     output = tmp_path / "no" / "short.json"
     assert main(["trace", "shrink", str(tmp_path / "absent.json"), "-o", str(output)]) == 2
     assert "there is no folder" in " ".join(capsys.readouterr().err.split())
+
+
+def test_a_property_that_the_run_never_violated_is_not_called_repaired(capsys) -> None:
+    status, said = replayed(capsys, LYING, "--property", "integrity")
+    assert (status, "the run does not violate integrity" in " ".join(said.split())) == (1, True)

@@ -221,3 +221,19 @@ def test_the_comparison_with_the_paper_says_what_validity_assumes() -> None:
     assumed = replace(scope, answer=replace(scope.answer, results=(result,)))
     text = PaperComparison(assumed, scope).as_text(is_verbose=False)
     assert "\nvalidity: holds; assumed: reliable links.\n" in text
+
+
+def test_an_open_verdict_for_one_sample_is_shown_if_two_are_not_checked() -> None:
+    four = made_up("agreement=undetermined", 2)
+    four = replace(four, verdicts=[replace(four.verdicts[0], is_unchecked=True)])
+    report = plain(four, made_up("agreement=undetermined unanimity=holds"))
+    assert "\nagreement  undetermined" in report.as_text(is_verbose=False)
+
+
+def test_a_vacuous_property_that_a_second_sample_violates_needs_no_advice() -> None:
+    runs = made_up("acceptance=violated", samples=2).scope.answer
+    usual = build_report(made_up("acceptance=vacuous unanimity=holds").scope, (), runs)
+    for report in usual, plain(made_up("agreement=holds", 2), usual):
+        text = report.as_text(is_verbose=False)
+        assert "with 2 samples (random run); vacuous with 1" in text
+        assert "for a verdict" not in text
