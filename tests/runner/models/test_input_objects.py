@@ -131,6 +131,11 @@ def test_a_network_gets_the_one_array_of_a_record_that_is_not_its_label(given, c
     assert_equal(read(given, **columns).arguments_of(0), ({"x": ROW},))
 
 
+def test_the_one_label_of_records_is_kept_although_it_looks_like_the_name_of_a_file():
+    inputs = read([{"x": [1, 2], "label": "a.png"}, {"x": [3, 4], "label": "b.png"}])
+    assert (inputs.truth, inputs.warnings) == (["a.png", "b.png"], ())
+
+
 def test_a_list_of_texts_has_no_items():
     assert not read(["purr", "woof"]).has_tensors
 
@@ -139,13 +144,14 @@ def test_records_without_arrays_are_not_items():
     assert not read([{"age": 30, "job": "baker"}]).has_tensors
 
 
-def test_the_keys_that_the_user_names_are_looked_up_in_the_batches_of_an_own_collation(monkeypatch):
+@pytest.mark.parametrize(("key", "named"), [("pet", "pet"), ("label", None)])
+def test_the_labels_are_looked_up_in_the_batches_of_an_own_collation(key, named, monkeypatch):
     def collate(items):
-        return {"words": [text for text, _ in items], "pet": [label for _, label in items]}
+        return {"words": [text for text, _ in items], key: [label for _, label in items]}
 
     monkeypatch.setitem(sys.modules, "torch.utils.data", stand_in_loader)
     loader = DataLoader([("purr", 0), ("woof", 1)], 2, collate_fn=collate)
-    inputs = read(loader, used=["words"], truth="pet")
+    inputs = read(loader, used=["words"], truth=named)
     assert inputs.truth == ["0", "1"]
 
 
@@ -163,6 +169,11 @@ def test_the_keys_that_the_user_names_are_looked_up_in_the_batches_of_an_own_col
 )
 def test_an_input_keeps_the_hash_under_which_caches_have_its_answers(cell, content):
     assert hash_of(cell) == hashlib.sha256(content).digest()[:16]
+
+
+def test_a_record_without_arrays_has_one_hash_in_a_list_and_in_a_data_set():
+    record = {"age": 30, "job": "baker"}
+    assert read(Items(record)).hashes == read([record]).hashes
 
 
 def test_a_picture_has_one_hash_as_a_file_and_as_bytes(tmp_path):

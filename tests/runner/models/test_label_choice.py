@@ -22,6 +22,12 @@ def test_classes_that_look_like_paths_are_the_labels_if_no_other_part_is():
     assert read_input_set([(X, label) for label in labels]).truth == labels
 
 
+def test_classes_that_the_user_names_are_not_taken_for_paths():
+    classes = ["text/x.c", "text/x.go"]
+    items = [(X, label, "train") for label in classes * 2]
+    assert read_input_set(items, InputColumns(classes=classes)).truth == classes * 2
+
+
 @pytest.mark.parametrize(("key", "varying"), [(None, ["0", "1", "2"]), ("label", [])])
 def test_a_constant_after_an_index_is_in_doubt_unless_it_is_called_label(key, varying):
     items = [(X, index, {key: 7} if key else 7) for index in range(3)]

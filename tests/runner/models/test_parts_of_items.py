@@ -562,6 +562,10 @@ def test_an_index_gets_a_warning_only_if_the_network_can_take_it(arrival, librar
     assert "[2]; it does not take" in ask(library.plain, inputs, usecols=[0, 2]).said
 
 
+def test_a_network_with_one_parameter_gets_no_warning_about_an_index(library):
+    assert ask(library.plain, Items(make_tuples(library, IMAGE, LABEL, INDEX))).said == ""
+
+
 def test_usecols_can_be_none():
     assert ask(lambda rows: rows, META, usecols=None).scores.shape == META.shape
 
