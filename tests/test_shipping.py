@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from poqi_common.core_edits import DIGESTS_FILE
-from poqi_common.shipping import TESTS_FILE
+from poqi_common.shipping import TESTS_FILE, main
 from tests.test_architecture import FOLDERS, PACKAGES, ROOT, sources
 
 LISTED = tomllib.loads((ROOT / TESTS_FILE).read_text(encoding="utf-8"))
@@ -113,6 +113,8 @@ def test_the_tests_see_the_new_rules_as_shipped_and_an_empty_cache(clone: Path, 
     assert python(clone, "-c", is_shipped).returncode == 1
     ended = ship(clone, XDG_CACHE_HOME=str(filled), POQI_TEST_CACHE=str(filled))
     assert ended.returncode == 0, ended.stdout
+    assert ended.stdout.startswith("1 of 1: claim 0\n")
+    assert ended.stdout.endswith(f"is now the shipped one.\nCommit {DIGESTS_FILE}.\n")
     assert python(clone, "-c", is_shipped).returncode == 0
 
 
@@ -133,3 +135,45 @@ def test_nothing_is_written_without_the_tests(clone: Path) -> None:
     assert ended.returncode == 2
     assert TESTS_FILE in ended.stderr
     assert has_old_digests(clone)
+
+
+@pytest.mark.slow  # Starts Python.
+def test_nothing_is_written_if_a_module_of_the_core_ends_the_program(clone: Path) -> None:
+    (clone / "poqi_core/unfinished.py").write_text("raise SystemExit(1)\n")
+    list_only(clone, "pass")
+    ended = ship(clone)
+    assert (ended.returncode, ended.stdout) == (1, "")
+    assert "The digests are unchanged: the core cannot be imported" in ended.stderr
+    assert has_old_digests(clone)
+
+
+@pytest.fixture
+def digests(tmp_path: Path, monkeypatch) -> Path:
+    """Return where the digests would be in an empty clone, for a command without arguments."""
+    monkeypatch.setattr(sys, "argv", ["core_edits"])
+    return tmp_path / DIGESTS
+
+
+def test_a_folder_needs_the_tests_and_the_imported_core(digests: Path, tmp_path, capsys) -> None:
+    assert main(digests) == 2
+    assert f"has no {TESTS_FILE}" in " ".join(capsys.readouterr().err.split())
+    (tmp_path / "tests").mkdir()
+    list_only(tmp_path, "pass")
+    assert main(digests) == 2
+    assert f"move your edit into {tmp_path}" in " ".join(capsys.readouterr().err.split())
+
+
+def test_asking_for_help_ships_nothing(digests: Path, capsys) -> None:
+    sys.argv.append("--help")
+    with pytest.raises(SystemExit, match="0"):
+        main(digests)
+    assert capsys.readouterr().out.startswith("usage: python -m poqi_common.core_edits")
+
+
+def test_an_interruption_says_that_nothing_has_changed(digests: Path, monkeypatch, capsys) -> None:
+    def interrupt(digests: Path) -> None:
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("poqi_common.shipping.ship", interrupt)
+    assert main(digests) == 130
+    assert capsys.readouterr().err == "The digests are unchanged: interrupted\n"

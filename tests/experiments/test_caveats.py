@@ -186,3 +186,19 @@ def test_three_liars_of_seven_are_tolerated_by_the_profile_experiments(
 def test_one_adaptive_run_with_liars_is_enough_for_its_note(attacks, liars, is_noted, experiment):
     result = experiment(methods=trusted, attacks=attacks, liars=liars)
     assert any("other attacks can do" in note for note in result.caveats) == is_noted
+
+
+@pytest.mark.parametrize(
+    ("classes", "methods", "is_noted"),
+    [
+        (12, ["mean", "geometric_median"], True),
+        (11, "geometric_median", False),
+        (12, "mean", False),
+    ],
+)
+def test_a_note_tells_if_adaptive_skips_wrong_classes(
+    classes, methods, is_noted, drawn, experiment
+):
+    result = experiment(*drawn(samples=3, classes=classes), methods=methods)
+    note = "geometric_median: adaptive tries only a sample's 10 strongest wrong classes."
+    assert result.caveats == (note,) * is_noted

@@ -9,6 +9,7 @@ import pytest
 from poqi_runner.experiments import result
 from poqi_runner.experiments.result import Experiment, ending_of
 from poqi_runner.experiments.rows import ExperimentRow
+from poqi_runner.experiments.table import as_text
 
 HONEST = ExperimentRow("mean", "flip", 0, 0.75, 0.5, 1.0, "samples", 0.0, None, None, None, 1, "")
 LYING = HONEST._replace(
@@ -74,3 +75,14 @@ def test_without_matplotlib_only_the_figure_is_missing(monkeypatch):
     assert ending_of(Path("table.md")) == ".md"
     with pytest.raises(ValueError, match=r"cannot write figure\.pdf.*matplotlib"):
         ending_of(Path("figure.pdf"))
+
+
+@pytest.mark.parametrize(("spare", "lines"), [(0, 1), (-1, 2), (-30, 2)])
+def test_a_method_gets_a_line_of_its_own_only_if_its_row_is_too_wide(spare, lines, monkeypatch):
+    rows = [HONEST._replace(method="my_own_rule")]
+    monkeypatch.setenv("COLUMNS", "200")
+    rule = as_text(rows).splitlines()[1]
+    monkeypatch.setenv("COLUMNS", str(len(rule) + spare))
+    _, _, _, *row = as_text(rows).splitlines()
+    assert len(row) == lines
+    assert " ".join(row).split() == ["my_own_rule", "75.00", "50.00–100.00", "0.00"]

@@ -175,3 +175,9 @@ def test_a_style_of_matplotlib_changes_nothing_but_the_typeface(name):
     assert {(to_rgb(tick.get_color()), tick.get_size()) for tick in ticks} == {((0, 0, 0), 8)}
     with style.context({"font.family": "serif"}):
         assert draw(rows).axes[0].title.get_family() == ["serif"]
+
+
+def test_the_legend_says_also_only_if_the_earlier_liars_stay():
+    figure = draw([row(liars="e"), row(liars="abcd")])
+    title = figure.legends[0].get_title().get_text().replace("\n", " ")
+    assert title == "1 liar: e; 4 liars: a, b, c, d"

@@ -70,3 +70,26 @@ def test_every_table_and_the_figure_name_the_liars(liars, drawn, experiment):
     lying = ", ".join(row.faulty_nodes for row in found.rows)
     for text in without_notes:
         assert [name for name in NAMES if name in text] == [name for name in NAMES if name in lying]
+
+
+@pytest.mark.parametrize(("left_out", "profile"), [([], "hardened"), (["joe"], "synchronous")])
+def test_the_command_for_baselines_names_a_profile_that_tolerates_the_liar(
+    left_out, profile, experiment
+):
+    advice = experiment("my votes.csv", "gold", exclude=["old", *left_out]).advice
+    assert f" --profile {profile} " in advice
+
+
+@pytest.mark.parametrize(
+    "options",
+    [{"truth": [*"abab"] * 3}, {"sample_names": range(12)}, {"classes": ["a", "b", "c, d"]}],
+)
+def test_no_command_is_suggested_if_none_can_name_the_same_answers(options, experiment):
+    given = {"truth": "gold", "nodes": NAMES} | options
+    advice = experiment("my votes.csv", **given).advice
+    assert "liars=itertools.combinations(range(4), 1)" in advice
+    assert "--outputs" not in advice
+
+
+def test_the_note_is_about_the_largest_number_of_liars(experiment):
+    assert "combinations(range(4), 2)" in experiment(liars=[0, 2, 1]).advice

@@ -2,6 +2,7 @@
 
 from collections.abc import Collection
 
+from poqi_cluster.monitoring.log import NodeLog
 from poqi_cluster.monitoring.metrics import Counts, Latency, NodeStatus, metrics
 from poqi_cluster.network.transport import Unreached
 from poqi_cluster.server.health import ProblemDetector
@@ -101,3 +102,11 @@ def test_the_histogram_counts_each_answer_in_every_longer_time() -> None:
         "poqi_latency_seconds_sum 100.303000",
         "poqi_latency_seconds_count 4",
     } <= buckets
+
+
+def test_a_log_in_text_prints_news_to_stdout_and_errors_to_stderr(capsys, monkeypatch) -> None:
+    monkeypatch.setattr(NodeLog, "begin", lambda log, number: None)  # Keep pytest's logging.
+    log = NodeLog(in_json=False)
+    log.say("starting 4 nodes")
+    log.say("node2 has ended", is_error=True)
+    assert capsys.readouterr() == ("starting 4 nodes\n", "node2 has ended\n")

@@ -1,4 +1,7 @@
-"""Tests of the ``poqi cluster`` commands: create, start and query a cluster; verify proofs."""
+"""Tests of the ``poqi cluster`` commands: create, start and query a cluster; verify proofs.
+
+This includes how :mod:`poqi.commands.cluster_classify` waits for nodes that are starting.
+"""
 
 import fcntl
 import gzip

@@ -3,6 +3,8 @@
 import random
 from collections import Counter
 
+import pytest
+
 from poqi_common.fitted_tables import fitted_table, split_columns, table_of_first_models
 from poqi_common.terminal import table
 
@@ -45,3 +47,29 @@ def test_models_that_do_not_fit_are_counted() -> None:
     header, row = table_of_first_models(rows, 1, 30, 40).splitlines()
     assert header.split() == ["sample", "model_0", "model_1", "28", "more"]
     assert row.split() == ["0", "a", "b", "..."]
+
+
+def test_no_model_is_left_out_if_all_fit_exactly() -> None:
+    rows = [["sample", "first", "the_second_one"], ["0", "a", "b"]]
+    assert (
+        table_of_first_models(rows, 1, 2, 29) == "sample  first  the_second_one\n0       a      b"
+    )
+    assert table_of_first_models(rows, 1, 2, 28) == "sample  first  1 more\n0       a      ..."
+
+
+def test_a_column_keeps_one_character_however_narrow_the_terminal_is() -> None:
+    assert fitted_table([["ab", "cd", "e"]], 2) == "a c e\nb d"
+
+
+def test_gaps_shrink_before_a_cell_is_wrapped() -> None:
+    assert fitted_table([["abcd", "efgh"]], 9) == "abcd efgh"
+    assert fitted_table([["abcd", "efgh"]], 8) == "abc efg\nd   h"
+
+
+@pytest.mark.parametrize(
+    ("last", "width", "tables"),
+    [("bob", 14, 1), ("bob", 13, 2), ("bob", 1, 2), ("b" * 40, 27, 1), ("b" * 40, 26, 2)],
+)
+def test_columns_are_split_only_if_they_need_more_room(last, width, tables) -> None:
+    """Columns are one space apart, and a long cell needs 16 characters, as it can be wrapped."""
+    assert len([*split_columns([["sample", "ann", last]], 1, width)]) == tables

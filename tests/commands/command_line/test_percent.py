@@ -28,3 +28,8 @@ def test_only_all_is_100_and_only_none_is_0() -> None:
     assert [*map(percent, shares)] == ["0.0", "<0.1", ">99.9", "100.0"]
     assert [*map(percent_at_least, shares)] == ["0.0", "<0.1", "99.9", "100.0"]
     assert [*map(percent_at_most, shares)] == ["0.0", "0.1", ">99.9", "100.0"]
+
+
+@pytest.mark.parametrize("spell", [percent, percent_at_least, percent_at_most])
+def test_a_share_of_nothing_is_a_dash(spell) -> None:
+    assert spell(float("nan")) == "–"

@@ -5,6 +5,7 @@ import os
 import re
 import shlex
 import termios
+from contextlib import redirect_stdout
 
 import pytest
 from hypothesis import given
@@ -97,3 +98,35 @@ def test_wrapping_loses_no_word_and_breaks_no_command(sentence, options, width) 
 
 def test_a_figure_keeps_its_unit() -> None:
     assert wrapped("at least 86.8 % of all", 14) == ["at least", "86.8 % of all"]
+
+
+@pytest.mark.parametrize(
+    "line", ["", "  ", "poqi check -n 4 -f 1 --views 2", "  poqi show my.json"]
+)
+def test_a_blank_line_and_a_command_stay_as_they_are(line) -> None:
+    assert wrapped(line, 10) == [line]
+
+
+def test_a_message_without_a_file_fits_the_standard_output(monkeypatch) -> None:
+    monkeypatch.delenv("COLUMNS")
+    screen, device = os.openpty()
+    termios.tcsetwinsize(device, (24, 50))
+    with os.fdopen(device, "w") as terminal, os.fdopen(screen) as shown, redirect_stdout(terminal):
+        print_message(SENTENCE)
+        assert 40 < len(shown.readline().rstrip()) <= 50
+
+
+@pytest.mark.parametrize("stated", ["0", "-1", "wide"])
+def test_a_terminal_of_unknown_width_gets_whole_lines(stated, monkeypatch) -> None:
+    """A serial console or a container's terminal can report a width of 0."""
+    monkeypatch.setenv("COLUMNS", stated)
+    screen, device = os.openpty()
+    termios.tcsetwinsize(device, (0, 0))
+    with os.fdopen(device, "w") as terminal, os.fdopen(screen) as shown:
+        print_message(SENTENCE, terminal)
+        assert shown.readline() == f"{SENTENCE}\n"
+
+
+def test_a_command_gets_its_own_line_only_if_the_sentence_is_too_wide() -> None:
+    assert wrapped("try: poqi check", 15) == ["try: poqi check"]
+    assert wrapped("try: poqi check", 14) == ["try:", "  poqi check"]

@@ -14,7 +14,14 @@ import poqi_common.output
 from poqi.commands import COMMANDS, module_of
 from poqi.main import main
 from poqi_common.errors import CommandError
-from poqi_common.output import MARK
+from poqi_common.output import (
+    MARK,
+    FileKind,
+    check_nothing_is_lost,
+    check_writable,
+    protecting,
+    write_result,
+)
 
 CHECK = ["check", "-n", "4", "-f", "1", "--predictions", "?AAB", "--views", "1"]
 CHECK += ["--reading", "check_final=no", "--property", "decided-validity"]
@@ -232,3 +239,34 @@ def test_two_outputs_never_share_a_file(recorded: bytes, capsys) -> None:
 def test_a_trace_can_be_shortened_in_place(trace: str) -> None:
     assert main(["trace", "shrink", trace, "-o", trace]) == 0
     assert main(["trace", "replay", trace]) == 0
+
+
+def test_a_file_is_protected_only_while_its_command_runs(recorded: bytes) -> None:
+    (labels := Path("labels.csv")).write_text(MARK)
+    with protecting([labels, labels]), pytest.raises(CommandError, match="also reads"):
+        write_result(labels, f"new; {MARK}")
+    write_result(labels, f"new; {MARK}")
+    assert labels.read_text() == f"new; {MARK}"
+
+
+def test_a_file_that_appears_during_a_command_is_not_replaced(recorded: bytes) -> None:
+    check_writable(report := Path("report.html"))
+    shutil.copy("run.itf.json", report)
+    with pytest.raises(CommandError, match="is a trace"):
+        write_result(report, MARK)
+    assert report.read_bytes() == recorded
+
+
+def test_a_folder_of_inputs_takes_a_new_trace_and_a_report_again(recorded: bytes) -> None:
+    (folder := Path("lab")).mkdir()
+    with protecting([folder]):
+        write_result(folder / "new.json", recorded)
+        for text in "first", "second":
+            write_result(folder / "report.html", f"{text}; {MARK}")
+    assert (folder / "new.json").read_bytes() == recorded
+    assert (folder / "report.html").read_text() == f"second; {MARK}"
+
+
+def test_nothing_is_lost_in_a_device_that_is_named_twice() -> None:
+    with protecting([null := Path(os.devnull), null]):
+        check_nothing_is_lost(null, FileKind.BACKUP)
