@@ -191,3 +191,36 @@ def test_a_sparse_row_is_hashed_without_making_it_dense():
 def test_an_input_that_cannot_be_hashed_is_refused():
     with pytest.raises(DataError, match="or a record of such: set is none of them"):
         hash_of({"tags": {"a"}})
+
+
+@pytest.mark.parametrize("named", [{"truth": "mood"}, {"used": ["text"]}])
+def test_the_records_of_a_dict_have_the_named_columns_of_a_list(named) -> None:
+    records = {"a": {"text": "x", "mood": "good"}, "b": {"text": "y", "mood": "bad"}}
+    inputs, listed = read(records, **named), read([*records.values()], **named)
+    assert ([*inputs.cells], [*inputs.names]) == (["x", "y"], ["a", "b"])
+    assert (inputs.truth, inputs.warnings) == (listed.truth, ())
+
+
+@pytest.mark.parametrize("given", [np.eye(3), sparse.eye(3), {"a": "x", "b": "y"}])
+@pytest.mark.parametrize("named", [{"truth": "2"}, {"used": ["0", "1"]}, {"sample": "0"}])
+def test_a_named_column_is_never_ignored_without_a_warning(given, named) -> None:
+    (warning,) = read(given, **named).warnings
+    assert "has no named columns, so the models get all of each input" in warning
+    assert not read(given).warnings
+    assert not read(given, truth="label", labels=["a", "b", "c"]).warnings
+
+
+def test_a_named_array_that_the_models_do_not_get_has_a_warning(tmp_path: Path) -> None:
+    np.savez(tmp_path / "a.npz", x=np.eye(2), age=[3, 4])
+    (warning,) = read(tmp_path / "a.npz", used=["x", "age"]).warnings
+    assert "get only one array, x, of 'x', 'age'" in warning
+    assert not read(tmp_path / "a.npz", used=["x"]).warnings
+
+
+@pytest.mark.parametrize(
+    ("cells", "is_warned"), [(["a.png", ""], True), (["", "a.png"], True), (["a dog", ""], False)]
+)
+def test_names_of_pictures_that_stay_texts_for_an_empty_cell_have_a_warning(cells, is_warned):
+    inputs = read([{"image": cell, "label": "dog"} for cell in cells])
+    assert [*inputs.cells] == cells
+    assert any("some cells are empty" in one for one in inputs.warnings) == is_warned

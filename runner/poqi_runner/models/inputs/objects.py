@@ -1,6 +1,6 @@
 """Inputs from an object of Python: a list, a dict, an array, a sparse matrix or a data frame."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -24,7 +24,12 @@ from poqi_runner.models.images.preparation import image_in
 from poqi_runner.models.inputs.cells import cells_of_series
 from poqi_runner.models.inputs.input_set import InputSet, counted_names, distinct_names
 from poqi_runner.models.inputs.records import inputs_of_records
-from poqi_runner.models.inputs.roles import ANY_COLUMNS, InputColumns, check_named
+from poqi_runner.models.inputs.roles import (
+    ANY_COLUMNS,
+    InputColumns,
+    check_named,
+    warnings_about_named,
+)
 from poqi_runner.models.model import Inputs
 from poqi_runner.models.tabular.rows import (
     Container,
@@ -45,12 +50,7 @@ def inputs_of_object(
     ``of_items`` reads a list that turns out to have the items of a data set.
     """
     if isinstance(given, Mapping):
-        found = (
-            inputs_of_object([*given.values()], ANY_COLUMNS, None, of_items)
-            if given
-            else InputSet([], [])
-        )
-        return replace(found, names=distinct_names([*map(str, given)], "the dict"))
+        return _inputs_of_dict(given, columns, of_items)
     whole = cast("Container", given)
     if hasattr(given, "columns") and hasattr(given, "__getitem__"):
         cells = {str(name): cells_of_series(whole[name]) for name in labels_of(given)}
@@ -62,15 +62,13 @@ def inputs_of_object(
         return replace(found, frame=frame_of_object(given, cells))
     if hasattr(given, "tocsr"):
         rows = SparseRows(whole.tocsr())
-        return InputSet(rows, counted_names(len(rows)), meaning="arrays", given=given)
+        return _inputs_of_array(rows, given, columns)
     if not isinstance(given, Iterable):
         raise DataError(
             f"the inputs must be a path, a list or an array, not a {type(given).__name__}"
         )
     if hasattr(given, "__array__") and (numbers := np.asarray(given)).dtype.kind in "biuf":
-        return InputSet(
-            cast("Inputs", numbers), counted_names(len(numbers)), meaning="arrays", given=given
-        )
+        return _inputs_of_array(cast("Inputs", numbers), given, columns)
     entries = [*given]
     if of_items and entries and _begins_items(entries[0], columns):
         return of_items(entries, columns)
@@ -99,6 +97,33 @@ def inputs_of_object(
     names = counted_names(len(values))
     has_pillow = any(map(is_picture, entries[:1]))
     return InputSet(values, names, meaning="values", given=own, has_pillow_images=has_pillow)
+
+
+def _inputs_of_dict(
+    given: Mapping[object, object],
+    columns: InputColumns,
+    of_items: Callable[[list[object], InputColumns], InputSet] | None,
+) -> InputSet:
+    """Take the values of a dict as the inputs, and its keys as their names."""
+    values = [*given.values()]
+    if not values:
+        return InputSet([], [])
+    if columns.are_named and all(isinstance(one, dict | tuple) for one in values):
+        found = inputs_of_object(values, columns, None, of_items)
+    else:
+        found = inputs_of_object(values, ANY_COLUMNS, None, of_items)
+        ignored = warnings_about_named(columns, "the dict")
+        found = replace(found, warnings=(*found.warnings, *ignored))
+    return replace(found, names=distinct_names([*map(str, given)], "the dict"))
+
+
+def _inputs_of_array(
+    rows: Sequence[object] | Inputs, given: object, columns: InputColumns
+) -> InputSet:
+    warnings = warnings_about_named(columns, "an array")
+    return InputSet(
+        rows, counted_names(len(rows)), meaning="arrays", given=given, warnings=warnings
+    )
 
 
 def _begins_items(entry: object, columns: InputColumns) -> bool:

@@ -7,6 +7,7 @@ from pathlib import Path
 from poqi_common.words import listed
 from poqi_runner.models.inputs.cells import (
     TextColumn,
+    are_pictures,
     cells_of_field,
     name_in,
     picture_in,
@@ -57,9 +58,20 @@ def inputs_of_records(
         meaning=_meaning_of_fields(used, truth, sample),
         revealing=tuple(one for one in (truth, *leaks.withheld) if one and one not in used),
         are_named=bool(columns.used),
-        warnings=leaks.warnings,
+        warnings=(*leaks.warnings, *_warnings_about_gaps(found)),
         record_keys=RecordKeys(used, truth, sample, leaks.withheld),
         former=tuple(map(with_inputs_in, former)),
+    )
+
+
+def _warnings_about_gaps(found: InputSet) -> tuple[str, ...]:
+    """Return a warning if only its empty cells keep the column of inputs from being pictures."""
+    cells = found.columns[found.input_column] if found.input_column else ()
+    if all(cells) or not are_pictures(filter(None, cells)):
+        return ()
+    return (
+        f"the column {found.input_column} names pictures, but some cells are empty, so the models "
+        "get the names as texts; to give them the pictures, remove those rows",
     )
 
 

@@ -35,6 +35,13 @@ class InputColumns:
     needs: ColumnNeeds = field(default_factory=ColumnNeeds)
     arrays: Sequence[str] = ()
 
+    @property
+    def are_named(self) -> bool:
+        """Whether the user has named a column that must be one of the inputs' table."""
+        # Beside a file of true labels, these two can be its columns.
+        has_keys = self.truth is not None or self.sample is not None
+        return bool(self.used) or (has_keys and not self.labels)
+
 
 ANY_COLUMNS = InputColumns()
 """What a user says who names no column."""
@@ -118,6 +125,13 @@ def column_of_truth(names: Sequence[str], path: Path | None) -> str | None:
         if found:
             return found[0]
     return None
+
+
+def warnings_about_named(columns: InputColumns, what: str) -> tuple[str, ...]:
+    """Return a warning if the user has named columns of inputs that have none."""
+    if not columns.are_named:
+        return ()
+    return (f"{what} has no named columns, so the models get all of each input",)
 
 
 def check_named(columns: InputColumns, known: Sequence[str], path: Path | None) -> None:

@@ -142,4 +142,8 @@ def inputs_of_arrays(path: Path, columns: InputColumns) -> InputSet:
             raise DataError(f"{path} has {len(found):,} inputs, but {len(cells):,} in {name}")
     meaning = f"the array {names[0]}" + (f"; true labels: {truth}" if truth else "")
     samples = distinct_names(keys[columns.sample], path) if columns.sample else found.names
-    return InputSet(found.cells, samples, keys.get(truth or "", ()), meaning, given=found.given)
+    read = InputSet(found.cells, samples, keys.get(truth or "", ()), meaning, given=found.given)
+    if columns.used[1:]:
+        warning = f"{path}: the models get only one array, {names[0]}, of {listed(columns.used)}"
+        return replace(read, warnings=(warning,))
+    return read
