@@ -302,6 +302,8 @@ def _from_evidence(sample: EvaluatedSample, step: ExecutedStep, evidence: Eviden
         str(config.primary(one.view)) for one in facts[:-1] if isinstance(one, Rejected | Passed)
     ]
     after = f", after those of primaries {first_of(failed, 6)} have failed" if failed else ""
+    if len(failed) == 1:
+        after = f", after that of primary {failed[0]} has failed"
     return (
         f"{start} The label of primary {config.primary(end.view)} wins with "
         f"{counted(votes, 'vote')}{after}; rewards play no part."

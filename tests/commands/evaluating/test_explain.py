@@ -3,6 +3,7 @@
 import json
 import random
 from collections.abc import Iterator, Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from itertools import cycle
 from pathlib import Path
@@ -12,10 +13,19 @@ import pytest
 
 import poqi_traces
 from poqi.evaluating.explanation import format_explanation
-from poqi.evaluating.sample_run import EvaluatedSample, evaluate_sample
+from poqi.evaluating.sample_run import (
+    EvaluatedSample,
+    check_that_protocol_runs,
+    evaluate_sample,
+    find_sample,
+)
 from poqi.explorer.excerpt import ExcerptScenario
+from poqi.explorer.poqi_protocol import MOST_NODES
 from poqi.main import main
+from poqi_common.errors import CommandError
 from poqi_core.history import Entry, Record
+from poqi_core.messages.events import Received, Sample
+from poqi_core.messages.message_types import Relay
 from poqi_core.properties import property_named
 from poqi_core.readings import PROFILES, with_changes
 from poqi_core.runs.possible_events import DepartureError
@@ -25,6 +35,7 @@ from poqi_runner.load import read
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.simulation.attacks import ATTACKS
 from poqi_runner.voting.rules import Rules
+from poqi_traces.itf import file as trace_file
 from poqi_traces.itf.file import from_text
 from tests.soaking import scaled, seed_range
 
@@ -92,6 +103,8 @@ def _compare_with_evaluation(
     if trace.breach:
         assert f"sample {number} " in trace.breach.conjunct
         assert f"violates {violated}" in lines[0]
+    if "a conflict leaves" in lines[0]:
+        assert "got no proposal" not in " ".join(" ".join(lines).split())
     if any(labels[1:] for labels in decided.values()):
         assert violated in ("agreement", "integrity")
     elif decided_by == "disagreement":
@@ -265,6 +278,31 @@ def test_the_commands_for_traces_take_an_excerpt(
     poqi_traces.replay(short)
 
 
+def test_the_text_of_an_excerpt_says_where_it_starts_and_what_it_cannot_know(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    words, path = _table(tmp_path, ["aaaa", "abcd", "bbbb"]), str(tmp_path / "t.json")
+    evaluate = [*words, "--profile", "paper", "--trace", path, "--explain"]
+    _words(capsys, *evaluate, "2")
+    shown = _words(capsys, "show", path)
+    # Node 0 has earned 1, and the four rejected primaries were halved.
+    assert "3: view 5, rewards 1 0.5 0.5 0.5, open conflict sample 1)" in shown
+    assert "samples 2 = img2" in shown
+    _table(tmp_path, ["aaaa", "abcd"])
+    _words(capsys, *evaluate, "1", "--faulty-nodes", "3", "--attack", "colluding")
+    assert "for this start, to which earlier lies may have led" in _words(capsys, "show", path)
+
+
+def test_a_trace_has_a_name_for_each_of_its_samples_and_labels() -> None:
+    for seed, profile in zip(seed_range(ci=3, soak=100), cycle(("paper", "experiments"))):
+        reading, rules = _draw(seed, profile)
+        run = evaluate_sample(reading, rules, 9).record("").run
+        assert len(run.names.samples) == len(run.predicted)
+        waiting = (one for state in run.excerpt.states for one in state.conflicts)
+        labels = {label for conflict in waiting for label in conflict.labels} - {None}
+        assert labels <= dict(run.names.classes).keys()
+
+
 def test_the_explorer_offers_the_recorded_steps_and_other_lies(deadlock: Path) -> None:
     trace = poqi_traces.read(deadlock)
     scenario = ExcerptScenario(trace.run, "paper")
@@ -283,6 +321,26 @@ def test_the_explorer_offers_the_recorded_steps_and_other_lies(deadlock: Path) -
     assert json.loads(pages.file((trace.steps, 0)))["#meta"]["poqi"]["excerpt"] == [
         {"first": 35, "judged": 35}
     ]
+
+
+@pytest.mark.parametrize("profile", ["hardened", "synchronous"])
+def test_the_explorer_lets_a_liar_sign_each_label_of_the_sample(profile: str) -> None:
+    reading = read({"a": [0, 2], "b": [0, 2], "c": [1, 2], "d": [0, 2]}, ReadRequest())
+    run = evaluate_sample(reading, Rules((3,), attack="colluding", profile=profile), 0).run
+    ongoing = ExcerptScenario(run, profile).before_steps.fork()
+    for delivery in run.deliveries:
+        if isinstance(delivery.event, Sample):
+            ongoing.perform(delivery)
+    lies = (one.event for one in ongoing.next_steps() if isinstance(one.event, Received))
+    signed = [lie.message for lie in lies if lie.sender == 3]
+    assert {(one.prediction if isinstance(one, Relay) else one).label for one in signed} == {0, 1}
+
+
+def test_the_explorer_refuses_a_run_of_too_many_nodes(deadlock: Path) -> None:
+    run = poqi_traces.read(deadlock).run
+    ExcerptScenario(replace(run, config=replace(run.config, nodes=MOST_NODES)), "paper")
+    with pytest.raises(ValueError, match="too many to explore by hand"):
+        ExcerptScenario(replace(run, config=replace(run.config, nodes=MOST_NODES + 1)), "paper")
 
 
 def test_only_an_excerpt_has_the_new_format(deadlock: Path) -> None:
@@ -305,6 +363,21 @@ def test_a_start_that_no_evaluation_has_is_refused(
 ) -> None:
     with pytest.raises(poqi_traces.TraceError, match=error):
         from_text(deadlock.read_text().replace(old, new, 1))
+
+
+def test_a_start_needs_every_honest_node_and_allows_a_reward_of_0(deadlock: Path) -> None:
+    from_text(deadlock.read_text().replace('"rewards": ["7"', '"rewards": ["0"', 1))
+    file = json.loads(deadlock.read_text())
+    file["states"] = file["states"][:1]
+    del file["states"][0]["nodes"]["#map"][0]
+    with pytest.raises(poqi_traces.TraceError, match="a state for each honest node"):
+        from_text(json.dumps(file))
+
+
+def test_a_run_that_begins_in_the_middle_needs_the_states_of_an_excerpt(deadlock: Path) -> None:
+    run = replace(poqi_traces.read(deadlock).run, excerpt=None, deliveries=())
+    with pytest.raises(poqi_traces.TraceError, match="begins in the middle"):
+        poqi_traces.write(poqi_traces.record(run, None))
 
 
 def test_a_replay_notices_an_edited_start(deadlock: Path) -> None:
@@ -334,6 +407,75 @@ def test_what_cannot_be_explained_is_refused(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], options: str, error: str
 ) -> None:
     assert error in _words(capsys, *_table(tmp_path, ["aaab", "bbbb"]), *options.split(), status=2)
+
+
+def test_a_name_of_several_samples_is_refused_with_their_numbers() -> None:
+    reading = read({name: ["ant", "bee", "ant"] for name in "abcd"}, ReadRequest())
+    named = replace(reading, answers=reading.answers._replace(samples=("x", "y", "x")))
+    assert find_sample(named, "y") == 1
+    with pytest.raises(CommandError, match=r"2 samples are called 'x'; .* number: 0, 2"):
+        find_sample(named, "x")
+
+
+@pytest.mark.parametrize(
+    ("models", "profile", "has_a_run"),
+    [(100, "hardened", True), (101, "hardened", False), (101, "paper", True)],
+)
+def test_only_a_count_of_more_than_a_hundred_models_has_no_run(
+    models: int, profile: str, has_a_run: bool
+) -> None:
+    votes = np.random.default_rng(0).integers(3, size=(models, 4))
+    reading = read({f"m{node}": own for node, own in enumerate(votes)}, ReadRequest())
+    refusal = pytest.raises(CommandError, match="more than 100 models are counted")
+    with nullcontext() if has_a_run else refusal:
+        check_that_protocol_runs(reading, Rules(profile=profile))
+
+
+def test_a_liar_that_is_no_model_is_refused() -> None:
+    reading = read({name: ["ant", "bee"] for name in "abcd"}, ReadRequest())
+    with pytest.raises(ValueError, match="4"):
+        evaluate_sample(reading, Rules((4,), attack="random"), 0)
+
+
+def test_numbered_classes_get_the_given_names_also_as_the_true_label() -> None:
+    scores = np.array([(0.9, 0.1), (0.2, 0.8)])
+    reading = read(dict.fromkeys("abcd", scores), ReadRequest(truth=[0, 1]))
+    text = format_explanation(evaluate_sample(reading, Rules(), 0, classes=("ant", "bee")))
+    assert "every honest node has ant.\nThe true label is ant." in text
+
+
+@pytest.mark.parametrize(
+    ("scores", "words"),
+    [
+        ([(0.7, 0.3, 0, 0)] * 2 + [(0.3, 0.7, 0, 0)] * 2, "and then the lowest class wins"),
+        (np.eye(4) * 0.6 + [0.1, 0.1, 0.05, 0.15], "No label has the 2 votes"),
+    ],
+)
+def test_scores_break_no_tie_if_their_sums_are_equal_or_no_label_can_win(scores, words) -> None:
+    models = {f"m{node}": np.array([own, (1, 0, 0, 0)]) for node, own in enumerate(scores)}
+    sample = evaluate_sample(read(models, ReadRequest()), Rules(profile="hardened"), 0)
+    assert sample.tie is None
+    assert words in " ".join(format_explanation(sample).split())
+
+
+def test_the_progress_counts_the_samples_before_the_explained_one() -> None:
+    reading, done = read({name: [0, 1] * 10 for name in "abcd"}, ReadRequest()), []
+    evaluate_sample(reading, Rules(profile="paper"), 12, progress=done.append)
+    assert done == sorted(done)
+    assert done[-1] == 12
+
+
+def test_a_run_that_no_file_can_hold_is_refused(monkeypatch) -> None:
+    """The size is first estimated from the steps, and then measured."""
+    reading = read({name: ["ant", "bee"] for name in "abcd"}, ReadRequest())
+    sample = evaluate_sample(reading, Rules(profile="hardened"), 0)
+    size = len(sample.as_file(""))
+    monkeypatch.setattr(trace_file, "LARGEST_FILE", size)
+    assert len(sample.as_file("")) == size
+    for limit, save in (1, sample.record), (size - 1, sample.as_file):
+        monkeypatch.setattr(trace_file, "LARGEST_FILE", limit)
+        with pytest.raises(CommandError, match=r"steps of 4 nodes, too many .* leave out --trace"):
+            save("")
 
 
 def test_numbers_have_no_run(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -25,9 +25,10 @@ from poqi_core.messages.message_types import Commit, Message
 from poqi_core.messages.prediction import Label, label_of
 from poqi_core.node.counted_messages import senders
 from poqi_core.node.rule_names import Clause
-from poqi_core.node.state import NodeState, finished
+from poqi_core.node.state import NodeState, awaited_sample, finished
 from poqi_core.node.step_outputs import AppliedRule, Decided, DecisionRule, Rejected, Send
 from poqi_core.runs.possible_events import ExecutedStep
+from poqi_core.runs.run import Run
 from poqi_traces.causes import causes
 from poqi_traces.text.endless import why_endless
 from poqi_traces.text.evidence import why_decided
@@ -126,8 +127,18 @@ def stuck_nodes(trace: Trace) -> dict[int, NodeState]:
     breach, last = trace.breach, trace.snapshots[-1].nodes
     if breach is None or breach.property != "termination" or trace.unknown_settings:
         return {}
-    waiting = (node for node in breach.nodes if node in last)
-    return {node: last[node] for node in waiting if not finished(trace.run.config, last[node])}
+    return {
+        node: last[node]
+        for node in breach.nodes
+        if node in last and not _has_moved_on(trace.run, last[node])
+    }
+
+
+def _has_moved_on(run: Run, state: NodeState) -> bool:
+    if run.excerpt is None:
+        return finished(run.config, state)
+    # An excerpt has no last sample, and what a node waits for in a later one is no cause.
+    return state.sample > run.excerpt.sample or awaited_sample(state) is not None
 
 
 def _waiting(trace: Trace) -> str:
