@@ -8,6 +8,7 @@ diff.
 import os
 import re
 from dataclasses import replace
+from fractions import Fraction
 from pathlib import Path
 
 import pytest
@@ -42,7 +43,7 @@ from poqi_core.messages.message_types import (
 from poqi_core.messages.prediction import ZERO
 from poqi_core.readings import HARDENED, LITERAL, PAPER, SYNCHRONOUS
 from poqi_core.runs.run import Delivery
-from poqi_traces.text.words import parse_pattern, pattern
+from poqi_traces.text.words import parse_pattern, pattern, reward_in_words
 from tests.traces.helpers.trace_runs import (
     NOTHING,
     at_random,
@@ -262,3 +263,11 @@ def test_a_file_of_a_core_that_was_edited_since_has_its_own_quorum(
         monkeypatch.undo()
         assert "This version of PoQI acts differently" in told
         assert set(re.findall(r"quorum \D*?(\d)| of (\d) prepares", told)) == {("3", ""), ("", "3")}
+
+
+@pytest.mark.parametrize(
+    ("reward", "words"),
+    [("1234/3", "411.33"), ("4/3", "1.33"), ("1/3", "0.33"), ("1/3000", "0.00033"), ("7", "7")],
+)
+def test_a_reward_has_two_decimals_or_below_1_two_digits(reward: str, words: str) -> None:
+    assert reward_in_words(Fraction(reward)) == words
