@@ -1,4 +1,8 @@
-"""Tests of ``poqi certify``: its table, its JSON, and cases that it cannot certify."""
+"""Tests of ``poqi certify``: its table, its JSON, and cases that it cannot certify.
+
+Its outputs come from :mod:`poqi.evaluating.certificate_text`,
+:mod:`poqi.evaluating.certificate_json` and :mod:`poqi.evaluating.certificate_page`.
+"""
 
 import json
 from itertools import combinations, product

@@ -1,8 +1,16 @@
-"""Each form of an evaluation's report fits the terminal, and does what it promises or suggests."""
+"""Each form of an evaluation's report fits the terminal, and does what it promises or suggests.
+
+The report is that of :mod:`poqi.evaluating.text`.  What it says of renumbered labels comes from
+:mod:`poqi_runner.kinds.truth`, :mod:`poqi_runner.kinds.classes.kind` and
+:mod:`poqi_runner.report.vote`, and its sample of the data from :mod:`poqi_runner.guessing.guess`.
+"""
 
 import json
+import os
 import re
 import shlex
+import sys
+import termios
 import tomllib
 from pathlib import Path
 
@@ -107,6 +115,26 @@ def test_a_wrapped_schema_is_still_toml(poqi) -> None:
     text = poqi(f"evaluate {source} --schema {keys} truth=truth")[0]
     schema = tomllib.loads(text.partition("by this schema:\n")[2].partition("\n\n")[0])
     assert schema["answer"] == PANELS["many"]
+
+
+def test_the_first_samples_show_as_many_models_as_fit(poqi, monkeypatch) -> None:
+    header = "  sample  ann  bob  eve  a_very_wide_net"
+    rows = ["sample,ann,bob,eve,a_very_wide_net", "p,a,a,a,a", "q,b,b,b,b"]
+    Path("votes.csv").write_text("\n".join(rows))
+    for width, shown in (len(header), header), (len(header) - 1, "  sample  ann  bob  eve  1 more"):
+        monkeypatch.setenv("COLUMNS", str(width))
+        assert shown in poqi("evaluate --outputs votes.csv")[0].splitlines()
+
+
+def test_the_schema_fits_a_terminal_that_shows_only_stderr(poqi, monkeypatch) -> None:
+    source = save_answers("votes", PANELS["many"])
+    monkeypatch.delenv("COLUMNS")
+    keyboard, screen = os.openpty()
+    termios.tcsetwinsize(screen, (24, WIDTH))
+    with os.fdopen(keyboard), os.fdopen(screen, "w") as terminal, monkeypatch.context() as patch:
+        patch.setattr(sys, "stderr", terminal)
+        text = poqi(f"evaluate {source} --profile hardened")[0]
+    assert too_wide(text[text.index("This schema") :]) == []
 
 
 PROMISES = {
@@ -219,14 +247,14 @@ def save_digits(labels_of) -> None:
         (lambda digits: digits, "", "1"),
         (lambda digits: digits + 1, "1 to 10 are taken as the classes 0 to 9", "2"),
         (lambda digits: np.where(digits, digits, 10), "1 to 10 are taken as the classes", "1"),
-        (lambda digits: np.array([*"abcdefghij"])[digits], "in alphabetical order", "1"),
+        (lambda digits: np.array([*"abcdefghij"])[digits], "order, are the classes 0 to 9", "1"),
     ],
 )
 def test_renumbered_labels_are_reported(command, labels_of, said, label_of_1, poqi) -> None:
     save_digits(labels_of)
     text, warnings = map(flat, poqi(f"{command} --outputs outputs --html page.html"))
     page = Path("page.html").read_text("utf-8")
-    assert said in text
+    assert said in text.partition("accuracy in %")[0], "evaluate says it before its figures"
     assert said in page
     assert ("Renumbered" in page) == bool(said)
     assert ("as in SVHN" in warnings) == (labels_of(np.arange(1))[0] == 10)
@@ -250,3 +278,15 @@ def test_one_accuracy_is_one_figure_and_only_a_guarantee_is_rounded_down(poqi) -
     assert "hardened 66.66 33.34" in flat(
         poqi("certify -f 1 --profile hardened --outputs outputs")[0]
     )
+
+
+@pytest.mark.parametrize(("right_as_in_svhn", "is_warned"), [(20, False), (21, True)])
+def test_svhn_is_suspected_if_it_makes_over_twice_as_many_answers_right(
+    right_as_in_svhn: int, is_warned: bool, poqi
+) -> None:
+    digits = np.arange(10 + right_as_in_svhn) % 10
+    said = np.where(np.arange(len(digits)) < 10, digits, (digits + 1) % 10)
+    np.save("scores.npy", np.tile(0.9 * np.eye(10)[said] + 0.01, (3, 1, 1)))
+    np.save("labels.npy", digits + 1)
+    warnings = poqi("evaluate --outputs scores.npy --labels labels.npy --profile hardened")[1]
+    assert ("label 10 means class 0, as in SVHN" in flat(warnings)) == is_warned

@@ -1,4 +1,7 @@
-"""``certify`` with a user's rule: the rows of the command, and the result of the function."""
+"""``certify`` with a user's rule: the rows of the command, and the result of the function.
+
+The rows are laid out by :mod:`poqi.evaluating.certificate_text`.
+"""
 
 import json
 import pickle
@@ -123,6 +126,14 @@ def test_the_table_fits_80_columns_and_says_which_rows_lose_a_tie(certify, monke
     assert (len(head), len(figures), len(figures.split())) == (80, 80, 6)
     rows = "synchronous, majority voting and weighted average"
     assert f"the rows of {rows} count a tie as lost" in " ".join(output.split())
+
+
+@pytest.mark.parametrize(("width", "has_own_line"), [(89, True), (90, False)])
+def test_a_long_name_stays_in_its_row_if_that_fits(width, has_own_line, certify, monkeypatch):
+    monkeypatch.setenv("COLUMNS", str(width))
+    _, output, _ = certify("--rule rules.py:first_of_three_alike --profile synchronous")
+    row = next(line for line in output.splitlines() if line.startswith("synchronous+first"))
+    assert len(row) == (len("synchronous+first_of_three_alike") if has_own_line else width)
 
 
 def test_a_rule_that_counts_missing_votes_for_a_class_gets_a_warning(certify):

@@ -1,4 +1,7 @@
-"""``--inputs`` and ``--model`` give the same reports as the outputs that they leave behind."""
+"""``--inputs`` and ``--model`` give the same reports as the outputs that they leave behind.
+
+The report in the terminal is that of :mod:`poqi.evaluating.text`.
+"""
 
 import hashlib
 import json
@@ -112,6 +115,12 @@ def test_the_page_has_the_command_the_versions_and_what_all_contradict(capsys: C
     assert "--model=ahead:reads_ahead --html &#x27;a &lt;b&gt;.html&#x27;</code>" in page
     digest = hashlib.sha256(Path("ahead.py").read_bytes()).hexdigest()[:12]
     assert f"ahead:reads_ahead; SHA-256 {digest}; further files " in page
+
+
+@pytest.mark.slow  # Runs models.
+def test_a_simulation_on_the_answers_of_models_has_its_verdicts(capsys: Capture) -> None:
+    assert main(["evaluate", *INPUTS, *MODELS, "--samples", "3", "--faulty-nodes", "3"]) == 0
+    assert "In this run, at the 3 honest nodes:\nagreement " in capsys.readouterr().out
 
 
 @pytest.mark.slow  # Runs models.

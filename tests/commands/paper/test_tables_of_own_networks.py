@@ -1,4 +1,8 @@
-"""``poqi paper tables`` on whatever ``poqi evaluate`` reads."""
+"""``poqi paper tables`` on whatever ``poqi evaluate`` reads.
+
+Tests of :mod:`poqi.commands.paper_tables`, :mod:`poqi.evaluating.paper_data_sets`,
+:mod:`poqi_runner.paper.experiments` and :mod:`poqi_runner.paper.tables`.
+"""
 
 import json
 import re
@@ -131,3 +135,92 @@ def test_a_narrow_terminal_gets_every_figure(networks, options, poqi, monkeypatc
     text = poqi(command)
     assert too_wide(text) == []
     assert sorted(re.findall(r"\d+\.\d+", text)) == sorted(re.findall(r"\d+\.\d+", markdown))
+
+
+def save_outputs(file: str, data_set: object, networks: int) -> None:
+    """Save the outputs of networks that are always right, as ``poqi paper outputs`` does."""
+    truth = np.arange(SAMPLES) // 2 * 2
+    vectors = np.tile(0.9 * np.eye(10)[truth] + 0.01, (networks, 1, 1)).astype(np.float16)
+    names = [f"{file}{node}" for node in range(networks)]
+    note = json.dumps({"data_set": data_set})
+    np.savez(f"{file}.npz", names=names, vectors=vectors, labels=truth, note=note)
+
+
+def notes_of(page: str) -> str:
+    return " ".join(page.rpartition("\n\n")[2].split())
+
+
+def test_files_of_different_data_sets_get_a_column_each(poqi) -> None:
+    save_outputs("a", "svhn", 1)
+    save_outputs("b", "fashion_mnist", 3)
+    notes = notes_of(poqi(f"{TABLES} --outputs a.npz b.npz"))
+    assert re.findall(r"(\S+) here: 10 samples, quorum .*? from N1 on (.*?)\.", notes) == [
+        ("SVHN", "a0"),
+        ("F-MNIST", "b0, b1, b2"),
+    ]
+
+
+def test_a_single_network_beside_an_ensemble_of_its_data_set_gets_no_column(poqi) -> None:
+    save_outputs("a", "svhn", 1)
+    save_outputs("b", "svhn", 2)
+    assert "b.npz would have 2 of the 3 votes" in poqi(f"{TABLES} --outputs a.npz b.npz", 2)
+
+
+def test_a_file_of_paper_outputs_gets_each_row_that_leaves_one_honest_node(poqi) -> None:
+    save_outputs("a", "svhn", 3)
+    page = poqi(f"{TABLES} --outputs a.npz")
+    assert "The rows with 3 liars are left out: they need 4 networks" in notes_of(page)
+    assert ["PoQI", "published", "92.33", "95.27", "94.12"] in rows_of(page), "of all data sets"
+
+
+def test_three_liars_are_the_first_the_middle_and_the_last_node(poqi) -> None:
+    save_outputs("a", "svhn", 4)
+    rows = rows_of(poqi(f"{TABLES} --outputs a.npz --samples 2"))
+    assert ["", "", "", "N1", "N2", "N3", "N4"] in rows
+    *_, last = (row[3:] for row in rows if row[:2] == ["PoQI", "here"])
+    assert [cell == "-" for cell in last] == [True, False, True, True]
+
+
+@pytest.mark.parametrize("note", ['{"data_set": "imagenet"}', "null"])
+def test_a_file_with_another_note_is_read_like_any_outputs(note: str, poqi) -> None:
+    save_outputs("a", "svhn", 2)
+    np.savez("a.npz", **{**np.load("a.npz"), "note": note})
+    assert "a.npz has outputs but no true labels" in poqi(f"{TABLES} --outputs a.npz", 2)
+
+
+def test_the_notes_say_what_was_run_and_stderr_how_it_was_read(poqi, capsys) -> None:
+    save_networks(3)
+    np.save("truth.npy", np.arange(1, SAMPLES + 1))
+    assert main(f"{TABLES} {OWN} --data-set cifar10".split()) == 0
+    page, reading = capsys.readouterr()
+    assert "schema" in reading
+    assert "schema" not in page
+    for note in (
+        "PoQI here is the profile experiments. An undecided sample counts as wrong.",
+        "Cifar-10 here: the true labels 1 to 10 are taken as the classes 0 to 9.",
+        "A dash is a liar",
+        "The networks are not the paper's.",
+        "With one liar, the published Weighted Average is 16.40 at N1",
+    ):
+        assert f"- {note}" in notes_of(page)
+    *notes, command = page.rpartition("\n\n")[2].splitlines()
+    assert command == f"  poqi evaluate {OWN} --faulty-nodes 2 --amplitude 100"
+    assert max(map(len, notes)) <= 100, "also in a wide terminal"
+
+
+def test_the_tables_are_markdown_as_long_as_they_fit(poqi, monkeypatch) -> None:
+    save_networks(1)
+    command = f"{TABLES} {OWN} --all"
+    page = poqi(command)
+    assert "attack" not in page, "one network leaves no room for a liar"
+    width = max(map(len, page.rpartition("\n\n")[0].splitlines()))
+    for room in width, width - 1:
+        monkeypatch.setenv("COLUMNS", str(room))
+        assert ("|" in poqi(command)) == (room == width)
+
+
+def test_a_crowd_is_refused(poqi) -> None:
+    rows = [(f"t{n}", f"w{(n + k) % 60}", "xy"[n % 2]) for n in range(60) for k in range(3)]
+    table = pd.DataFrame(rows, columns=["task", "worker", "label"])
+    table.assign(truth=table.label).to_csv("votes.csv", index=False)
+    assert "these voters are a crowd" in poqi(f"{TABLES} --outputs votes.csv", 2)

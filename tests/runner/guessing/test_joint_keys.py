@@ -1,4 +1,7 @@
-"""A column that differs between the models for one sample is never one of its keys."""
+"""A column that differs between the models for one sample is never one of its keys.
+
+Tests of :mod:`poqi_runner.guessing.keys` and :mod:`poqi_runner.guessing.samples`.
+"""
 
 import numpy as np
 import pandas as pd
@@ -87,6 +90,16 @@ def test_a_count_that_differs_in_each_row_names_no_sample(shuffles, tmp_path):
 def test_a_rank_is_doubted_if_the_rows_agree_better_in_their_order(tmp_path):
     write_votes(tmp_path, lambda random: {"rank": random.permutation(120)}, shuffles=False)
     assert offered_for(tmp_path, "far better if the order of the rows names the samples")
+
+
+@pytest.mark.parametrize("starts", [(0, 0, 1), (1, 0, 0)])
+def test_row_numbers_from_0_and_from_1_do_not_shift_the_rows(starts, tmp_path):
+    said = ["ant", "bee", "fly", "gnat"] * 10
+    for model, start in zip(("cnn", "mlp", "vit"), starts, strict=True):
+        table = pd.DataFrame({"id": np.arange(40) + start, "prediction": said})
+        table.to_csv(tmp_path / f"{model}.csv", index=False)
+    result = vote_on(tmp_path)
+    assert (result.answers.tolist(), {*result.support.tolist()}) == (said, {3})
 
 
 @pytest.mark.parametrize("rows", [slice(None), slice(110)])

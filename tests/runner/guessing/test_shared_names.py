@@ -1,4 +1,7 @@
-"""Rows that name different samples never vote as one without a word, and other columns say none."""
+"""Rows that name different samples never vote as one without a word, and other columns say none.
+
+Tests of :mod:`poqi_runner.guessing.shared_names` and :mod:`poqi_runner.guessing.samples`.
+"""
 
 from ast import literal_eval
 
@@ -6,7 +9,14 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.runner.helpers.read_files import offered_for, refusal_of, vote_and_warnings, vote_on
+from tests.runner.helpers.read_files import (
+    models_in,
+    offered_for,
+    refusal_of,
+    report_on,
+    vote_and_warnings,
+    vote_on,
+)
 from tests.soaking import seed_range
 
 CLASSES = np.array(["bird", "cat", "dog", "frog"])
@@ -124,6 +134,107 @@ def test_one_other_image_in_the_last_of_many_files_is_noticed(tmp_path):
         table["idx"] = [f"q{row}" for row in range(ROWS)]
     tables["j"].loc[30, "imagename"] = "other.png"
     assert offered_for(write(tmp_path, tables), "'other.png' in .*j.csv")
+
+
+def panel(header, spell, rows=ROWS):
+    """Return four models' tables with the key ``idx``, and ``spell(model, row)`` beside it."""
+    random, tables = np.random.default_rng(0), {}
+    for model, name in enumerate("abcd"):
+        table = answers(random, False).iloc[:: ROWS // rows][:rows]
+        cells = [spell(model, row) for row in range(rows)]
+        tables[name] = table.assign(idx=[f"q{row}" for row in range(rows)], **{header: cells})
+    return tables
+
+
+def in_two_folds(form):
+    """Spell names so that the first two models have one fold, and the others another."""
+    return lambda model, row: form.format(model=model, fold=model // 2, row=row, half=row // 2)
+
+
+def but_for_one(form, odd_row):
+    """Spell names so that the last model has another sample in one row."""
+    return lambda model, row: form.format("x" if (model, row) == (3, odd_row) else row)
+
+
+DIFFERENT = {
+    "eight words": ("thing", in_two_folds("n{fold}x{row}"), 8),
+    "a few files": ("thing", in_two_folds("n{fold}x{row}.png"), 7),
+    "a few questions": ("question", in_two_folds("n{fold}x{row}"), 7),
+    "words in most rows": ("thing", lambda model, row: f"n{model // 2 * (row < 21)}x{row}"),
+    "each file twice": ("thing", in_two_folds("n{fold}x{half}.png")),
+    "paths without an ending": ("thing", in_two_folds("runs/{model}/n{fold}x{row}")),
+    "files with a space": ("thing", in_two_folds("runs/{model}/n{fold}x{row} copy.png")),
+    "one question": ("question", but_for_one("n{}", 5)),
+    "the file with the number 0": ("thing", but_for_one("{}.png", 0)),
+    "files swapped within a class": ("thing", lambda model, row: f"n{row ^ (model == 3)}.png"),
+}
+
+
+@pytest.mark.slow  # Tries many forms of input.
+@pytest.mark.parametrize("case", DIFFERENT)
+def test_rows_with_different_names_are_asked_about(case, tmp_path):
+    header = DIFFERENT[case][0]
+    folder = write(tmp_path, panel(*DIFFERENT[case]))
+    assert offered_for(folder, f"are one sample by idx, although they differ in {header}")
+
+
+HARMLESS = {
+    "seven words": ("thing", in_two_folds("n{fold}x{row}"), 7),
+    "words in half of the rows": ("thing", lambda model, row: f"n{model // 2 * (row < 20)}x{row}"),
+    "each file three times": ("thing", lambda model, row: f"n{model // 2}x{row // 3}.png"),
+    "files of half of the models": ("thing", lambda model, row: f"n{model < 2 and row}.png"),
+    "times of day": ("thing", in_two_folds("1{fold}:{row:02}")),
+    "row numbers from 0 and from 1": ("thing", lambda model, row: row + model // 2),
+    "numbers of requests": ("thing", lambda model, row: f"n{row * (7 if model == 3 else 1) % 40}"),
+}
+
+
+@pytest.mark.slow  # Tries many forms of input.
+@pytest.mark.parametrize("case", HARMLESS)
+def test_cells_that_need_not_be_names_may_differ(case, tmp_path):
+    tables = panel(*HARMLESS[case])
+    vote, said = vote_and_warnings(write(tmp_path, tables))
+    assert (len(vote.answers), said) == (len(tables["a"]), [])
+
+
+@pytest.mark.parametrize(
+    ("form", "stem"), [("n{fold}x{row}.png", False), ("runs/{model}/n{fold}x{row}.png", True)]
+)
+def test_the_offer_drops_only_folders_that_are_a_models_own(form, stem, tmp_path):
+    schema = offered_for(write(tmp_path, panel("thing", in_two_folds(form))))[0]
+    assert ("extract" in schema) == stem
+    assert len(vote_on(tmp_path, schema=schema).answers) == 2 * ROWS
+
+
+def test_rows_without_a_key_are_tested_too(tmp_path):
+    tables = panel("thing", in_two_folds("n{fold}x{half}.png"))
+    write(tmp_path, {name: table.drop(columns="idx") for name, table in tables.items()})
+    assert "are one sample by the order of the rows, although" in refusal_of(tmp_path)
+
+
+def test_the_names_of_models_that_do_not_vote_do_not_matter(tmp_path):
+    write(tmp_path, panel("thing", in_two_folds("n{fold}x{row}.png")))
+    assert models_in(report_on(tmp_path, "--nodes", "a,b")) == ["a", "b"]
+
+
+def test_under_another_header_only_known_names_count(tmp_path):
+    tables = panel("thing", in_two_folds("n{fold}x{row}.png"))
+    for name in "bd":
+        tables[name] = tables[name].rename(columns={"thing": "stimulus"})
+        tables[name].insert(1, "ticket", [f"{name}{row}" for row in range(ROWS)])
+    assert "are one sample by idx, although they differ in" in refusal_of(write(tmp_path, tables))
+
+
+@pytest.mark.parametrize("ranked", [3, 4])
+def test_the_ranks_of_weak_answers_name_no_samples(ranked, tmp_path):
+    random, tables = np.random.default_rng(0), {}
+    truth = random.integers(4, size=400)
+    for model, name in enumerate("abcd"):
+        said = np.where(random.random(400) < 0.4, truth, random.integers(4, size=400))
+        order = np.lexsort([random.random(400), said * (model < ranked)])
+        keys = [f"q{row}" for row in range(400)]
+        tables[name] = pd.DataFrame({"id": keys, "label": CLASSES[said], "place": order.argsort()})
+    assert [*vote_on(write(tmp_path, tables)).samples] == keys
 
 
 def times(start):

@@ -1,5 +1,6 @@
 """Two files with the same outputs give a warning, because one model may be voting twice."""
 
+import json
 import re
 from pathlib import Path
 
@@ -9,6 +10,7 @@ import pytest
 
 import poqi
 from tests.runner.helpers.read_files import models_in, report_on, vote_and_warnings
+from tests.runner.models.test_tables_of_answers import Classifier, ask
 from tests.soaking import seed_range
 
 CLASSES = "cat,dog,fox"
@@ -328,3 +330,14 @@ def test_scores_of_one_percent_count_as_sure():
 
 def test_numbers_may_always_differ():
     assert vote_and_warnings([[0.5, 1.5] * 10, [1.5, 0.5] * 10], kind="numbers")[1] == []
+
+
+@pytest.mark.parametrize(("nodes", "is_warned"), [("a,b,c", True), ("a,b", False)])
+def test_two_files_of_one_model_matter_only_if_both_vote(nodes, is_warned, tmp_path: Path) -> None:
+    files = ask(tmp_path, models={name: Classifier() for name in "abc"}).files
+    for name in "ac":
+        arrays = dict(np.load(files[name]))
+        note = json.loads(str(arrays["note"])) | {"model": {"name": "nets:small", "digest": "12"}}
+        np.savez(files[name], **arrays | {"note": json.dumps(note)})
+    warnings = report_on(tmp_path, "--nodes", nodes)["warnings"]
+    assert any("of the same model with the same digest" in one for one in warnings) == is_warned

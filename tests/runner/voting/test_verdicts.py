@@ -7,6 +7,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
+import poqi
 from poqi_core import EXPERIMENTS, HARDENED, LITERAL, PAPER, SYNCHRONOUS, Config, step
 from poqi_core.history import EVERY_FACET, Entry, Record, extend_record
 from poqi_core.node.step_outputs import Decided, DecisionRule
@@ -15,7 +16,7 @@ from poqi_runner.simulation import plain
 from poqi_runner.simulation.attacks import ATTACKS, NOBODY
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import NodeRun, SimulatedRun, Simulation
-from poqi_runner.voting.verdicts import RunVerdicts, judge_run
+from poqi_runner.voting.verdicts import RunVerdicts, judge_run, verdict_rows
 from tests.runner.helpers.made_up_outputs import vectors_of
 from tests.soaking import seed_range
 
@@ -118,3 +119,65 @@ def test_why_the_last_sample_has_no_label(readings, labels, expected) -> None:
     vectors = np.eye(7)[[[0, label] for label in labels]]
     config = Config(7, 2, readings, keep_early=True)
     assert judge_run(Simulation(config, vectors, NOBODY, NETWORKS["rounds"]()).run()) == expected
+
+
+def ended(node: int, decided: list[tuple[int, int]], undecided: tuple[int, ...] = ()) -> NodeRun:
+    """Return a node that has two samples, and has decided these ``(sample, label)``."""
+    decisions = tuple(Decided(*pair, 0, DecisionRule.CONSENSUS) for pair in decided)
+    return NodeRun(node, 2, decisions, (), (), undecided)
+
+
+@pytest.mark.parametrize(
+    ("honest", "expected"),
+    [
+        pytest.param(
+            (ended(0, [(0, 0), (1, 0), (2, 0)]), ended(1, [(0, 0), (1, 0)], (2,))),
+            RunVerdicts(),
+            id="liars make up a sample after the last",
+        ),
+        pytest.param(
+            (ended(0, [(0, 0)], (1,)), ended(1, [(0, 0)])),
+            RunVerdicts(unfinished=(1,)),
+            id="only one node knows that there is no label",
+        ),
+    ],
+)
+def test_only_real_samples_that_all_nodes_finish_have_an_end(honest, expected) -> None:
+    assert judge_run(SimulatedRun(honest, (), {}, 0)) == expected
+
+
+@pytest.mark.parametrize(
+    ("verdicts", "rows"),
+    [
+        (RunVerdicts(), {}),
+        (
+            RunVerdicts(disagreements=(1, 2)),
+            {
+                "agreement": ("violated", "on 2 samples, first on sample 1"),
+                "total-order": ("holds", "(conflict samples do not count)"),
+            },
+        ),
+        (
+            RunVerdicts(unfinished=(2,), deadlocks=(2,)),
+            {
+                "termination": ("violated", "on 1 sample, first on sample 2"),
+                "": ("", "1 sample deadlocked"),
+            },
+        ),
+        (
+            RunVerdicts(without_label=(0, 1)),
+            {"": ("", "2 samples ended without a label, as all nodes agreed")},
+        ),
+    ],
+)
+def test_each_property_has_a_row_and_only_what_happened_has_details(verdicts, rows) -> None:
+    vote = poqi.agree({name: [*"aba"] for name in ("ann", "bob", "eve", "joe")})
+    holding = dict.fromkeys(["agreement", "integrity", "total-order", "termination"], ("holds", ""))
+    expected = [(name, *row) for name, row in (holding | rows).items()]
+    assert [*verdict_rows(vote, verdicts)] == expected
+
+
+def test_a_deadlock_of_the_published_protocol_has_its_cause() -> None:
+    vote = poqi.agree({name: [*"aba"] for name in ("ann", "bob", "eve", "joe")}, profile="paper")
+    *_, (_, _, details) = verdict_rows(vote, RunVerdicts(unfinished=(2,), deadlocks=(2,)))
+    assert details == "1 sample deadlocked: no quorum, and no view change"
