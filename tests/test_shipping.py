@@ -109,7 +109,8 @@ def test_the_tests_see_the_new_rules_as_shipped_and_an_empty_cache(clone: Path, 
     )
     is_empty = "assert not os.listdir(os.environ['XDG_CACHE_HOME'])"
     is_unwritten = f"assert open({str(clone / DIGESTS)!r}).read() != open({DIGESTS!r}).read()"
-    list_only(clone, f"{is_empty}; {is_shipped}; {is_unwritten}")
+    has_settings = "assert os.path.isfile('pyproject.toml')"
+    list_only(clone, f"{is_empty}; {is_shipped}; {is_unwritten}; {has_settings}")
     assert python(clone, "-c", is_shipped).returncode == 1
     ended = ship(clone, XDG_CACHE_HOME=str(filled), POQI_TEST_CACHE=str(filled))
     assert ended.returncode == 0, ended.stdout

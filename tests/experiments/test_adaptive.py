@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 import poqi
-from poqi_runner.experiments.adaptive import mislead_protocol
+from poqi_runner.experiments.adaptive import list_strong_labels, mislead_protocol
 from poqi_runner.experiments.close_votes import CloseVotes
 from poqi_runner.experiments.lying import Attacker, Conspiracy, RunSetting
 from poqi_runner.experiments.measurement import measure
@@ -136,3 +136,26 @@ def test_the_trials_on_a_baseline_do_not_grow_with_the_classes(name, drawn, monk
     (run,) = measure(Ensemble(outputs, 1), setting, [BaselineMethod(name, name)])
     assert len(run.right) == 5
     assert 0 < len(calls) <= 14
+
+
+@pytest.mark.parametrize(
+    ("honest", "truth", "lies"),
+    [
+        ([0, 0, 0, 0], 0, [0, 0, 0]),
+        ([0, 0, 1, -1], 0, [1, 0, 1]),  # The true label is the lower one, and would win a tie.
+        ([1, 1, 0, -1], 1, [0, 0, 0]),
+        ([0, 0, 1, 1], 0, [1, 1, 0]),
+        ([2, 2, 2, 1], 0, [2, 2, 2]),
+    ],
+)
+def test_a_liar_tips_to_tie_to_beat_a_majority_or_to_back_the_runner_up(honest, truth, lies):
+    votes = np.array([[*honest, 0]]).T
+    outputs = LabelledScores((*"abcde",), np.eye(3)[votes], np.array([truth]), votes)
+    assert [lie.item() for lie in CloseVotes(outputs, (4,)).list_tipping_lies()] == lies
+
+
+def test_each_wrong_class_is_tried_once_on_the_geometric_median_the_strongest_first():
+    scores = np.tile([0.1, 0.4, 0.2, 0.3], (4, 1, 1))
+    outputs = LabelledScores((*"abcd",), scores, np.array([2]), scores.argmax(axis=-1))
+    trials = list_strong_labels(outputs, (3,), "geometric_median", decide=None)
+    assert [labels.item() for labels in trials] == [1, 3, 0]

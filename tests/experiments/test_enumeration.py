@@ -254,3 +254,35 @@ def test_one_close_case_with_another_label_alone_costs_the_certificate(is_better
     cases = Enumeration(rule, make_outputs(votes, votes[0], 3), liars=1, late=0)
     with pytest.raises(NoCertificateError, match="does not decide each sample alone"):
         cases.search((4,))
+
+
+@pytest.mark.parametrize(("placements", "calls"), [(2, 150), (21, 100)])
+def test_choices_of_liars_share_300_calls_alone_but_each_gets_100(placements, calls):
+    votes, truth = draw_table(np.random.default_rng(0), models=7, samples=300, gaps=0)
+    votes[0] = truth
+    sizes = []
+
+    def first_model(votes):
+        sizes.append(votes.shape[1])
+        return votes[0]
+
+    outputs = make_outputs(votes, truth, 3)
+    cases = Enumeration(first_model, outputs, liars=2, late=0, placements=placements)
+    sizes.clear()
+    cases.search((5, 6))
+    assert sizes.count(1) == calls
+
+
+def test_a_rule_that_trusts_a_liar_who_seldom_lies_has_no_certificate():
+    """Only the real table with a lie in its one close vote makes this rule follow the liar."""
+    truth = np.arange(90) % 3
+    votes = np.tile(truth, (5, 1))
+    votes[1:3, 0] = 1
+
+    def trusting(given):
+        is_real = np.array_equal(given[:4], votes[:4])
+        return given[4] if is_real and (given[4] != given[0]).sum() == 1 else given[0]
+
+    cases = Enumeration(trusting, make_outputs(votes, truth, 3), liars=1, late=0)
+    with pytest.raises(NoCertificateError, match="does not decide each sample alone"):
+        cases.search((4,))

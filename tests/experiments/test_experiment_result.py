@@ -86,3 +86,8 @@ def test_a_method_gets_a_line_of_its_own_only_if_its_row_is_too_wide(spare, line
     _, _, _, *row = as_text(rows).splitlines()
     assert len(row) == lines
     assert " ".join(row).split() == ["my_own_rule", "75.00", "50.00–100.00", "0.00"]
+
+
+def test_the_advice_on_liars_follows_the_usual_notes():
+    plain = result_with(LYING)
+    assert replace(plain, advice="Try others.").notes == [*plain.notes, "Try others."]

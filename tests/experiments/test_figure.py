@@ -170,7 +170,7 @@ def test_a_style_of_matplotlib_changes_nothing_but_the_typeface(name):
         figure = draw(rows)
         figure.savefig(saved := BytesIO(), format="png")
     saved.seek(0)
-    assert np.median(imread(saved)) == 1, "the paper stays white if the user saves the figure"
+    assert imread(saved)[1, 1].min() == 1, "the paper stays white if the user saves the figure"
     ticks = figure.axes[0].get_yticklabels()
     assert {(to_rgb(tick.get_color()), tick.get_size()) for tick in ticks} == {((0, 0, 0), 8)}
     with style.context({"font.family": "serif"}):
@@ -181,3 +181,18 @@ def test_the_legend_says_also_only_if_the_earlier_liars_stay():
     figure = draw([row(liars="e"), row(liars="abcd")])
     title = figure.legends[0].get_title().get_text().replace("\n", " ")
     assert title == "1 liar: e; 4 liars: a, b, c, d"
+
+
+def test_the_axis_names_choices_of_equally_many_liars_and_the_legend_does_not():
+    figure = draw([row(liars=liars) for liars in ("", "a", "b")])
+    assert texts_of(figure.axes[0].get_xticklabels()) == ["0", "a", "b"]
+    assert figure.legends[0].get_title().get_text() == ""
+    long = draw([row(), *(row(liars=[f"a_long_name_{number}"]) for number in range(5))])
+    first = long.axes[0].get_xticklabels()[0]
+    assert (first.get_text(), first.get_rotation()) == ("0", 90)
+
+
+def test_each_choice_of_liars_has_one_arrow_for_a_bound_below_the_axis():
+    (axes,) = draw([row(liars=liars, accuracy=0.9, certified=0.1) for liars in "ab"]).axes
+    (arrows,) = [line for line in axes.lines if line.get_label() == "bound below the axis"]
+    assert_allclose(arrows.get_xdata(), [0, 1])

@@ -78,3 +78,14 @@ def test_a_table_fits_the_width_of_an_article(tmp_path):
     ran = subprocess.run(command, cwd=tmp_path, input="", capture_output=True, text=True)
     assert ran.returncode == 0, ran.stdout[-1000:]
     assert "Overfull" not in ran.stdout
+
+
+@pytest.mark.parametrize(("length", "is_beside"), [(20, True), (21, False)])
+def test_a_table_has_a_head_and_a_short_title_beside_its_figures(length, is_beside):
+    title = "m" * length
+    row = ExperimentRow(title, "flip", 0, 0.5, 0.4, 0.6, "samples", 0, None, None, None, 1, "")
+    lines = as_latex([row], [], []).splitlines()
+    start = lines.index(r"\begin{tabular}{@{}lrrrrr@{}}")
+    assert lines[start + 2] == r"method & accuracy & 95 \% interval & differ & certified & p \\"
+    (figures,) = [line for line in lines if "50.00" in line]
+    assert figures.startswith(title) == is_beside

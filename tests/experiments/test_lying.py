@@ -6,8 +6,15 @@ import numpy as np
 import pytest
 from numpy.testing import assert_equal
 
+from poqi_core import HARDENED, Readings
 from poqi_runner.experiments.lying import Attacker, Conspiracy, RunSetting
-from poqi_runner.experiments.methods import BaselineMethod, Ensemble, FunctionMethod
+from poqi_runner.experiments.methods import (
+    BaselineMethod,
+    Ensemble,
+    FunctionMethod,
+    InsideMethod,
+    ProtocolMethod,
+)
 from poqi_runner.kinds.outputs import LabelledScores
 from poqi_runner.simulation.attacks import Attack, AttackView, Colluding, RandomOutputs
 from poqi_runner.voting.rules import Rules
@@ -130,3 +137,32 @@ def test_the_copies_of_an_attack_go_on_with_its_random_numbers(make, draw):
     sent = [conspiracy(function=attack).against(MAJORITY)[0, 0, 0, :2].tolist() for _ in range(3)]
     source = make(0)
     assert sent == [[1, draw(source)] for _ in range(3)]
+
+
+REPAIRED = ProtocolMethod("hardened", HARDENED, "hardened")
+NONE_RIGHT, ONE_RIGHT = np.array([0, 0]), np.array([3, 0])
+"""For each sample, the number of honest nodes that the first try has left with the true label."""
+
+
+@pytest.mark.parametrize(
+    ("attack", "method", "right", "tries_again"),
+    [
+        ({}, REPAIRED, ONE_RIGHT, True),
+        ({}, REPAIRED, NONE_RIGHT, False),
+        ({}, ProtocolMethod("paper", Readings(), "paper"), NONE_RIGHT, True),
+        ({}, BaselineMethod("median", "geometric_median"), ONE_RIGHT, True),
+        ({}, MAJORITY, ONE_RIGHT, False),
+        ({"function": always_one}, REPAIRED, ONE_RIGHT, False),
+    ],
+)
+def test_only_adaptive_liars_try_again_and_only_if_that_can_do_more_harm(
+    attack, method, right, tries_again
+):
+    assert bool([*conspiracy(**attack).list_further_tries(method, right)]) == tries_again
+
+
+def test_liars_who_have_tried_every_lie_on_a_rule_do_not_try_again():
+    method, liars = InsideMethod("first", REPAIRED, lambda votes: votes[0]), conspiracy()
+    assert [*liars.list_further_tries(method, ONE_RIGHT)]
+    liars.against_inside(method, CONFIG)
+    assert not [*liars.list_further_tries(method, ONE_RIGHT)]

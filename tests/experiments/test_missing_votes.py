@@ -101,3 +101,18 @@ def test_an_error_blames_a_missing_vote_only_if_the_rule_works_without_it():
     with pytest.raises(ValueError, match="raised AttributeError") as caught:
         apply_rule("the rule", lambda votes: votes.top, 2, votes)
     assert "missing vote" not in str(caught.value)
+
+
+def test_an_error_that_does_not_recur_blames_no_vote_if_none_is_missing():
+    answers = iter([None, [0, 1]])
+    with pytest.raises(ValueError, match="raised TypeError") as caught:
+        apply_rule("the rule", lambda votes: [*next(answers)], 2, np.array([[0, 1], [0, 1]]))
+    assert "missing vote" not in str(caught.value)
+
+
+def test_a_rule_is_told_even_if_it_fails_on_a_sample_without_votes():
+    def strict(votes, classes):
+        assert (votes >= 0).any(axis=0).all()
+        return mode(votes)
+
+    assert "as a class of their own" in describe(strict, 4, 3)

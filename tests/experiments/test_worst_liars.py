@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+import poqi
 from poqi.main import main
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
@@ -93,3 +94,26 @@ def test_no_command_is_suggested_if_none_can_name_the_same_answers(options, expe
 
 def test_the_note_is_about_the_largest_number_of_liars(experiment):
     assert "combinations(range(4), 2)" in experiment(liars=[0, 2, 1]).advice
+
+
+def test_only_a_rule_without_a_file_must_be_added_to_the_command(experiment):
+    def advise(method):
+        return experiment("my votes.csv", "gold", nodes=NAMES, methods=method).advice
+
+    assert "add --rule" not in advise("synchronous+my rules.py:second")
+    assert "add --rule" in advise(poqi.inside("synchronous", lambda votes: votes[1]))
+
+
+def test_the_command_for_the_published_protocol_names_no_profile(experiment):
+    advice = experiment("my votes.csv", "gold", nodes=NAMES, methods="paper", samples=2).advice
+    assert "poqi certify -f 1 --outputs" in advice
+    assert "--profile" not in advice
+
+
+def test_no_command_is_suggested_for_a_schema_in_memory(experiment):
+    rows = [f"{sample},{name},a,a" for sample in range(3) for name in NAMES]
+    Path("long.csv").write_text(
+        "\n".join(["id,by,said,gold", *rows, *(f"3,{n},b,b" for n in NAMES)])
+    )
+    schema = {"sample": "id", "model": "by", "answer": "said", "truth": "gold"}
+    assert "liars=itertools.combinations" in experiment("long.csv", schema=schema).advice
