@@ -165,7 +165,7 @@ def test_no_line_joins_choices_of_liars_that_have_no_order():
 def test_a_style_of_matplotlib_changes_nothing_but_the_typeface(name):
     rows = [row(liars=liars, certified=0.45) for liars in ("", "a")]
     usual = drawing.rendered(draw(rows), ".png")
-    with style.context([name, {"font.family": "DejaVu Sans"}]):
+    with style.context([name, {"font.family": "DejaVu Sans", "savefig.facecolor": "black"}]):
         assert drawing.rendered(draw(rows), ".png") == usual
         figure = draw(rows)
         figure.savefig(saved := BytesIO(), format="png")
