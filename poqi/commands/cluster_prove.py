@@ -5,10 +5,11 @@ Examples:
   poqi cluster verify cat.cert cat.png --cluster lab --proof cat.tlog-proof
 
 The proof shows the place of the decision in the history.  It is checked without asking the cluster,
-by poqi cluster verify or by any tool for transparency logs (C2SP tlog-proof).
+by poqi cluster verify or by any tool for transparency logs (C2SP tlog-proof).  Only verify,
+which has the inputs, checks the labels that the certificate lists.
 
-Exit status: 0 done, 1 the certificate is not valid or the history contradicts it, 3 the history
-does not reach the certificate, 4 no node answers.
+Exit status: 0 done, 1 the certificate's signatures are not valid or the history contradicts it, 3
+the history does not reach the certificate, 4 no node answers.
 """
 
 import argparse
