@@ -34,6 +34,7 @@ def accuracy(result: poqi.Agreement) -> float:
     return float((result.answers == CLASSES[TRUTH])[20:].mean())
 
 
+@pytest.mark.filterwarnings("ignore:liar.. it has the same outputs as liar0")
 @pytest.mark.parametrize("tame", [False, True], ids=["secret", "given away"])
 def test_a_gang_that_captures_learned_weights_is_left_out(tame: bool) -> None:
     votes = panel(tame=tame)

@@ -3,7 +3,8 @@
 Tests of :mod:`poqi.commands.cluster_add`, :mod:`poqi.commands.cluster_approve`,
 :mod:`poqi.commands.cluster_backup`, :mod:`poqi.commands.cluster_move`,
 :mod:`poqi.commands.cluster_recover`, :mod:`poqi.commands.cluster_remove`,
-:mod:`poqi.commands.cluster_replace` and :mod:`poqi.commands.cluster_rotate`.
+:mod:`poqi.commands.cluster_replace` and :mod:`poqi.commands.cluster_rotate`.  They run real nodes,
+but are the cheapest tests of these commands, and so stay default tests.
 """
 
 import shutil
@@ -15,8 +16,6 @@ from tests.cluster.helpers.cluster_folders import create_cluster, description_in
 from tests.cluster.helpers.cluster_world import free_port
 from tests.cluster.helpers.histories import one_history
 from tests.cluster.helpers.operators import run_with_operators
-
-pytestmark = pytest.mark.slow  # Runs real nodes.
 
 
 @pytest.fixture

@@ -111,6 +111,7 @@ def test_the_page_about_the_proofs_has_every_theorem_and_every_conjunct() -> Non
         assert conjunct.english in page, conjunct.name
 
 
+@pytest.mark.slow  # Runs a proof.
 def test_the_theorem_about_the_code_is_proved(capsys: pytest.CaptureFixture[str]) -> None:
     """``tests/checker/proofs`` proves the other theorems, which no cache keeps."""
     document = json.loads(shown(capsys, "--only", CONFORMANCE_THEOREM.name, "--json"))
