@@ -171,6 +171,7 @@ def test_the_core_does_no_input_or_output_and_keeps_no_global() -> None:
                 assert node.func.id not in ("open", "print", "input", "exec", "eval"), path
 
 
+@pytest.mark.slow  # Parses all source files.
 @pytest.mark.parametrize("package", [package for package in PACKAGES if package != "poqi_core"])
 def test_only_the_core_imports_the_rules_of_single_protocols(package: str) -> None:
     assert [found for found in imports_of(package) if found.module in INSIDE_THE_CORE] == []

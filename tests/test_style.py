@@ -6,12 +6,15 @@ from pathlib import Path
 
 import pytest
 
+from tests.selection import as_slow
+
 ROOT = Path(__file__).parent.parent
 
 
 @pytest.mark.parametrize(
     "command",
-    ["ruff format --check .", "ruff check .", "mypy"],
+    # mypy checks all source files, which takes a minute without its cache.
+    ["ruff format --check .", "ruff check .", *as_slow("mypy")],
     ids=["format", "lint", "types"],
 )
 def test_the_tree_passes(command: str) -> None:

@@ -166,6 +166,7 @@ def test_a_search_of_another_release_with_this_format_is_resumed(tmp_path: Path)
     assert {path.suffix for path in tmp_path.glob("*/*")} == {".json", ".bin"}
 
 
+@pytest.mark.slow  # Runs a search.
 def test_a_newer_format_is_refused_and_left_whole(tmp_path: Path) -> None:
     path = stopped(tmp_path, format=3, poqi="9.0.0")
     before = path.read_bytes()

@@ -32,6 +32,7 @@ def test_the_run_gets_shorter_than_shrinking_makes_it(question) -> None:
     assert shorter.steps < known.results[0].steps
 
 
+@pytest.mark.slow  # Runs a search.
 def test_a_run_within_one_view_stays() -> None:
     question = asked(nodes=5)
     known = first_answer(question)

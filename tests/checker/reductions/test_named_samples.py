@@ -45,6 +45,7 @@ def test_composed_views_keep_the_samples_apart(patterns: str, violated: set[str]
     assert plain["unanimity"].value == "holds"
 
 
+@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     ("nodes", "readings", "is_settled"),
     [

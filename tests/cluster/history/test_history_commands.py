@@ -125,6 +125,7 @@ def test_the_table_of_votes_names_the_poisoned_model(run, capsys):
     assert all("node2 zoo:poisoned" in line for line in named)
 
 
+@pytest.mark.slow  # Runs real nodes.
 def test_the_table_of_a_cluster_of_numbers_is_read_as_numbers(run, tmp_path):
     async def scenario(lab):
         for number, model in enumerate(lab.models):

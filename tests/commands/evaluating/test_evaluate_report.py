@@ -147,9 +147,9 @@ def test_files_cover_all_samples_beside_an_explanation(option, file, whole, eval
 def test_an_explanation_has_the_warnings_of_the_report_once(evaluate) -> None:
     liars = "--profile paper --faulty-nodes eve,joe"
     warnings = evaluate(liars)[1]
-    assert "2 nodes are faulty" in warnings
+    assert "2 of 4 models are faulty" in warnings
     for files in "", "--save-labels agreed.csv":
-        assert evaluate(f"{liars} --explain p {files}")[1].count("2 nodes are faulty") == 1
+        assert evaluate(f"{liars} --explain p {files}")[1].count("2 of 4 models are faulty") == 1
 
 
 @pytest.mark.parametrize(

@@ -496,6 +496,7 @@ def test_labels_are_saved_beside_an_explanation(
     assert len(saved.read_text().splitlines()) == 3
 
 
+@pytest.mark.slow  # Simulates 16 nodes.
 def test_many_models_with_long_names_fit_on_the_screen() -> None:
     votes = np.random.default_rng(0).integers(12, size=(16, 1))
     models = {
@@ -509,6 +510,7 @@ def test_many_models_with_long_names_fit_on_the_screen() -> None:
     assert {"Labels", "Lies", "Result", "Views", "Rule"} <= {line[:8].strip() for line in lines}
 
 
+@pytest.mark.slow  # Reads a large input.
 @pytest.mark.parametrize(("profile", "is_hinted"), [("paper", True), ("hardened", False)])
 def test_the_hint_at_hardened_comes_before_a_long_simulation(
     tmp_path: Path,
