@@ -239,6 +239,16 @@ def test_a_message_that_waits_from_an_earlier_sample_has_the_class_of_the_evalua
     assert sample.decisions == {0: [273], 1: [], 2: [], 4: [273]}
 
 
+def test_a_sample_that_could_still_be_decided_is_no_deadlock() -> None:
+    reading = read({name: ["ant", "bee"] for name in "abcd"}, ReadRequest())
+    sample = evaluate_sample(reading, Rules(profile="paper"), 0)
+    begun = replace(sample.run, deliveries=sample.run.deliveries[:4])
+    text = format_explanation(replace(sample, found=sample.found._replace(run=begun)))
+    assert text.startswith(
+        "Sample 0 was given up by the simulation, though nodes could still go on"
+    )
+
+
 @pytest.fixture(scope="module")
 def deadlock(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Save the trace of a late sample that is stuck after a liar's proposals."""
