@@ -94,6 +94,8 @@ def different_names(found: Found, reading: LoadedAnswers) -> Iterator[Objection]
         is_key = reading.schemas[0].sample == paths_of(name)
         if found.used.get(name) and not is_key:
             continue
+        if is_key and not any(_begins_with_folder(one, name) for one in sources):
+            continue  # Only folders cast doubt on the key, and a crowd has millions of its cells.
         texts = {one: own for one in sources if (own := _varied_cells(one, name))}
         lacking = [one for one in sources if one.field(path_of(name)) is None]
         if 2 * len(texts) > len(sources) - len(lacking) and _can_be_names(name, [*texts.values()]):
@@ -113,6 +115,15 @@ def _samples_of_rows(models: Sequence[ModelAnswers]) -> dict[str, Sequence[int]]
     except DataError:  # Some have a row for each class, and so no names of samples.
         return {}
     return {name: range(ROWS) if at is None else at[:ROWS].tolist() for name, at in positions}
+
+
+def _begins_with_folder(model: ModelAnswers, name: str) -> bool:
+    cells = model.field(path_of(name))
+    return cells is not None and any(map(_has_folder, texts_of(cells.take(slice(1)))))
+
+
+def _has_folder(text: str) -> bool:
+    return "/" in text or "\\" in text
 
 
 def _varied_cells(model: ModelAnswers, name: str) -> list[str]:
@@ -152,7 +163,7 @@ def _are_files(texts: Sequence[str]) -> bool:
 
 
 def _are_paths(texts: Sequence[str]) -> bool:
-    return _are_files(texts) or (not _are_sentences(texts) and bool({"/", "\\"} & {*texts[0]}))
+    return _are_files(texts) or (not _are_sentences(texts) and _has_folder(texts[0]))
 
 
 def _are_sentences(texts: Sequence[str]) -> bool:
@@ -193,7 +204,7 @@ def _objections(
 
 def _other_folders(key: str, column: Sequence[_Names]) -> Iterator[Objection]:
     """Warn if the key's own names count as spellings of one, as fold1/7.png and fold2/7.png do."""
-    if all({"/", "\\"} & {*one.texts[0]} for one in column) and not _are_alike(column):
+    if all(_has_folder(one.texts[0]) for one in column) and not _are_alike(column):
         if clash := _find_clash(column, are_files=True, is_marked=False):
             yield _suspicion(clash, key, paths_of(key))
 
