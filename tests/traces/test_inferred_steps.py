@@ -1,6 +1,7 @@
 """Steps that today's rules do not reproduce are inferred from the states and records of a trace."""
 
 from collections import Counter
+from dataclasses import replace
 from itertools import count
 from pathlib import Path
 
@@ -28,6 +29,10 @@ def sendings(steps) -> list:
         if isinstance(output, Send)
         for recipient in output.recipients
     ]
+
+
+def other_rules(*_):
+    raise ValueError("no node is in such a state")
 
 
 def conclusions(record: Record) -> tuple:
@@ -62,9 +67,6 @@ def test_beside_a_guessed_step_no_message_is_sent_twice(path: Path, monkeypatch)
 
 @each_example
 def test_without_the_rules_the_outputs_explain_the_records_and_arrivals(path, monkeypatch) -> None:
-    def other_rules(*_):
-        raise ValueError("no node is in such a state")
-
     trace = poqi_traces.read(path)
     monkeypatch.setattr(inferring, "core_step", other_rules)
     steps, records = inferred_steps(trace), {}
@@ -81,3 +83,12 @@ def test_without_the_rules_the_outputs_explain_the_records_and_arrivals(path, mo
         if isinstance(event, Received) and event.sender in trace.run.honest
     }
     assert sorted(sendings(steps), key=repr) == sorted(arrived, key=repr)
+
+
+@each_example
+def test_a_message_that_arrives_twice_is_inferred_once(path, monkeypatch) -> None:
+    trace = poqi_traces.read(path)
+    first, *later = trace.snapshots
+    doubled = replace(trace, snapshots=(first, *(one for one in later for _ in range(2))))
+    monkeypatch.setattr(inferring, "core_step", other_rules)
+    assert Counter(sendings(inferred_steps(doubled))) == Counter(sendings(inferred_steps(trace)))

@@ -178,6 +178,20 @@ def test_rows_with_different_names_are_asked_about(case, tmp_path):
     assert offered_for(folder, f"are one sample by idx, although they differ in {header}")
 
 
+@pytest.mark.parametrize("has_own_truth", [False, True])
+@pytest.mark.parametrize("files", ["dabc", "abcd", "da bc", "adb c", "abc d"])
+def test_another_image_is_noticed_however_the_models_share_files(files, has_own_truth, tmp_path):
+    """Each word of ``files`` is a file with these models; several make a long table."""
+    own, tables = panel("imagename", but_for_one("n{}.png", 5)), {}
+    if has_own_truth:
+        tables["labels"] = own["a"][["idx", "truth"]]
+        own = {name: table.drop(columns="truth") for name, table in own.items()}
+    for models in files.split():
+        table = pd.concat(own[name].assign(model=name) for name in models)
+        tables[models] = table if len(models) > 1 else own[models]
+    assert "although they differ in imagename" in refusal_of(write(tmp_path, tables))
+
+
 HARMLESS = {
     "seven words": ("thing", in_two_folds("n{fold}x{row}"), 7),
     "words in half of the rows": ("thing", lambda model, row: f"n{model // 2 * (row < 20)}x{row}"),
