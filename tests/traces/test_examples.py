@@ -80,11 +80,11 @@ def test_the_command_finds_the_violation_only_without_the_repair(finding, tmp_pa
     if program == "python":
         subprocess.run([sys.executable, ROOT / words[0], found], check=True)
     else:
-        quick = ["--first", "--workers", "1"]
+        quick = ["--first", "--workers", "1", "--max-seconds", "300"]
         assert main([*words, *quick, "--trace", str(found)]) == 1
-        # A verdict on hardened takes a proof or a long search, which other tests run.
+        # The safety of hardened takes a proof, which other tests run.
         command = repaired(finding.command, finding.repair)
-        if scaled(ci="hardened" not in command, soak=True):
+        if scaled(ci="hardened" not in command or finding.broken == "termination", soak=True):
             assert main([*shlex.split(command)[1:], *quick]) == 0
     trace, stored = poqi_traces.read(found), poqi_traces.read(finding.path)
     assert trace.violation.property == finding.broken
