@@ -91,6 +91,7 @@ class TestBounds:
         result = ask("AABB", network, views=1, engine=engine)
         assert (result.verdict.value, result.beyond) == ("undetermined", True)
 
+    @pytest.mark.slow  # Compiles the search.
     def test_the_compiled_engine_sees_the_bound_as_well(self) -> None:
         pytest.importorskip("numba")
         assert ask("AABB", "asynchronous", views=1, engine="fast").beyond
