@@ -71,7 +71,6 @@ def test_nodes_with_their_own_keys_are_told_which_files_to_exchange(run):
     assert last == "copy cluster.toml and token from lab into each node's folder, and start it"
 
 
-@pytest.mark.slow  # Runs real nodes.
 def test_an_answer_names_its_labels_and_a_missing_one_the_logs(capsys):
     async def scenario(operators):
         said = await operators.run("classify", "lab", "asked.npy")

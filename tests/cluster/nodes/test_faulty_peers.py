@@ -98,7 +98,6 @@ def test_wrong_sizes_do_not_move_labels_to_other_inputs(tmp_path: Path) -> None:
     run_lab(tmp_path, scenario)
 
 
-@pytest.mark.slow  # Runs real nodes.
 @pytest.mark.usefixtures("_impatient")
 def test_a_node_signs_one_answer_for_a_batch_whatever_its_leader_announces(
     tmp_path: Path, monkeypatch

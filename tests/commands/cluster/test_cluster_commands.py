@@ -76,6 +76,28 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     assert not re.search("Traceback|SpawnProcess", said.read())
 
 
+def test_a_started_node_reports_its_status_until_ctrl_c(tmp_path: Path) -> None:
+    """The default test of ``start``: one node, with a model that imports nothing."""
+    folder = tmp_path / "lab"
+    (tmp_path / "zero.py").write_text("def zero(inputs): return [0] * len(inputs)", "utf-8")
+    options = ["--model", "zero:zero", "--port", str(free_port(8))]
+    assert main(["cluster", "create", str(folder), *options]) == 0
+    node = subprocess.Popen([*POQI, "start", folder / "node0"], cwd=tmp_path)
+    cluster, ends = Cluster(folder), time.monotonic() + PATIENCE
+    try:
+        while isinstance(cluster.status()[0], str):
+            assert node.poll() is None
+            assert time.monotonic() < ends
+            time.sleep(0.1)
+        node.send_signal(signal.SIGINT)
+        assert node.wait(PATIENCE) == 0
+        assert isinstance(cluster.status()[0], str)
+    finally:
+        cluster.close()
+        node.kill()
+        node.wait()
+
+
 @pytest.mark.slow  # Runs real nodes.
 def test_a_client_that_was_interrupted_gets_no_answer_to_another_question(
     lab: Path, monkeypatch: pytest.MonkeyPatch
@@ -201,6 +223,7 @@ def test_programs_speak_http_and_json(lab: Path) -> None:
         assert json.loads(caught.value.read())["error"]
 
 
+@pytest.mark.slow  # Runs real nodes.
 def test_the_folder_of_a_node_is_enough_to_ask_and_watch_the_cluster(
     lab: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -227,6 +250,7 @@ def test_a_large_request_is_read_while_the_node_goes_on(lab: Path) -> None:
     assert json.loads(_request(lab, "/health")) == {"healthy": True}
 
 
+@pytest.mark.slow  # Runs real nodes.
 def test_a_client_trusts_the_certificates_of_the_cluster_alone(lab: Path) -> None:
     address = description_in(lab).members[0].http
     with pytest.raises(OSError, match="CERTIFICATE_VERIFY_FAILED"):
