@@ -1,5 +1,6 @@
 """Identify the model that a process loads: its name, and the digest of its file at that moment."""
 
+import marshal
 from collections.abc import Callable
 from contextlib import suppress
 from importlib.util import cache_from_source
@@ -13,6 +14,9 @@ from poqi_runner.models.load import digest_of
 from poqi_runner.models.names import form_of
 
 Loaded = TypeVar("Loaded")
+
+_BYTECODE_HEADER = 16
+"""Number of bytes before the code in a ``.pyc`` file (PEP 552)."""
 
 
 class DeclaredModel(NamedTuple):
@@ -33,11 +37,24 @@ class DeclaredModel(NamedTuple):
 
 def with_digest(model: str, load: Callable[[], Loaded]) -> tuple[Loaded, str | None]:
     """Load a model, and return it with its digest; None if its file was replaced meanwhile."""
+    before = digest_of(model)
     source = file_of(model) if form_of(model) == "function" else None
     if source is not None:
-        # Python would run the old bytecode of a source with the same size and time.
-        with suppress(OSError):
-            Path(cache_from_source(source)).unlink()
-    before = digest_of(model)
+        _remove_stale_bytecode(source)
     loaded = load()
     return loaded, before if not before or digest_of(model) in (before, "") else None
+
+
+def _remove_stale_bytecode(source: Path) -> None:
+    """Delete the bytecode of a module, unless the source compiles to that very code.
+
+    Python would run the old bytecode of a source with the same size and time.  Current bytecode
+    stays: with little room, Python 3.11 writes a truncated file, and every later import fails.
+    """
+    bytecode = Path(cache_from_source(source))
+    with suppress(OSError, EOFError, SyntaxError, TypeError, ValueError):
+        stored = marshal.loads(bytecode.read_bytes()[_BYTECODE_HEADER:])
+        if stored == compile(source.read_bytes(), source, "exec", dont_inherit=True):
+            return
+    with suppress(OSError):
+        bytecode.unlink()
