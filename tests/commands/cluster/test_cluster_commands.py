@@ -297,7 +297,11 @@ def test_the_others_go_on_while_a_node_is_frozen_and_after_it_was_killed(lab: Pa
 
 
 @pytest.mark.slow  # Runs real nodes.
-def test_a_node_that_cannot_write_stops_and_says_why(lab: Path) -> None:
+def test_a_node_that_cannot_write_stops_and_says_why(
+    lab: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # The limit would also truncate new bytecode, which other tests import.
+    monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
     journal = lab / "node2" / "journal"
     _kill(lab / "node2")
     # Without a history, the journal is the first file to reach the limit.

@@ -316,6 +316,8 @@ def test_a_long_table_needs_no_room_on_the_disk(
     monkeypatch.setattr(arrays, "_LARGE", 10_000)
     frame = pd.DataFrame(np.tile(PROBABILITIES[0], (500, 1)), columns=NAMES)
     frame.to_csv(tmp_path / "m.csv", index=False)
+    # The limit would also truncate new bytecode, which other tests import.
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
     usual, most = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (room, most))
     try:
