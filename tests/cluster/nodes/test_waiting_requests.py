@@ -1,6 +1,7 @@
 """A request reaches slow and reconnected nodes, unless its client has given up."""
 
 import asyncio
+import socket
 from itertools import islice
 
 import numpy as np
@@ -9,8 +10,10 @@ import pytest
 from poqi_cluster.inputs import request_of
 from poqi_cluster.network import transport
 from poqi_cluster.network.transport import Incoming, Outgoing
+from poqi_cluster.node import timeouts
 from poqi_cluster.node.replica import CoreAndJournal
 from tests.cluster.helpers.cluster_world import PATIENCE, run_lab
+from tests.cluster.helpers.simulated_cluster import run_simulated
 
 
 def photo(label, size=300_000):
@@ -68,11 +71,16 @@ def test_a_long_request_goes_over_a_slow_link_once_and_holds_up_no_other(tmp_pat
 
     Then the connection gets fast, so that the test ends soon.
     """
+    # After a timeout, a peer that lags rightly fetches a second copy from the leader.
+    monkeypatch.setattr(timeouts, "_LEAST_PATIENCE", 60)
     receive, write = Incoming.data_received, Outgoing._parts
     size, sent, is_slow = 8_000_000, [], True
 
     def slowly(incoming, data):
         """Throttle the connection to 1 MB/s."""
+        # Otherwise the kernel grows the buffer until it holds the whole request.
+        connection = incoming.transport.get_extra_info("socket")
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 17)
         receive(incoming, data)
         if is_slow and len(data) > 1000:
             incoming.transport.pause_reading()
@@ -92,11 +100,34 @@ def test_a_long_request_goes_over_a_slow_link_once_and_holds_up_no_other(tmp_pat
         large = lab.nodes[0].classify(photo(7, size))
         await lab.ask(1)
         assert not large.done()
+        assert sum(sent) < 3 * size
         is_slow = False
         assert await answered(large) == [(7,)]
         assert sum(sent) < 1.1 * 3 * size
 
     run_lab(tmp_path, scenario)
+
+
+@pytest.mark.parametrize("at", range(4))
+def test_a_transfer_that_outlasts_the_usual_timeouts_is_not_repeated(tmp_path, at):
+    """The long request takes 8 s to each peer.  Each node is asked, the leader too."""
+    size, copies = 300_000, []
+
+    def note(sender, peer, data):
+        if len(data) > size:
+            copies.append((sender, peer))
+        return [data]
+
+    async def scenario(lab):
+        lab.network.tamper, lab.network.bytes_per_second = note, size / 8
+        large = lab.nodes[at].classify(photo(7, size))
+        await lab.ask(1, at=at)
+        assert not copies
+        assert await answered(large) == [(7,)]
+        await asyncio.sleep(20)  # A repeated transfer would end meanwhile.
+        assert sorted(copies) == [(at, peer) for peer in range(4) if peer != at]
+
+    run_simulated(tmp_path, scenario)
 
 
 @pytest.mark.slow  # Runs real nodes.
