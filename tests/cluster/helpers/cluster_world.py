@@ -68,9 +68,12 @@ def _own_ports() -> tuple[socket.socket, Iterator[int]]:
     Returns ``(socket, ports)``: a socket on the first port, which marks the range as taken, and an
     endless cycle of the remaining ports.
     """
-    first = next(filter(_is_free, range(20_000, 32_000, _PORTS)))
-    own = cycle(range(first + 1, first + _PORTS))
-    return socket.create_server(("127.0.0.1", first)), own
+    for first in range(20_000, 32_000, _PORTS):
+        # Taking the port is the check, since another process could come between two steps.
+        with suppress(OSError):
+            mark = socket.create_server(("127.0.0.1", first))
+            return mark, cycle(range(first + 1, first + _PORTS))
+    raise AssertionError("there is no free range of ports")
 
 
 def free_port(ports: int) -> int:
