@@ -75,4 +75,7 @@ def entry() -> None:
     status = main(sys.argv[1:])
     # If the user presses Ctrl-C now, remaining processes end at once with the same exit status.
     signal.signal(signal.SIGINT, lambda *_: os._exit(status))
+    # CPython takes a KeyboardInterrupt that left an exec() as unhandled, even if it was caught, and
+    # `python -m` then dies by SIGINT.  Another exec() clears that mark.
+    exec("")
     sys.exit(status)

@@ -65,7 +65,7 @@ def test_ctrl_c_ends_with_what_is_known(command: str, monkeypatch: pytest.Monkey
     shown = ""
     while not re.search(rf"\r.*{(CHECKS | OTHERS)[command]}", shown):
         shown += os.read(terminal, 4096).decode()
-    for _ in range(2 if command in CHECKS else 1):  # A second Ctrl-C ends a search at once.
+    for _ in range(2 if command in CHECKS else 1):  # An impatient user presses twice.
         os.killpg(process.pid, signal.SIGINT)
         time.sleep(0.1)
     out, _ = process.communicate(timeout=240)
@@ -85,6 +85,50 @@ def test_ctrl_c_ends_with_what_is_known(command: str, monkeypatch: pytest.Monkey
         assert process.returncode == 130
         said = f"poqi {command.split()[0]}: interrupted; nothing was written"
         assert shown.endswith(f"\r\x1b[K{said}\r\n")
+
+
+PRESSING = """
+import pkgutil, signal, time
+from unittest.mock import patch
+from poqi.main import entry
+
+def press():
+    signal.raise_signal(signal.SIGINT)
+
+def disturbed(*arguments, original=pkgutil.resolve_name({function!r})):
+    {presses}
+    return original(*arguments)
+
+with patch({function!r}, disturbed):
+    entry()
+"""
+
+
+def check_with_presses(folder, function, presses):
+    """Run a check with ``python -m``; the code ``presses`` runs before the named ``function``."""
+    (folder / "pressing.py").write_text(PRESSING.format(function=function, presses=presses))
+    check = f"{ONE} full --max-states 100 --workers 1"
+    command = [sys.executable, "-m", "pressing", *check.split()]
+    return subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=60)
+
+
+@pytest.mark.parametrize(
+    "function", ["poqi_checker.answer.conclude", "poqi.checking.search.build_report"]
+)
+def test_a_double_press_after_the_search_loses_no_report(function, tmp_path):
+    ran = check_with_presses(tmp_path, function, "press(); press()")
+    assert ran.returncode == 3, ran.stderr
+    assert "undetermined" in ran.stdout
+
+
+@pytest.mark.parametrize("last", ["press()", "exec('press()')"], ids=["plain", "generated code"])
+def test_a_later_press_ends_a_search_that_hangs(last, tmp_path):
+    """The press in between must not postpone the end.  Each new dataclass runs generated code."""
+    search = "poqi_checker.poqi_protocol.planner.parallel.answer_instance"
+    presses = "press(); time.sleep(0.6); " * 2 + f"{last}; time.sleep(600)"
+    ran = check_with_presses(tmp_path, search, presses)
+    assert ran.returncode == 3, ran.stderr
+    assert "Ctrl-C was pressed" in ran.stdout
 
 
 def test_workers_do_not_outlive_the_command() -> None:
