@@ -1,5 +1,6 @@
 """Exit statuses, and the error that a command reports in one line."""
 
+import sys
 from contextvars import ContextVar
 from enum import IntEnum
 
@@ -46,6 +47,27 @@ class CommandError(Exception):
         self.status = status
 
 
+_EXTRAS = {
+    "cluster": "aiohappyeyeballs>=2.3 aiohttp>=3.10 cryptography>=42 msgspec>=0.18 pillow>=10 "
+    "pynacl>=1.5 tenacity>=8.3 uvloop>=0.19",
+    "experiments": "matplotlib>=3.10 pandas>=2",
+    "fast": "numba>=0.59",
+    "hf": "pillow>=10.0.1 timm>=1.0.23 torch>=2.6 torchvision>=0.21 transformers>=5",
+    "models": "joblib>=1.3 msgspec>=0.18 onnxruntime>=1.17 pillow>=10 tenacity>=8.3",
+    "pictures": "resvg-py>=0.5",
+    "ray": "numba>=0.59 ray>=2.10",
+    "runner": "safetensors>=0.4.3 scipy>=1.10 torch>=2.6 torchvision>=0.21",
+    "tables": "pyarrow>=14 python-calamine>=0.3",
+}
+"""Extra -> its requirements; a test compares them with ``pyproject.toml``."""
+
+
 def install_hint(extra: str) -> str:
-    """Return how to install an extra, such as ``fast``, in the form that the pages show."""
-    return f"install poqi[{extra}]: pip install '.[{extra}]' in PoQI's checkout"
+    """Return how to install an extra, such as ``fast``, as the last words of a message.
+
+    The command names the extra's packages, since PoQI is not on PyPI and a user may have no clone.
+    """
+    needed = _EXTRAS[extra].split()
+    if sys.platform == "win32":
+        needed = [one for one in needed if not one.startswith("uvloop")]
+    return "run: pip install " + " ".join(f'"{one}"' for one in needed)

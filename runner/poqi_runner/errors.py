@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from poqi_common.arguments import spell_argument
-from poqi_common.errors import IN_COMMAND
+from poqi_common.errors import IN_COMMAND, install_hint
 
 _OPTIONS = {
     "options": "--classes",
@@ -118,8 +118,7 @@ def needs(package: str, path: Path, extra: str) -> Iterator[None]:
         yield
     except ModuleNotFoundError:
         raise DataError(
-            f"to read {path}, install {package}: pip install '.[{extra}]', run in the checkout; or "
-            "save it in another format"
+            f"reading {path} needs {package}; save it in another format, or {install_hint(extra)}"
         ) from None
 
 

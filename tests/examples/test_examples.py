@@ -248,5 +248,5 @@ def test_a_budget_that_runs_out_leaves_the_verdict_open() -> None:
 
 def test_without_numba_it_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("poqi_checker.actors.search.engines.find_spec", lambda name: None)
-    with pytest.raises(EngineError, match=r"pip install '\.\[fast\]'"):
+    with pytest.raises(EngineError, match='pip install "numba'):
         paxos.model().check("fast")

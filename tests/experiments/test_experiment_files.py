@@ -87,9 +87,9 @@ def test_the_figure_has_a_panel_for_each_attack_and_dashed_bounds(found: poqi.Ex
 
 def test_without_matplotlib_there_is_the_table_and_advice(found, tmp_path, monkeypatch) -> None:
     monkeypatch.setitem(sys.modules, "matplotlib", None)
-    with pytest.raises(ValueError, match=r"install poqi\[experiments\]"):
+    with pytest.raises(ValueError, match='pip install "matplotlib'):
         found.save(tmp_path / "figure.pdf")
-    with pytest.raises(ModuleNotFoundError, match=r"install poqi\[experiments\]"):
+    with pytest.raises(ModuleNotFoundError, match='pip install "matplotlib'):
         found.figure()
     assert "<table" in found._repr_html_()
     assert found._repr_png_() is None

@@ -54,7 +54,7 @@ def test_an_unknown_format_or_package_is_refused():
 
 
 @pytest.mark.parametrize(
-    ("package", "advice"), [("pandas", r"poqi\[experiments\]"), ("polars", "pip install polars")]
+    ("package", "advice"), [("pandas", "pip install .*pandas"), ("polars", "pip install polars")]
 )
 def test_a_frame_without_its_package_says_what_to_install(package, advice, monkeypatch):
     monkeypatch.setitem(sys.modules, package, None)

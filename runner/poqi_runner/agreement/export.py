@@ -197,7 +197,8 @@ def format_of(path: Path, endings: Sequence[str]) -> str:
     ):
         if ending == needing and find_spec(package) is None:
             raise ValueError(
-                f"to write {path}, {install_hint(extra)}; or choose another file extension"
+                f"writing {path} needs {package}; choose another file extension, or "
+                f"{install_hint(extra)}"
             )
     return ending
 

@@ -125,4 +125,4 @@ def test_a_search_that_would_gain_from_numba_says_so(
     monkeypatch.setattr(notes, "find_spec", lambda name: object() if has_numba else None)
     question = asked(**options)
     text = " ".join(failure_notes(question, found(question, states=states)))
-    assert ("poqi[fast]" in text) == is_advised
+    assert ("numba>=" in text) == is_advised

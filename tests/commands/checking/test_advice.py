@@ -168,4 +168,4 @@ def test_a_long_search_says_how_to_get_the_compiled_one(
     if not has_numba:
         monkeypatch.setitem(sys.modules, "numba", None)
     assert main(["check", str(tmp_path / "idle.py")]) == 0
-    assert ("poqi[fast]" in capsys.readouterr().out) != has_numba
+    assert ("numba>=" in capsys.readouterr().out) != has_numba

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from poqi.main import main
+from poqi_common.errors import install_hint
 
 MISUSE = """
 chek                                      | no command or file 'chek'; did you mean poqi check?
@@ -120,6 +121,5 @@ sys.exit(main({command.split()}))
     ran = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
     assert ran.returncode == 2
     assert ran.stderr.endswith(
-        f"this needs {package}, which is not installed; install poqi[{extra}]: "
-        f"pip install '.[{extra}]' in PoQI's checkout\n"
+        f"this needs {package}, which is not installed; {install_hint(extra)}\n"
     )

@@ -299,7 +299,7 @@ def test_a_missing_package_is_named_with_its_extra(
     monkeypatch.setitem(sys.modules, "pyarrow", None)
     (tmp_path / "net.parquet").write_bytes(b"PAR1")
     assert main(["evaluate", "--outputs", str(tmp_path / "net.parquet")]) == 2
-    assert "install pyarrow: pip install '.[tables]'" in capsys.readouterr().err
+    assert 'pip install "pyarrow' in capsys.readouterr().err
 
 
 def test_samples_and_nodes_that_changed_places_are_noticed(

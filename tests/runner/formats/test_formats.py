@@ -221,7 +221,7 @@ def test_a_missing_package_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     FRAMES[0].to_csv(tmp_path / "m.parquet")
     with pytest.raises(
         ValueError,
-        match=r"install pyarrow: pip install '.\[tables\]', run in the checkout; or save it",
+        match='needs pyarrow; save it in another format, or run: pip install "pyarrow',
     ):
         poqi.agree(tmp_path / "m.parquet")
 
