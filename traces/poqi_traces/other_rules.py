@@ -1,31 +1,27 @@
 """Ask a recorded run again: under other readings, on an edited core, or about another property.
 
 The nodes get the recorded events.  States may differ from the record; only the violation counts.
-A message is translated as far as the rules change its form: an honest node's message quotes the
-reward that the node has now, and a message names a sample if the rules want that.
+Messages are translated as far as the rules change their form (:mod:`.translation`).
 
 In lock-step rounds, the other rules may send messages that the record lacks, and that must arrive.
-The record is then followed as a plan (:mod:`.shrinking.guided_replay`), with the same lies.
+The record is then followed as a plan (:mod:`.playout`), with the same lies.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from poqi_core.messages.events import Received
-from poqi_core.messages.message_content import with_value
-from poqi_core.messages.message_types import LABEL_MESSAGES, UNNAMED, Message
-from poqi_core.misbehaviour import without_reward
 from poqi_core.node.step_outputs import Conflicted, Decided, IgnoredEvent, Rejected, Send, Undecided
 from poqi_core.properties import Property
 from poqi_core.readings import profile_named, with_changes
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep
-from poqi_core.runs.run import Delivery, Run
+from poqi_core.runs.run import Run
+from poqi_traces.playout import Playout
 from poqi_traces.poqi_run import PoqiRun
-from poqi_traces.shrinking.guided_replay import followed
 from poqi_traces.text.names import in_own_names
 from poqi_traces.text.steps import delivery_in_words, message_in_words
 from poqi_traces.text.words import letter
 from poqi_traces.trace import TraceError
+from poqi_traces.translation import Translator, content_of
 
 _MOST_STEPS = 4
 """How many times longer than the record a run under other rules can be."""
@@ -63,17 +59,17 @@ def replay_under(
             only such a step is an error.
     """
     ongoing = PoqiRun(run, [] if entry is None else [entry])
-    sent: dict[tuple[int, Message], Message] = {}
+    translator = Translator(ongoing)
     departure: DepartureError | None = None
     for number, old in enumerate(recorded, 1):
         if ongoing.violated():
             break
         try:
-            new = ongoing.perform(_translated(ongoing, old.delivery, sent))
+            new = ongoing.perform(translator.translate(old.delivery))
         except DepartureError as error:
             difference: str | None = f"this cannot happen now: {error.reason}"
         else:
-            sent |= {(new.delivery.node, _content(one)): one for one in _messages(new)}
+            translator.note_messages(new)
             # A file has the conclusions of honest nodes, and only those messages that arrived.
             is_known = not is_inferred or old.delivery.node in run.honest
             difference = (
@@ -97,35 +93,7 @@ def _with_forced_steps(run: Run, entry: Property | None) -> PoqiRun | None:
     if entry is None or entry.when_stuck or run.network != "rounds":
         return None
     most = _MOST_STEPS * len(run.deliveries)
-    return followed(run, PoqiRun(run, [entry]), most, lambda: None)
-
-
-def _messages(step: ExecutedStep) -> Iterator[Message]:
-    return (output.message for output in step.outputs if isinstance(output, Send))
-
-
-def _content(message: Message) -> Message:
-    """Return a message without the fields that readings fill in differently."""
-    if not isinstance(message, LABEL_MESSAGES):
-        return message
-    return with_value(without_reward(message), "sample", UNNAMED)
-
-
-def _translated(
-    ongoing: PoqiRun, delivery: Delivery, sent: dict[tuple[int, Message], Message]
-) -> Delivery:
-    """Return a recorded event in the form that its message has under the rules of ``ongoing``."""
-    event, run = delivery.event, ongoing.run
-    if not isinstance(event, Received) or not isinstance(event.message, LABEL_MESSAGES):
-        return delivery
-    message: Message = event.message
-    if event.sender in run.running:
-        message = sent.get((event.sender, _content(message)), message)
-    elif event.message.sample == UNNAMED or not run.config.names_samples:
-        # A liar names the sample for which its receiver would count the message.
-        sample = run.config.named(ongoing.states[delivery.node].sample)
-        message = with_value(message, "sample", sample)
-    return delivery._replace(event=replace(event, message=message))
+    return Playout(run, PoqiRun(run, [entry]), ()).play(most)
 
 
 def _deeds(step: ExecutedStep, *, with_messages: bool) -> Iterator[str]:
@@ -141,7 +109,7 @@ def _deeds(step: ExecutedStep, *, with_messages: bool) -> Iterator[str]:
             case Undecided(sample=sample):
                 yield f"leaves sample {sample} undecided"
             case Send(message=message) if with_messages:
-                yield f"sends {message_in_words(_content(message), step.delivery.node)}"
+                yield f"sends {message_in_words(content_of(message), step.delivery.node)}"
 
 
 def _difference(old: ExecutedStep, new: ExecutedStep, *, compares_messages: bool) -> str | None:

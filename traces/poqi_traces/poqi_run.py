@@ -45,6 +45,19 @@ class PoqiRun(Execution, OngoingRun[Delivery, RecordedStep]):
         """The number of steps so far."""
         return len(self.executed_steps)
 
+    @property
+    def last_round(self) -> int:
+        """The round or time of the last step; 0 before the first."""
+        return self.executed_steps[-1].delivery.round if self.executed_steps else 0
+
+    @property
+    def ends_at_a_deadlock(self) -> bool:
+        """True if a trace of this run ends once honest nodes are stuck, whatever liars send later.
+
+        An evaluation and a partially synchronous run are judged only after their last step.
+        """
+        return self.clock is None and self.run.excerpt is None
+
     def next_steps(self) -> Iterator[Delivery]:
         """Yield the steps that need no new message of a liar; only the checker can list those."""
         return self.honest_steps()

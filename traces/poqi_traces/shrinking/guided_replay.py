@@ -82,21 +82,25 @@ class GuidedReplay:
         run = self._run
         while True:
             yield from self._planned()
-            if run.rounds is None:
-                # Only a run that has to get stuck needs more than its plan.
-                forced = list(islice(run.honest_steps(), 1)) if self._entry.when_stuck else []
-            else:
-                forced = list(run.pending())
+            forced = self.forced_steps()
             for delivery in forced:
                 self._spend()
                 if run.why_impossible(delivery) is None and self._has_effect(delivery):
                     yield delivery
                     break
             else:
-                if forced or not self._begin_next_round():
+                if forced or not self.begin_next_round():
                     return
 
-    def _begin_next_round(self) -> bool:
+    def forced_steps(self) -> list[Delivery]:
+        """Return steps outside the plan, of which the first possible one is taken."""
+        run = self._run
+        if run.rounds is not None:
+            return list(run.pending())
+        # Only a run that has to get stuck needs more than its plan.
+        return list(islice(run.honest_steps(), 1)) if self._entry.when_stuck else []
+
+    def begin_next_round(self) -> bool:
         """End the round; return False if nothing can happen any more."""
         run = self._run
         if run.rounds is None:

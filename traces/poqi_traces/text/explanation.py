@@ -9,20 +9,21 @@ In the published protocol, each of these reasons gets a sentence:
 - a message for one sample counts towards another;
 - nodes wait for a proposal, or for a quorum, that never comes.
 
-The repaired protocols have theirs in :mod:`.evidence`.
+Obedience and mixed samples are named only if the violation ends under the reading without them.
+The repaired protocols have their reasons in :mod:`.evidence`.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import chain, combinations
-from operator import itemgetter
 from typing import NamedTuple
 
 from poqi_common.words import counted
 from poqi_core.bit_masks import nodes_of
 from poqi_core.config import Config
+from poqi_core.history import Entry
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_types import Commit, Message
-from poqi_core.messages.prediction import Label, label_of
+from poqi_core.messages.prediction import label_of
 from poqi_core.node.counted_messages import senders
 from poqi_core.node.rule_names import Clause
 from poqi_core.node.state import NodeState, awaited_sample, finished
@@ -30,11 +31,20 @@ from poqi_core.node.step_outputs import AppliedRule, Decided, DecisionRule, Reje
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
 from poqi_traces.causes import causes
+from poqi_traces.counterfactuals.conflicts import find_resolutions
+from poqi_traces.counterfactuals.needed_rules import RuleTests
+from poqi_traces.text.conflicts import why_resolved_apart
 from poqi_traces.text.endless import why_endless
 from poqi_traces.text.evidence import why_decided
 from poqi_traces.text.steps import Step, name_in_words
 from poqi_traces.text.words import letter, node_names
 from poqi_traces.trace import Trace
+
+_ABOUT_CONFLICTS = ("agreement", "total-order-strict")
+"""The properties that different labels for a conflict sample violate."""
+
+_ABOUT_VIEWS = ("view-consistency", "reward-consistency")
+"""The properties that different outcomes of a view violate."""
 
 
 class Quorum(NamedTuple):
@@ -105,18 +115,23 @@ def explanation(trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[
     own = [taken for taken in needed if taken.delivery.node in involved]
     if trace.run.config.uses_evidence:
         return _waiting(trace) or why_decided(trace, needed)
+    tests = RuleTests(trace, executed)
+    if conflict := _conflicts_apart(trace, own, tests):
+        return conflict
     mixed = miscounts(trace, executed, steps)
+    if mixed and not tests.is_ended_by({"name_sample": "yes"}):
+        mixed = []
     # Nodes outside the violation can be those that stay behind with another sample.
     parted = chain(
-        _rejections_of_decisions(trace, own),
-        _rejections_of_decisions(trace, needed if mixed else ()),
+        _rejections_of_decisions(trace, own, are_mixed=bool(mixed)),
+        _rejections_of_decisions(trace, needed if mixed else (), are_mixed=True),
     )
+    obedience = _obedience(own)
     reasons = [
         _waiting(trace),
-        _obedience(own),
+        obedience if obedience and tests.is_ended_by({"decide": "commits"}) else "",
         next(_quorums_apart(trace, own), ""),
         next(parted, ""),
-        next(_conflicts_apart(own), ""),
         _samples_mixed(mixed, involved),
     ]
     return " ".join(filter(None, reasons))
@@ -178,8 +193,16 @@ def _quorums(trace: Trace, steps: Sequence[ExecutedStep]) -> list[Quorum]:
     return [quorum for step in steps if (quorum := quorum_of(trace.run.config, step))]
 
 
+def _can_violate(trace: Trace, sample: int) -> bool:
+    """Return whether the labels of ``sample`` can be what violates the property."""
+    excerpt = trace.run.excerpt
+    is_judged = excerpt is None or sample == excerpt.sample
+    return is_judged and trace.violation.property != "termination"
+
+
 def _quorums_apart(trace: Trace, steps: Sequence[ExecutedStep]) -> Iterator[str]:
-    for one, other in combinations(_quorums(trace, steps), 2):
+    judged = (one for one in _quorums(trace, steps) if _can_violate(trace, one.decision.sample))
+    for one, other in combinations(judged, 2):
         first, second = one.decision, other.decision
         shared = {*one.senders} & {*other.senders} & {*trace.run.honest}
         if first.view == second.view and first.label != second.label and not shared:
@@ -190,49 +213,34 @@ def _quorums_apart(trace: Trace, steps: Sequence[ExecutedStep]) -> Iterator[str]
             yield f"The quorums of commits {' and '.join(both)} share no honest node."
 
 
-def _rejections_of_decisions(trace: Trace, steps: Sequence[ExecutedStep]) -> Iterator[str]:
+def _rejections_of_decisions(
+    trace: Trace, steps: Sequence[ExecutedStep], *, are_mixed: bool
+) -> Iterator[str]:
+    """Yield the views with two outcomes that matter; all do if samples ``are_mixed`` later."""
+    always_matters = are_mixed or trace.violation.property in _ABOUT_VIEWS
+    histories = {step.delivery.node: step.record.history for step in steps}
     for node, decision, _ in _quorums(trace, steps):
-        for step in steps:
-            if Rejected(decision.sample, decision.view) in step.outputs:
+        rejected = Rejected(decision.sample, decision.view)
+        for other in (step.delivery.node for step in steps if rejected in step.outputs):
+            has_caught_up = Entry(decision.sample, decision.label) in histories[other]
+            if always_matters or (_can_violate(trace, decision.sample) and not has_caught_up):
                 yield (
-                    f"Node {node} decided in view {decision.view}, but node {step.delivery.node} "
-                    "rejected that view without deciding."
+                    f"Node {node} decided in view {decision.view}, but node {other} rejected that "
+                    "view without deciding."
                 )
 
 
-def _conflicts_apart(steps: Sequence[ExecutedStep]) -> Iterator[str]:
-    resolved = [
-        (step.delivery.node, output.label, conflict)
-        for step in steps
-        for conflict in step.before.conflicts
-        for output in step.outputs
-        if isinstance(output, Decided) and output.sample == conflict.sample
-    ]
-    for (one, label, mine), (other, differing, theirs) in combinations(
-        sorted(resolved, key=itemgetter(0)), 2
-    ):
-        if mine.sample == theirs.sample and label != differing:
-            pairs = list(enumerate(zip(mine.labels, theirs.labels, strict=True)))
-            pairs.sort(key=lambda pair: None in pair[1])
-            heard = (
-                _heard_apart(primary, {one: first, other: second})
-                for primary, (first, second) in pairs
-                if first != second
-            )
-            yield (
-                f"Each node decides the conflict sample {mine.sample} alone, from its own table of "
-                f"rewards and the proposals that it has heard{next(heard, '')}."
-            )
-
-
-def _heard_apart(primary: int, heard: Mapping[int, Label | None]) -> str:
-    """Say what two nodes have heard of the label of ``primary``; None stands for nothing."""
-    known = {node: letter(label) for node, label in heard.items() if label is not None}
-    if len(known) == len(heard):
-        told = " and ".join(f"{label} to node {node}" for node, label in known.items())
-        return f": node {primary} had proposed {told}"
-    ((node, label),) = known.items()
-    return f": of these two, only node {node} knew the label {label} of node {primary}"
+def _conflicts_apart(trace: Trace, steps: Sequence[ExecutedStep], tests: RuleTests) -> str:
+    """Say why the conflict rule gave two labels in ``steps``; empty if that is no reason."""
+    if trace.violation.property not in _ABOUT_CONFLICTS:
+        return ""
+    for one, other in combinations(find_resolutions(steps), 2):
+        sample = one.sample
+        if sample == other.sample and one.label != other.label and _can_violate(trace, sample):
+            honest = (step for step in tests.whole_run if step.delivery.node in trace.run.honest)
+            every = [own for own in find_resolutions(honest) if own.sample == sample]
+            return why_resolved_apart(trace.run, sample, every, trace.violation.nodes)
+    return ""
 
 
 def _samples_mixed(found: Sequence[Miscount], involved: Sequence[int]) -> str:
