@@ -1,13 +1,12 @@
-"""The text of ``poqi evaluate --explain``: why one sample ended as it did, on one screen.
+"""The text of ``poqi evaluate --explain``: why one sample ended as it did.
 
-Each part of the text has several forms, from the fullest to the briefest, and gets the fullest
-with which all fit.  Sentences are written with letters for labels, as those of a trace are,
-and get the run's names at the end.
+A text that is longer than the screen gets a briefer layout, and then scrolls; no sentence is cut.
+Sentences are written with letters for labels, as those of a trace are, and get the run's names at
+the end.
 """
 
 import textwrap
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import chain, product
 
 from poqi.evaluating.sample_phases import (
     describe_phases,
@@ -19,6 +18,7 @@ from poqi.evaluating.sample_phases import (
 from poqi.evaluating.sample_run import EvaluatedSample
 from poqi_common.core_edits import describe_edits, edited_rules
 from poqi_common.terminal import columns, printable, table
+from poqi_common.words import counted, joined
 from poqi_core.messages.prediction import ABSTAINS, Label
 from poqi_core.version import format_fields
 from poqi_runner.simulation.excerpt import SampleInput
@@ -37,11 +37,10 @@ _HEADING = 8
 _MODEL_WIDTHS = (24, 16, 10)
 """How many characters of a model's name the table shows, at most and if it must be narrower."""
 
-_CUT = " ..."
-"""The end of a part whose last lines are left out."""
+_LONGEST_SAMPLE = 60
 
-_Forms = list[list[str]]
-"""The lines of a part in each of its forms; the briefest is the last."""
+_MOST_ROWS = 10
+"""Number of nodes up to which each has a row; more are listed in groups."""
 
 
 def format_explanation(sample: EvaluatedSample, footer: Sequence[str] = ()) -> str:
@@ -53,31 +52,19 @@ def format_explanation(sample: EvaluatedSample, footer: Sequence[str] = ()) -> s
         f"For sample {one}, {'; '.join([_labels(sample, given), *_lies(sample, given)])}."
         for one, given in zip(range(first, number), sample.found.inputs, strict=False)
     ]
-    parts = [
-        screen.shortened(screen.head(), least=2),
-        [*screen.tables(), *screen.lists()],
-        [*screen.shortened(screen.part("Before", earlier)), []],
-        [*phases[:-1], *screen.shortened(phases[-1])],
-        screen.shortened(screen.part("Rule", describe_rules(sample))),
-        screen.shortened(screen.part("Why", [_why(sample)])),
-        [screen.part("Note", [sample.caveat])],
+    head, nodes = screen.head(), screen.table() or screen.lists()
+    before = screen.part("Before", earlier)
+    end = [
+        *screen.part("Rule", describe_rules(sample)),
+        *screen.part("Why", [_why(sample)]),
+        *screen.wrapped("Note", [*_describe_interventions(sample), sample.caveat]),
+        *footer,
     ]
-    head, nodes, *rest = chosen = [*_fit(parts, _HEIGHT - len(footer)), [*footer]]
-    gap = [""] * (sum(map(len, chosen)) + 2 <= _HEIGHT)
-    return "\n".join(chain(head, gap, nodes, gap, *rest))
-
-
-def _fit(parts: list[_Forms], height: int) -> Sequence[list[str]]:
-    """Choose a form of each part: whole sentences if possible, and else cut the longest parts."""
-    whole = (
-        [form for form in forms if not any(line.endswith(_CUT) for line in form)] for forms in parts
-    )
-    for chosen in product(*whole):
-        if sum(map(len, chosen)) <= height:
-            return chosen
-    while sum(len(forms[0]) for forms in parts) > height and any(forms[1:] for forms in parts):
-        max((forms for forms in parts if forms[1:]), key=lambda forms: len(forms[0])).pop(0)
-    return [forms[0] for forms in parts]
+    for gap, views in ([""], phases[0]), ([""], phases[-1]), ([], phases[-1]):
+        lines = [*head, *gap, *nodes, *gap, *before, *views, *end]
+        if len(lines) <= _HEIGHT:
+            break
+    return "\n".join(lines)
 
 
 def explanation_as_json(sample: EvaluatedSample) -> dict[str, object]:
@@ -94,6 +81,9 @@ def explanation_as_json(sample: EvaluatedSample) -> dict[str, object]:
         "labels": labels,
         "told": {liar: {node: own[node] for node in run.honest} for liar, own in told.items()},
         "decided": sample.decisions,
+        "given_up": sample.is_given_up,
+        "left_behind": _left_behind(sample),
+        "interventions": len(sample.found.interventions),
         "text": format_explanation(sample),
     }
 
@@ -106,7 +96,10 @@ def _headline(sample: EvaluatedSample) -> str:
         return f"{name} violates agreement: honest nodes end with different results."
     if breach is not None and breach.property == "integrity":
         return f"{name} violates integrity: an honest node decides it more than once."
-    if waiting := [node for node in sample.run.honest if _result(sample, node) == "undecided"]:
+    if behind := _left_behind(sample):
+        who = name_nodes(behind, "is", "are")
+        return f"{name} violates termination: {who} left behind while others decide."
+    if waiting := _list_undecided(sample):
         if breach is None:
             return f"{name} was given up by the simulation, though nodes could still go on."
         some = f"{len(waiting)} of {len(sample.run.honest)} honest nodes"
@@ -116,6 +109,35 @@ def _headline(sample: EvaluatedSample) -> str:
     if not decided:
         return f"{name} has no label, and all honest nodes agree on that."
     return f"{name} is decided: every honest node has {letter(decided[0])}."
+
+
+def _list_undecided(sample: EvaluatedSample) -> list[int]:
+    return [node for node in sample.run.honest if _result(sample, node) == "undecided"]
+
+
+def _left_behind(sample: EvaluatedSample) -> list[int]:
+    """Return the nodes without a result, if the sample was given up and others have one."""
+    waiting = _list_undecided(sample)
+    return waiting if sample.is_given_up and len(waiting) < len(sample.run.honest) else []
+
+
+def _describe_interventions(sample: EvaluatedSample) -> Iterator[str]:
+    """Yield what the simulation has added: to the samples that matter for this one, and to it."""
+    given_up = sample.found.interventions
+    if not given_up:
+        return
+    earlier = sum(one < sample.number for one in given_up)
+    later = sum(one > sample.number for one in given_up)
+    which = [counted(earlier, "earlier sample")] if earlier else []
+    which += ["this sample"] if sample.is_given_up else []
+    which += [counted(later, "later sample")] if later else []
+    yield (
+        f"The simulation gave up {joined(which)}, and moved all nodes on. After sample "
+        f"{_shortened(sample.first_given_up, _LONGEST_SAMPLE)}, this is no longer a run of the "
+        "protocol alone."
+    )
+    if behind := _left_behind(sample):
+        yield f"Whether {name_nodes(behind)} would still have decided, and agreed, is not known."
 
 
 def _settings(sample: EvaluatedSample) -> str:
@@ -178,17 +200,18 @@ class _Screen:
     def part(self, heading: str, sentences: Iterable[str]) -> list[str]:
         """Return the lines of some sentences, each on its own, beside ``heading``."""
         named = (in_own_names(sentence, self._run) for sentence in sentences)
-        return self._wrapped(heading, named)
+        return self.wrapped(heading, named)
 
     def head(self) -> list[str]:
         """Return the lines with the outcome, the true label and the settings."""
         sample = self._sample
         truth = f"The true label is {_shortened(sample.truth, 20)}. " if sample.truth else ""
-        return self._wrapped(
+        return self.wrapped(
             "", [in_own_names(_headline(sample), self._run), truth + _settings(sample)]
         )
 
-    def _wrapped(self, heading: str, sentences: Iterable[str]) -> list[str]:
+    def wrapped(self, heading: str, sentences: Iterable[str]) -> list[str]:
+        """Do what :meth:`part` does, for sentences that have the names already."""
         indent = _HEADING if heading else 0
         lines = [
             line
@@ -199,16 +222,10 @@ class _Screen:
         ]
         return [f"{'' if at else heading:<{indent}}{line}" for at, line in enumerate(lines)]
 
-    def shortened(self, lines: list[str], least: int = 1) -> _Forms:
-        """Return ``lines``, and then ever fewer of them."""
-        cut = (
-            [*lines[: count - 1], lines[count - 1][: self._width - len(_CUT)] + _CUT]
-            for count in range(len(lines) - 1, least - 1, -1)
-        )
-        return [lines, *cut]
-
-    def tables(self) -> _Forms:
-        """Return the table of all nodes; none if it is too wide."""
+    def table(self) -> list[str]:
+        """Return the table of all nodes; no lines if it is too long or too wide."""
+        if self._run.config.nodes > _MOST_ROWS:
+            return []
         run, (labels, told) = self._run, self._given
         assert run.names is not None
 
@@ -227,23 +244,19 @@ class _Screen:
                 )
             lines = table(rows).split("\n")
             if max(map(len, lines)) <= self._width:
-                return [lines]
+                return lines
         return []
 
-    def lists(self) -> _Forms:
+    def lists(self) -> list[str]:
         """Return what the table says, with the nodes in groups."""
         sample, given = self._sample, self._given
         results = _by_size((node, _result(sample, node)) for node in self._run.honest)
-        parts = [
-            self.part("Labels", [_labels(sample, given)]),
-            self.part("Lies", ["; ".join(_lies(sample, given))]),
-            self.part("Result", ["; ".join(f"{name_nodes(who)}: {what}" for what, who in results)]),
+        ends = "; ".join(f"{name_nodes(who)}: {what}" for what, who in results)
+        return [
+            *self.part("Labels", [_labels(sample, given)]),
+            *self.part("Lies", ["; ".join(_lies(sample, given))]),
+            *self.part("Result", [ends]),
         ]
-        forms = [[*chain(*parts)]]
-        for most in (4, 3, 2, 1):
-            lines = [line for part in parts for line in self.shortened(part, most)[-1]]
-            forms += [lines] if lines != forms[-1] else []
-        return forms
 
 
 def _shortened(name: str, most: int) -> str:

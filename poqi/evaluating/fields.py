@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from math import isnan
+from typing import TypedDict, cast
 
 import numpy as np
 
@@ -11,7 +12,8 @@ from poqi_core.protocols.rules import EARNED
 from poqi_core.version import format_fields
 from poqi_runner.guessing import guess
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.voting.accuracy import Accuracy
+from poqi_runner.report.verdicts import name_of_sample
+from poqi_runner.simulation.verdicts import RunVerdicts, judge_run
 from poqi_runner.voting.baselines import WEIGHTS
 from poqi_runner.voting.capture import DecidingBloc, advice
 from poqi_runner.voting.decisions import count_decisions
@@ -20,10 +22,24 @@ from poqi_runner.voting.known import KnownSamples
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.table import overruled_majorities
 from poqi_runner.voting.tally import matches_of
-from poqi_runner.voting.verdicts import RunVerdicts, judge_run, name_of_sample
 
 _MOST_LISTED = 100
 """Number of nodes up to which the rewards of a counted vote are repeated for each node."""
+
+
+class AccuracyFields(TypedDict):
+    """The field ``accuracy``: a share for each method, and lists with an entry for each node."""
+
+    weighted_average: float
+    majority: float
+    median: float
+    trimmed_mean: float
+    geometric_median: float
+    poqi: float
+    nodes: list[float | None]
+    by_node: list[dict[str, float] | None]
+    nodes_on_answered: list[float | None]
+    coverage: list[float]
 
 
 def _count_partly_decided(vote: VoteFindings) -> int:
@@ -58,7 +74,7 @@ def as_json(
         "columns": {name: str(role) for name, role in reading.columns.items()},
         "layouts": reading.layouts,
         "other_files": reading.other_files,
-        "accuracy": truth and _accuracies(vote, vote.accuracy),
+        "accuracy": list_accuracies(vote),
         "differing": vote.accuracy.differing,
         **_decisions(vote),
         **_rewards(vote),
@@ -102,15 +118,20 @@ def _by_node(honest: Mapping[int, object], vote: VoteFindings) -> list[object]:
     return [*map(honest.get, range(len(vote.node_names)))]
 
 
-def _accuracies(vote: VoteFindings, accuracy: Accuracy) -> dict[str, object]:
-    records = voter_records(vote)
-    return {
+def list_accuracies(vote: VoteFindings) -> AccuracyFields | None:
+    """Return the accuracies of an evaluated vote; None without true labels."""
+    if vote.truth is None:
+        return None
+    accuracy, records = vote.accuracy, voter_records(vote)
+    assert accuracy is not None
+    fields = {
         **accuracy.of_all,
         "nodes": _without_nan(accuracy.of_models),
         "by_node": _by_node(accuracy.by_node, vote),
         "nodes_on_answered": _without_nan(records.accuracy.tolist()),
         "coverage": records.coverage.tolist(),
     }
+    return cast("AccuracyFields", fields)
 
 
 def _without_nan(shares: Sequence[float]) -> list[float | None]:
@@ -127,26 +148,35 @@ def _decisions(vote: VoteFindings) -> dict[str, object]:
             node.node: count_decisions(rule and rule.value for rule in node.rules)
             for node in run.honest
         }
+    verdicts = judge_run(run) if run else RunVerdicts()
+    given_up = run.interventions if run else ()
     return {
         "histories_identical": run is None or run.has_one_history,
         "disagreements": len(vote.disagreements),
         "partly_decided": _count_partly_decided(vote),
         "decided_by": decided_by,
         "decided_by_node": _by_node(by_node, vote),
-        "interventions": len(run.interventions) if run else 0,
-        "properties": _properties(vote, judge_run(run) if run else RunVerdicts()),
+        "interventions": len(given_up),
+        "first_intervention": _name_first(vote, given_up),
+        "left_behind": len(verdicts.left_behind),
+        "properties": _properties(vote, verdicts),
     }
 
 
 def _properties(vote: VoteFindings, verdicts: RunVerdicts) -> dict[str, object]:
-    """Return the verdict on each property, with the samples that violate it if it has any."""
-    fields: dict[str, object] = {}
-    for name, verdict in verdicts.by_property.items():
-        fields[name] = {"verdict": verdict}
-        if (failed := verdicts.failed_samples.get(name)) is not None:
-            first = str(name_of_sample(vote, failed[0])) if failed else None
-            fields[name] = {"verdict": verdict, "samples": len(failed), "first": first}
-    return fields
+    """Return the verdict on each property, with the samples that violate it."""
+    return {
+        name: {
+            "verdict": verdicts.by_property[name],
+            "samples": len(failed),
+            "first": _name_first(vote, failed),
+        }
+        for name, failed in verdicts.failed_samples.items()
+    }
+
+
+def _name_first(vote: VoteFindings, samples: Sequence[int]) -> str | None:
+    return str(name_of_sample(vote, samples[0])) if samples else None
 
 
 def rewards_by_node(vote: VoteFindings) -> dict[int, tuple[float, ...]]:

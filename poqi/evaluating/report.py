@@ -33,9 +33,13 @@ def write_html(path: Path | None, report: Callable[[], Report], warnings: Sequen
     """
     if path is not None:
         with TaskProgress("writing the page"):
-            content = report()
-        notes = (*content.notes, *(f"Warning: {warning}" for warning in warnings))
-        save_labels(path, Results(report=lambda: content._replace(notes=notes)))
+            content = with_warnings(report(), warnings)
+        save_labels(path, Results(report=lambda: content))
+
+
+def with_warnings(report: Report, warnings: Sequence[str]) -> Report:
+    """Return the report with the warnings among its notes."""
+    return report._replace(notes=(*report.notes, *(f"Warning: {one}" for one in warnings)))
 
 
 def vote_without_liars(source: AnswerSource, reading: LoadedAnswers, faults: int) -> Agreement:

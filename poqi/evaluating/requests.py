@@ -9,14 +9,23 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from poqi.arguments.readings import select_readings_for_classes
-from poqi.arguments.values import check_integer, check_workers
+from poqi.arguments.values import (
+    check_choice,
+    check_integer,
+    check_optional_integer,
+    check_workers,
+    plain_value,
+)
 from poqi.evaluating.named_functions import parse_function
 from poqi.evaluating.source import AnswerSource
 from poqi_checker.poqi_protocol.analyses.attacks import DAMAGES
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
-from poqi_core.readings import Readings
+from poqi_core.readings import PROFILES, Readings
 from poqi_runner.experiments.inside import PROFILES_WITH_EVIDENCE
+from poqi_runner.kinds.classes.known import KnownAnswers
+from poqi_runner.simulation.attacks import ATTACKS
+from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
 from poqi_runner.voting.weights import GivenWeights
@@ -33,7 +42,7 @@ class EvaluateRequest:
         faulty_nodes: the models that lie: numbers, names or patterns.
         profile: the protocol; None to choose it by the answers.
         readings: changes to the protocol's rules, each as ``NAME=VALUE``.
-        known: the file with gold labels.
+        known: gold labels, or their file.
         explain: the name or number of the one sample to explain, in place of the report.
     """
 
@@ -44,7 +53,7 @@ class EvaluateRequest:
     profile: str | None = None
     readings: tuple[str, ...] = ()
     weights: GivenWeights | None = None
-    known: Path | None = None
+    known: Path | KnownAnswers | None = None
     network: str = _DEFAULTS.network
     amplitude: float = _DEFAULTS.amplitude
     seed: int = _DEFAULTS.seed
@@ -52,6 +61,13 @@ class EvaluateRequest:
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "profile", _choose_profile(self.profile, self.source))
+        for name, choices in ("profile", PROFILES), ("attack", ATTACKS):
+            if getattr(self, name) is not None:
+                object.__setattr__(self, name, check_choice(name, getattr(self, name), choices))
+        object.__setattr__(self, "network", check_choice("network", self.network, NETWORKS))
+        object.__setattr__(self, "faults", check_optional_integer("faults", self.faults))
+        object.__setattr__(self, "seed", check_integer("seed", self.seed))
+        object.__setattr__(self, "amplitude", _check_amplitude(self.amplitude))
         if self.attack is not None and not self.faulty_nodes:
             raise CommandError(
                 f"{spell_argument('attack')} says how faulty nodes lie; name them with "
@@ -128,6 +144,15 @@ class RobustnessRequest:
     def select_readings(self) -> Readings:
         """Return the rules of the protocol."""
         return select_readings_for_classes("hardened", self.readings)
+
+
+def _check_amplitude(value: object) -> float:
+    text = str(plain_value(value))
+    try:
+        return float(text)
+    except ValueError:
+        argument = spell_argument("amplitude")
+        raise CommandError(f"{argument}: invalid float value: {text!r}") from None
 
 
 def _check_rule(rule: object, profile: str | None) -> None:

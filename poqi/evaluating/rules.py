@@ -1,14 +1,16 @@
 """The rules of a vote that ``poqi evaluate`` was asked for."""
 
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
 from poqi.arguments.readings import select_readings_for_classes
 from poqi.evaluating.requests import EvaluateRequest
+from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_runner.errors import DataError
 from poqi_runner.kinds.classes.evaluation import needs_no_messages
-from poqi_runner.kinds.classes.known import known_labels, read_known
+from poqi_runner.kinds.classes.known import KnownAnswers, known_labels, read_known
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.models import faulty_numbers
 from poqi_runner.voting.known import KnownLabels
@@ -17,10 +19,8 @@ from poqi_runner.voting.rules import Rules
 DEFAULT_ATTACK = "random"
 
 
-def build_rules(request: EvaluateRequest, reading: LoadedAnswers, *, has_page: bool) -> Rules:
+def build_rules(request: EvaluateRequest, reading: LoadedAnswers) -> Rules:
     """Return the rules of the vote that the request asks for on these answers.
-
-    ``has_page`` is True if a report is written, for which ``hardened`` is the default.
 
     Raises:
         CommandError: the request does not fit the answers.
@@ -34,24 +34,37 @@ def build_rules(request: EvaluateRequest, reading: LoadedAnswers, *, has_page: b
         weights=request.weights,
     )
     if reading.has_classes:
-        return _complete_for_classes(rules, request, reading, has_page=has_page)
+        return _complete_for_classes(rules, request, reading)
     return _complete_for_other_kinds(rules, request)
 
 
-def _complete_for_classes(
-    rules: Rules, request: EvaluateRequest, reading: LoadedAnswers, *, has_page: bool
-) -> Rules:
+def _default_profile(request: EvaluateRequest, reading: LoadedAnswers) -> str:
+    are_votes = all(source.kind == "votes" for source in reading.sources)
+    needs_count = request.weights is not None or request.known is not None
+    return "hardened" if needs_count or (are_votes and not request.readings) else "paper"
+
+
+def with_profile_of_page(
+    request: EvaluateRequest, reading: LoadedAnswers, warn: Callable[[str], object]
+) -> EvaluateRequest:
+    """Make ``hardened`` the default, as ``--html`` does, and warn if that changes the protocol."""
+    if request.profile or not reading.has_classes or _default_profile(request, reading) != "paper":
+        return request
+    warn(
+        "--html changes the default profile from paper to hardened; to keep the published "
+        "protocol, add --profile paper"
+    )
+    return replace(request, profile="hardened")
+
+
+def _complete_for_classes(rules: Rules, request: EvaluateRequest, reading: LoadedAnswers) -> Rules:
     nodes = len(reading.sources)
     known = _read_known(request.known, reading)
-    if (profile := request.profile) is None:
-        are_votes = all(source.kind == "votes" for source in reading.sources)
-        needs_count = has_page or request.weights is not None or request.known is not None
-        counts_votes = needs_count or (are_votes and not request.readings)
-        profile = "hardened" if counts_votes else "paper"
+    profile = request.profile or _default_profile(request, reading)
     readings = select_readings_for_classes(profile, request.readings)
     faults = rules.faults
     if faults is not None and not 0 <= faults < nodes:
-        raise CommandError(f"-f {faults}: f must be from 0 to {nodes - 1}")
+        raise CommandError(f"{spell_argument('faults', faults)}: f must be from 0 to {nodes - 1}")
     if faults is None and profile == "experiments":
         faults = (nodes - 1) // 2  # The paper's experiments decide by a simple majority.
     rules = rules._replace(
@@ -64,35 +77,45 @@ def _complete_for_classes(
         amplitude=request.amplitude,
     )
     if (known or rules.weights is not None) and not needs_no_messages(rules, nodes):
+        liars, changes, network = map(spell_argument, ("faulty_nodes", "readings", "network"))
         raise CommandError(
-            f"{'--known' if known else '--weights'} needs the profile hardened or "
+            f"{spell_argument('known' if known else 'weights')} needs the profile hardened or "
             "synchronous, fewer assumed faults than a third of the models, and no "
-            "--faulty-nodes, --reading or --network"
+            f"{liars}, {changes} or {network}"
         )
     return rules
 
 
 def _complete_for_other_kinds(rules: Rules, request: EvaluateRequest) -> Rules:
     if request.known is not None:
-        raise CommandError("--known needs one class for each sample; leave it out")
+        raise CommandError(
+            f"{spell_argument('known')} needs one class for each sample; leave it out"
+        )
     if request.readings:
-        raise CommandError("--reading applies only to scores and votes; use --profile instead")
+        raise CommandError(
+            f"{spell_argument('readings')} applies only to scores and votes; use "
+            f"{spell_argument('profile')} instead"
+        )
     # The command's default, paper, would take too long for a million pixels.
     profile = "hardened" if request.profile in (None, "paper") else request.profile
     return rules._replace(profile=profile)
 
 
-def _read_known(path: Path | None, reading: LoadedAnswers) -> KnownLabels | None:
-    """Read the file of ``--known``.
+def _read_known(known: Path | KnownAnswers | None, reading: LoadedAnswers) -> KnownLabels | None:
+    """Match the gold labels, or those in their file, to the samples.
 
     Raises:
-        DataError: it does not fit the answers, or was read as those of a model.
+        DataError: they do not fit the answers, or were read as those of a model.
     """
-    if path is None:
+    if known is None:
         return None
-    if any(source.path.resolve() == path.resolve() for source in reading.sources):
-        raise DataError(f"--known {path} was also read as a model; move it out of the outputs")
-    known = read_known(path, reading.answers)
+    if isinstance(known, Path):
+        if any(source.path.resolve() == known.resolve() for source in reading.sources):
+            raise DataError(
+                f"{spell_argument('known', str(known))} was also read as a model; move it out of "
+                "the outputs"
+            )
+        known = read_known(known, reading.answers)
     return known_labels(known, reading.answers, are_texts=reading.kind == "texts")
 
 

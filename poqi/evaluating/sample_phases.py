@@ -5,7 +5,7 @@ They have letters for labels, as the sentences of a trace do.
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
-from itertools import groupby
+from itertools import chain, groupby
 from typing import NamedTuple
 
 from poqi.evaluating.sample_run import EvaluatedSample
@@ -110,19 +110,25 @@ def _is_consensus(output: object) -> bool:
 def _view(sample: EvaluatedSample, view: int) -> str:
     """Say what the primary of a view proposes, which honest nodes object, and how the view ends."""
     honest, proposed, against = sample.run.honest, set[Label](), set[int]()
-    for _, message in _messages(sample.steps):
+    # A message that came too early can have waited since before the run.
+    waiting = (one.message for node in honest for one in sample.run.initial_state(node).early)
+    for message in chain(waiting, (message for _, message in _messages(sample.steps))):
         if isinstance(message, PrePrepare) and message.view == view:
             proposed.add(message.label)
         elif isinstance(message, ViewChange) and view_of(message) == view:
             against |= {message.node}.intersection(honest)
     ends = [(node, "wait") for node, state in stuck_states(sample).items() if state.view == view]
+    decisions = []
     for step in sample.steps:
         for output in step.outputs:
             if isinstance(output, Rejected) and output.view == view:
                 ends.append((step.delivery.node, "reject"))
             elif isinstance(output, Decided) and _is_consensus(output) and output.view == view:
-                which = f" for sample {output.sample}" * (sample.run.start_sample < sample.number)
-                ends.append((step.delivery.node, f"decide {letter(output.label)}{which}"))
+                decisions.append((step.delivery.node, output))
+    samples = {sample.number, sample.run.start_sample, *(one.sample for _, one in decisions)}
+    for node, decision in decisions:
+        which = f" for {_name_sample(sample, decision.sample)}" if len(samples) > 1 else ""
+        ends.append((node, f"decide {letter(decision.label)}{which}"))
     what = letter(*proposed) if len(proposed) == 1 else "different labels"
     primary = _role(sample, "primary", sample.run.config.primary(view))
     clauses = [f"{primary} proposes {what if proposed else 'nothing'}"]
@@ -134,6 +140,12 @@ def _view(sample: EvaluatedSample, view: int) -> str:
         else:
             clauses.append(name_nodes(nodes, f"{verb}s{space}{rest}", end))
     return f"{view}: {'; '.join(clauses)}"
+
+
+def _name_sample(sample: EvaluatedSample, number: int) -> str:
+    """Name a sample; one after the run has no name there, and need not even exist."""
+    is_in_run = number < sample.run.start_sample + len(sample.found.inputs)
+    return f"sample {number}" if is_in_run else "a later sample"
 
 
 def _ballots(sample: EvaluatedSample) -> Iterator[str]:

@@ -8,6 +8,7 @@ from typing import NamedTuple
 import numpy as np
 
 import poqi_traces
+from poqi_common.arguments import spell_argument, spell_either
 from poqi_common.errors import CommandError
 from poqi_common.words import counted, first_of
 from poqi_core.messages.events import Sample
@@ -31,8 +32,6 @@ from poqi_traces.shrinking.renaming import labels_in
 
 _SAFETY = ("agreement", "integrity")
 """The properties that decisions about one sample can violate; the first that does is named."""
-
-_INSTEAD = "--save-labels FILE writes the result of each sample"
 
 _RENUMBERED = (
     "The evaluation numbers so many classes anew for each sample.  Here the labels of the other "
@@ -60,6 +59,7 @@ class EvaluatedSample:
         number: the position of the sample, from 0.
         truth: the name of its true label; None if it has none.
         caveat: a sentence on what the run shows only in part; usually empty.
+        first_given_up: the name of the first of the run's ``interventions``, if it has any.
     """
 
     number: int
@@ -68,6 +68,12 @@ class EvaluatedSample:
     truth: str | None
     tie: CountedTie | None = None
     caveat: str = ""
+    first_given_up: str = ""
+
+    @property
+    def is_given_up(self) -> bool:
+        """True if a node was stuck on this sample, so that the simulation moved all nodes on."""
+        return self.number in self.found.interventions
 
     @property
     def run(self) -> Run:
@@ -109,7 +115,8 @@ class EvaluatedSample:
         """
         if self.decisions != _decisions(self.steps, self.run, self.number):
             raise CommandError(
-                "no run of the protocol has this label, as nodes sign no scores; leave out --trace"
+                "no run of the protocol has this label, as nodes sign no scores"
+                + spell_either(command="; leave out --trace", call=", so there is none to save")
             )
         ongoing, breach = self.ending
         run = replace(self.run, deliveries=self.run.deliveries[: ongoing.length])
@@ -135,9 +142,10 @@ class EvaluatedSample:
 
     def _too_large(self) -> CommandError:
         size = f"{counted(len(self.steps), 'step')} of {counted(len(self.run.honest), 'node')}"
+        remedy = spell_either(command="leave out --trace, or ", call="")
         return CommandError(
             f"this run has {size}, too many for a trace file of at most "
-            f"{LARGEST_FILE // 2**20} MiB; leave out --trace, or evaluate fewer models"
+            f"{LARGEST_FILE // 2**20} MiB; {remedy}evaluate fewer models"
         )
 
 
@@ -170,11 +178,11 @@ def find_sample(reading: LoadedAnswers, wanted: str) -> int:
     Raises:
         CommandError: there is no such sample, or several have that name.
     """
-    names = [*map(str, reading.answers.samples)]
+    names, option = [*map(str, reading.answers.samples)], spell_argument("explain")
     found = [sample for sample, name in enumerate(names) if name == wanted]
     if len(found) > 1:
         raise CommandError(
-            f"--explain: {len(found):,} samples are called {wanted!r}; name one by its number: "
+            f"{option}: {len(found):,} samples are called {wanted!r}; name one by its number: "
             + first_of([*map(str, found)], 5)
         )
     if found:
@@ -184,7 +192,7 @@ def find_sample(reading: LoadedAnswers, wanted: str) -> int:
         return int(digits)
     named = f", or a name, from {names[0]!r} to {names[-1]!r}" if names else ""
     raise CommandError(
-        f"--explain: there is no sample {wanted!r}; give a number from 0 to "
+        f"{option}: there is no sample {wanted!r}; give a number from 0 to "
         f"{reading.samples - 1}{named}"
     )
 
@@ -199,14 +207,19 @@ def check_that_protocol_runs(reading: LoadedAnswers, rules: Rules) -> None:
     if not reading.has_classes:
         why = f"these answers are {reading.kind}"
     elif rules.known is not None or rules.weights is not None:
-        why = f"{'--weights' if rules.known is None else '--known'} counts votes without one"
+        option = spell_argument("weights" if rules.known is None else "known")
+        why = f"{option} counts votes without one"
     elif rules.faults is None and answers.may_be_crowd and is_crowd(answers.votes):
         why = "the votes of a crowd are counted without one"
     elif nodes > MOST_NODES and needs_no_messages(rules, nodes):
         why = f"the votes of more than {MOST_NODES} models are counted without one"
     else:
         return
-    raise CommandError(f"--explain needs a run of the protocol on classes, but {why}; {_INSTEAD}")
+    instead = spell_either(command="--save-labels FILE writes", call="vote.to_frame() has")
+    raise CommandError(
+        f"{spell_argument('explain')} needs a run of the protocol on classes, but {why}; {instead} "
+        "the result of each sample"
+    )
 
 
 def evaluate_sample(
@@ -237,18 +250,20 @@ def evaluate_sample(
         name = str(known[label] if label < len(known) else label)
         return f"class {name}" if name.isdecimal() else name
 
+    def sample_name(number: int) -> str:
+        return str(reading.answers.samples[number] if reading.answers.samples else number)
+
     samples = range(found.run.start_sample, found.run.start_sample + len(found.inputs))
     names = Names(
         tuple(reading.names),
-        tuple(
-            str(reading.answers.samples[one] if reading.answers.samples else one) for one in samples
-        ),
+        tuple(map(sample_name, samples)),
         tuple((one, class_name(one)) for one in sorted({*_labels_in(found)} - {ABSTAINS})),
     )
     true = ABSTAINS if reading.truth is None else int(reading.truth.values[sample])
     found = found._replace(run=replace(found.run, names=names))
+    first_given_up = sample_name(found.interventions[0]) if found.interventions else ""
     return EvaluatedSample(
-        sample, found, rules, None if true < 0 else class_name(true), tie, caveat
+        sample, found, rules, None if true < 0 else class_name(true), tie, caveat, first_given_up
     )
 
 

@@ -1,26 +1,29 @@
 """The report of ``poqi evaluate`` in the terminal, made from the result of the vote."""
 
 import shlex
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from math import isnan, nan
 from pathlib import Path
 from statistics import fmean
-from typing import cast
 
 from poqi.evaluating.details import list_details
+from poqi.evaluating.evaluator import Evaluator
 from poqi.evaluating.inputs import describe_reading
-from poqi.evaluating.requests import EvaluateRequest
+from poqi.evaluating.source import AnswerSource
+from poqi_common.arguments import spell_argument
 from poqi_common.core_edits import describe_edits
 from poqi_common.fitted_tables import fitted_table
 from poqi_common.terminal import columns, fitted, printable, table
 from poqi_common.words import counted, first_of, joined, percent, without_passwords
-from poqi_runner.agreement.result import Agreement
 from poqi_runner.kinds.comparison import TruthComparison
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.models.result import AskedModels
 from poqi_runner.reading.names import ColumnRole
 from poqi_runner.report.suspicion import outsider_of
+from poqi_runner.report.verdicts import describe_interventions, name_of_sample, verdict_rows
 from poqi_runner.report.vote import vote_report
+from poqi_runner.simulation.verdicts import RunVerdicts, judge_run
 from poqi_runner.voting.accuracy import Accuracy
 from poqi_runner.voting.decisions import count_decisions
 from poqi_runner.voting.findings import VoteFindings, voter_records
@@ -33,7 +36,6 @@ from poqi_runner.voting.table import (
     suspects_of,
 )
 from poqi_runner.voting.tally import votes_of_models
-from poqi_runner.voting.verdicts import RunVerdicts, judge_run, name_of_sample, verdict_rows
 
 _SHOWN = 5
 """Maximum number of column names in each list of the report, such as the unused columns."""
@@ -43,47 +45,45 @@ _ON_ANSWERED = "Each model is measured on the samples that it answers."
 _BASELINES = ("weighted average", "majority", "median", "trimmed mean", "geometric median")
 _COLUMNS = ("weighted", "majority", "median", "trimmed", "geometric")
 
-_OWN_PROFILE = "This is the paper's protocol"
-_PROFILE_OF_TABLES = "For the paper's figure, add --profile experiments"
-
 
 def format_report(
-    request: EvaluateRequest,
-    reading: LoadedAnswers,
-    rules: Rules,
+    evaluator: Evaluator,
     comparison: TruthComparison[object],
     seconds: float,
     *,
     is_verbose: bool,
     command: Sequence[str],
 ) -> str:
-    """Return the whole report on any kind of answers.
+    """Return the command's whole report on any kind of answers.
 
     ``command`` has the words that repeat this evaluation, to which the report adds ``--explain``.
     """
-    source = request.source
+    source, reading, rules = evaluator.request.source, evaluator.reading, evaluator.rules
     if not reading.has_classes:
         parts = [*_about_other_kinds(comparison, rules)]
         parts += [f"time: {seconds:.1f} s"] if is_verbose else []
-        return "\n\n".join(parts) + describe_reading(source, reading)
-    vote = cast("Agreement", comparison.result)
+        return _join(parts) + describe_reading(source, reading)
+    vote = evaluator.name_classes(comparison)
     details = list_details(vote, rules, seconds)
-    if isinstance(source.answers, AskedModels) and vote.run is None:
-        parts = [fitted(vote_report(vote).text())]
-        parts += [fitted(f"Renumbered: {vote.renumbering}.")] if vote.renumbering else []
-        if vote.truth is not None:
-            details = {"other ways to vote": lambda: _format_accuracy(vote, rules), **details}
-    else:
-        parts = [*_about_classes(vote, rules, reading, command)]
+    is_brief = isinstance(source.answers, AskedModels) and vote.run is None
+    if is_brief and vote.truth is not None:
+        details = {"other ways to vote": lambda: _format_accuracy(vote, rules), **details}
+    more = fitted(f"--verbose adds {joined([*details])}.")
     if is_verbose:
-        parts += [format_detail() for format_detail in details.values()]
-    else:
-        parts.append(fitted(f"--verbose adds {joined([*details])}."))
-    # Readings are changes to the paper's protocol, which the other profiles may not take.
-    if request.profile is None and rules.profile == "paper" and not request.readings:
-        about = _PROFILE_OF_TABLES if source.is_bundled else _OWN_PROFILE
-        parts.append(fitted(f"{about}; with --profile hardened, most votes win."))
-    return "\n\n".join(filter(None, parts)) + describe_reading(source, reading)
+        more = _join(format_detail() for format_detail in details.values())
+    if is_brief:
+        renumbered = fitted(f"Renumbered: {vote.renumbering}.") if vote.renumbering else ""
+        return _join([fitted(vote_report(vote).text()), renumbered, more])
+    return _join(_about_classes(evaluator, vote, more, partial(_spell_command, command)))
+
+
+def format_for_python(evaluator: Evaluator, vote: VoteFindings) -> str:
+    """Return the command's report on classes, with calls in place of the commands in its hints."""
+    return _join(_about_classes(evaluator, vote, "", lambda name: f"result.explain({name!r})"))
+
+
+def _join(paragraphs: Iterable[str]) -> str:
+    return "\n\n".join(filter(None, paragraphs))
 
 
 def _about_other_kinds(comparison: TruthComparison[object], rules: Rules) -> Iterator[str]:
@@ -98,20 +98,45 @@ def _about_other_kinds(comparison: TruthComparison[object], rules: Rules) -> Ite
 
 
 def _about_classes(
-    vote: VoteFindings, rules: Rules, reading: LoadedAnswers, command: Sequence[str]
+    evaluator: Evaluator, vote: VoteFindings, details: str, spell: Callable[[Hashable], str]
 ) -> Iterator[str]:
-    """Yield paragraphs on what was run, the accuracies, how it ended, and who is suspicious."""
-    yield _paragraph([*_what_was_run(vote, rules, reading), *_what_was_read(reading)])
-    yield _format_accuracy(vote, rules)
+    """Yield the paragraphs on a vote; ``spell`` says how to ask for a sample's explanation.
+
+    The protocol's accuracy and the verdicts come last, so that they stay on the screen.
+    """
+    source, reading, rules = evaluator.request.source, evaluator.reading, evaluator.rules
+    yield _paragraph([*_what_was_run(vote, rules, reading), *_what_was_read(source, reading)])
+    yield describe_reading(source, reading).lstrip("\n") or reading.answers.guess
     if vote.run is None:
+        yield _format_accuracy(vote, rules)
         yield _paragraph([" ".join(summary_of(vote))])
-    else:
-        verdicts = judge_run(vote.run)
-        title = f"In this run, at the {counted(len(vote.run.honest), 'honest node')}:"
-        yield _paragraph(_count_outcomes(vote, verdicts))
-        yield fitted(f"{title}\n{fitted_table([*verdict_rows(vote, verdicts)])}")
-        yield _paragraph(_suggest_explanations(vote, verdicts, command))
+        yield _paragraph(_suspicions(vote))
+        yield details
+        return
+    assert vote.accuracy is not None
+    verdicts = judge_run(vote.run)
+    yield "\n".join(_accuracy_of_models(vote))
+    yield _paragraph(_count_outcomes(vote, verdicts))
+    yield details
     yield _paragraph(_suspicions(vote))
+    accuracy = _accuracy_of_methods(vote.accuracy, f"PoQI, {rules.profile}")
+    yield "\n".join([*(() if vote.truth is None else accuracy), *_suggest_profiles(evaluator)])
+    if given_up := vote.run.interventions:
+        yield _paragraph(describe_interventions(len(given_up), name_of_sample(vote, given_up[0])))
+    title = f"In this run, at the {counted(len(vote.run.honest), 'honest node')}:"
+    yield fitted(f"{title}\n{fitted_table([*verdict_rows(vote, verdicts)])}")
+    yield _paragraph(_suggest_explanations(vote, verdicts, spell))
+
+
+def _suggest_profiles(evaluator: Evaluator) -> Iterator[str]:
+    """Yield a hint at other profiles, if the published protocol has run only by default."""
+    request = evaluator.request
+    # Readings are changes to the paper's protocol, which the other profiles may not take.
+    if request.profile is None and evaluator.rules.profile == "paper" and not request.readings:
+        about = "This is the paper's protocol"
+        if request.source.is_bundled:
+            about = f"For the paper's figure, add {spell_argument('profile', 'experiments')}"
+        yield fitted(f"{about}; with {spell_argument('profile', 'hardened')}, most votes win.")
 
 
 def _paragraph(lines: Iterable[str]) -> str:
@@ -120,8 +145,7 @@ def _paragraph(lines: Iterable[str]) -> str:
 
 def _format_accuracy(vote: VoteFindings, rules: Rules) -> str:
     assert vote.accuracy is not None
-    format_lines = _accuracy_of_vote if vote.run is None else _accuracy_by_node
-    return "\n".join(format_lines(vote, vote.accuracy, f"PoQI, {rules.profile}"))
+    return "\n".join(_accuracy_of_vote(vote, vote.accuracy, f"PoQI, {rules.profile}"))
 
 
 def _what_was_run(vote: VoteFindings, rules: Rules, reading: LoadedAnswers) -> Iterator[str]:
@@ -146,7 +170,7 @@ def _what_was_run(vote: VoteFindings, rules: Rules, reading: LoadedAnswers) -> I
         yield f"faulty: {who}; attack {rules.attack}, amplitude {rules.amplitude:g}"
 
 
-def _what_was_read(reading: LoadedAnswers) -> Iterator[str]:
+def _what_was_read(given: AnswerSource, reading: LoadedAnswers) -> Iterator[str]:
     kinds, truth = " and ".join(sorted({source.kind for source in reading.sources})), reading.truth
     used = columns_in_words(reading.columns)
     if ColumnRole.TRUTH not in reading.columns.values():
@@ -157,7 +181,7 @@ def _what_was_read(reading: LoadedAnswers) -> Iterator[str]:
     if truth and 0 < (labelled := (truth.values >= 0).sum()) < reading.samples:
         yield f"accuracy is measured on the {labelled:,} samples with a true label"
     files = [source.path.name for source in reading.sources]
-    if len({Path(name).suffix for name in files}) > 1:
+    if given.paths and len({Path(name).suffix for name in files}) > 1:
         yield f"files: {', '.join(files)}"
     if reading.layouts:
         yield f"layout: {'; '.join(reading.layouts)}"
@@ -187,8 +211,8 @@ def _figure(share: float) -> str:
     return "-" if isnan(share) else percent(share, 2)
 
 
-def _accuracy_by_node(vote: VoteFindings, accuracy: Accuracy, protocol: str) -> Iterator[str]:
-    """Yield the lines of the accuracy tables of a simulation, in which nodes can differ."""
+def _accuracy_of_models(vote: VoteFindings) -> Iterator[str]:
+    """Yield the lines of the table of a simulation's models."""
     yield _header_of_models(vote, "accuracy in % of each model")
     shares, coverage = _own_accuracies(vote)
     yield fitted_table(
@@ -199,9 +223,6 @@ def _accuracy_by_node(vote: VoteFindings, accuracy: Accuracy, protocol: str) -> 
     )
     if coverage:
         yield _ON_ANSWERED
-    if vote.truth is not None:
-        yield ""
-        yield from _accuracy_of_methods(accuracy, protocol)
 
 
 def _accuracy_of_methods(accuracy: Accuracy, protocol: str) -> Iterator[str]:
@@ -299,7 +320,7 @@ def _count_outcomes(vote: VoteFindings, verdicts: RunVerdicts) -> Iterator[str]:
 
 
 def _suggest_explanations(
-    vote: VoteFindings, verdicts: RunVerdicts, command: Sequence[str]
+    vote: VoteFindings, verdicts: RunVerdicts, spell: Callable[[Hashable], str]
 ) -> Iterator[str]:
     """Yield the command for the first sample on which each property fails, the earliest first."""
     failing: dict[int, list[str]] = {}
@@ -307,17 +328,21 @@ def _suggest_explanations(
         if samples:
             failing.setdefault(samples[0], []).append(name)
     for sample, names in sorted(failing.items()):
-        name = _spell_sample(vote, sample)
-        option = [f"--explain={name}"] if name.startswith("-") else ["--explain", name]
         yield f"To see how {joined(names)} {'fail' if names[1:] else 'fails'}:"
-        yield f"  {without_passwords(shlex.join([*command, *option]))}"
+        yield f"  {spell(_identify_sample(vote, sample))}"
 
 
-def _spell_sample(vote: VoteFindings, sample: int) -> str:
+def _spell_command(command: Sequence[str], sample: Hashable) -> str:
+    name = str(sample)
+    option = [f"--explain={name}"] if name.startswith("-") else ["--explain", name]
+    return without_passwords(shlex.join([*command, *option]))
+
+
+def _identify_sample(vote: VoteFindings, sample: int) -> int | str:
     """Return the name by which ``--explain`` finds a sample; its number if the name will not do."""
     name = str(name_of_sample(vote, sample))
-    is_repeated = [*map(str, vote.samples)].count(name) > 1
-    return str(sample) if is_repeated or printable(name) != name else name
+    is_unique = [*map(str, vote.samples)].count(name) == 1
+    return name if is_unique and printable(name) == name else sample
 
 
 def _suspicions(agreement: VoteFindings) -> list[str]:

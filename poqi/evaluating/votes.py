@@ -50,8 +50,8 @@ def warnings_about_long_simulation(
     ):
         yield (
             f"simulating the messages of {nodes:,} models for {counted(samples, 'sample')} can "
-            "take minutes; --profile hardened counts their votes in seconds"
-            + (", if you leave out --faulty-nodes" if rules.faulty else "")
+            f"take minutes; {spell_argument('profile', 'hardened')} counts their votes in seconds"
+            + (f", if you leave out {spell_argument('faulty_nodes')}" if rules.faulty else "")
         )
 
 

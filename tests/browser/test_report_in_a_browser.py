@@ -99,3 +99,17 @@ def test_the_style_stays_out_of_a_notebook(page: Page, result: poqi.Agreement) -
     expect(page.locator(".headline").first).to_have_css("font-size", "30px")
     expect(page.locator(".bars td").first).not_to_have_css("color", "rgb(255, 0, 0)")
     assert page.evaluate(STYLES) == before
+
+
+def test_the_page_of_a_run_fits_and_draws_the_liar_in_its_own_colour(page: Page) -> None:
+    votes = dict(zip(MODELS, [[0, 1, 1], [0, 1, 0], [1, 1, 1], [0, 0, 1]], strict=True))
+    run = poqi.evaluate(votes, [0, 1, 1], profile="paper", faulty_nodes=[3], attack="equivocating")
+    page.set_viewport_size({"width": 360, "height": 700})
+    page.set_content(run._repr_html_())
+    assert page.evaluate(OUTSIDE) == []
+    assert min(page.evaluate(CONTRASTS)) >= 4.5
+    assert page.locator("script, img").count() == 0
+    *honest, liar = page.locator("polyline").evaluate_all(
+        "all => all.map((one) => getComputedStyle(one).stroke)"
+    )
+    assert len({*honest, liar, "none"}) == 3

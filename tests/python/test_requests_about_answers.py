@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 import poqi
 from poqi.commands import module_of
-from poqi.evaluating import api
+from poqi.evaluating import api, evaluation
 from poqi.evaluating.inputs import describe_reading, load_answers, load_labelled_answers
 from poqi.evaluating.requests import CertifyRequest, EvaluateRequest
 from poqi.evaluating.source import AnswerSource, ModelsToAsk, build_source
@@ -36,6 +36,7 @@ def request_from_function(name, **arguments):
     with pytest.MonkeyPatch.context() as monkeypatch:
         monkeypatch.setattr(api, "load_scenario", stop)
         monkeypatch.setattr(api, "measure_robustness", stop)
+        monkeypatch.setattr(evaluation, "load_evaluator", stop)
         with pytest.raises(Built) as built:
             getattr(poqi, name)(**arguments)
     return built.value.args[0]
@@ -96,7 +97,21 @@ PROTOCOL = {
     "faults": number("--faulty", 0),
     "profile": option("--profile", st.sampled_from(["paper", "hardened"])),
 }
+RUN = {
+    "faults": number("--assumed-faults", 0),
+    "profile": PROTOCOL["profile"],
+    "attack": option("--attack", st.just("experts")),
+    "readings": st.just(({"name_sample": True}, ["--reading=name_sample=yes"])),
+    "weights": option("--weights", st.just("learned")),
+    "known": option("--known", st.sampled_from(["gold.csv", Path("gold.csv")])),
+    "network": option("--network", st.just("asynchronous")),
+    "amplitude": number("--amplitude", 1),
+    "seed": number("--seed", 0),
+}
 CALLS = {
+    "evaluate": st.fixed_dictionaries(
+        {"faulty_nodes": names("--faulty-nodes")}, optional=SOURCE | RUN
+    ),
     "certify": st.fixed_dictionaries(PROTOCOL, optional=SOURCE | LIARS),
     "witness": st.fixed_dictionaries(
         PROTOCOL | {"sample": option("--witness", st.sampled_from([7, "-a", "cat.png"]))},

@@ -1,6 +1,7 @@
-"""Charts of a report: bars, a matrix of pairs, and a table of figures."""
+"""Charts of a report: bars, curves, a matrix of pairs, and a table of figures."""
 
 from collections.abc import Callable, Iterable, Sequence
+from math import ceil
 from string import ascii_uppercase
 from typing import NamedTuple
 
@@ -48,6 +49,42 @@ def bar_chart(bars: Sequence[Bar]) -> Markup:
         for bar in bars
     )
     return tag("table.bars", *rows)
+
+
+class Curve(NamedTuple):
+    """Row of a chart of curves; a ``mark``, such as "liar", highlights it."""
+
+    name: str
+    values: Sequence[float]
+    mark: str = ""
+
+
+def curve_chart(places: Sequence[int], curves: Sequence[Curve], unit: str) -> Markup:
+    """Return a row for each curve, all on one scale from 0.  ``places`` ascend from 0."""
+    top = max(1, *(ceil(max(curve.values)) for curve in curves))
+
+    def row(curve: Curve) -> Markup:
+        points = " ".join(
+            f"{place},{top - value:.2f}" for place, value in zip(places, curve.values, strict=True)
+        )
+        drawing = tag(
+            "svg",
+            tag("polyline", points=points),
+            viewBox=f"0 0 {places[-1]} {top}",
+            preserveAspectRatio="none",
+        )
+        marks = [tag("span.mark", curve.mark)] if curve.mark else []
+        return tag(
+            "tr.suspect" if curve.mark else "tr",
+            tag("th", named(curve.name), " ", *marks, scope="row"),
+            tag("td.range", tag("p", f"{top:,}"), tag("p", "0")),
+            tag("td", drawing),
+            tag("td.figure", f"{curve.values[-1]:,.2f}"),
+        )
+
+    axis = tag("p", tag("span", "0"), tag("span", unit), tag("span", f"{places[-1]:,}"))
+    foot = tag("tr.axis", tag("td", colspan="2"), tag("td", axis), tag("td.figure", "at the end"))
+    return tag("table.curves", *map(row, curves), foot)
 
 
 def matrix_chart(shares: NDArray[np.float64], names: Sequence[str], roles: Sequence[str]) -> Markup:

@@ -13,6 +13,7 @@ from poqi_runner.report.charts import Bar
 from poqi_runner.report.markup import Markup, plain, shortened, tag
 
 _QUESTIONS = ("Are they unanimous?", "Who is suspicious?", "What if one lies?")
+_SETTINGS = ("Protocol", "Liars", "Attack")
 
 _NOTES, _LONGEST_NOTE = 12, 500
 """Maximum number of notes, and of characters in each."""
@@ -55,6 +56,17 @@ class Accuracies(NamedTuple):
     verdict: str
 
 
+class RunReport(NamedTuple):
+    """What a report says of a simulated run, before it turns to the models.
+
+    Attributes:
+        settings: the protocol, the liars and the attack.
+    """
+
+    settings: tuple[ShortAnswer, ShortAnswer, ShortAnswer]
+    sections: tuple[Markup, ...]
+
+
 class Report(NamedTuple):
     """Content of a report.
 
@@ -68,6 +80,7 @@ class Report(NamedTuple):
         doubts: sentences that count the samples without a clear answer, for the terminal.
         caveats: warnings that are added to ``lies``.
         alert: a heading and paragraphs on what puts the whole result in doubt; empty if nothing.
+        run: the beginning of the page if messages were simulated.
     """
 
     title: str
@@ -81,6 +94,7 @@ class Report(NamedTuple):
     doubts: tuple[str, ...] = ()
     caveats: tuple[str, ...] = ()
     alert: tuple[str, ...] = ()
+    run: RunReport | None = None
 
     def _answers(self) -> tuple[ShortAnswer, ...]:
         lies = self.lies
@@ -121,12 +135,16 @@ class Report(NamedTuple):
         sheet = tag(
             "div.sheet",
             tag("header", tag("h1", self.title), tag("p.faint", " · ".join(self.facts))),
+            *(_about_run(self.run) if self.run else []),
             *([_alert(*self.alert)] if self.alert else []),
             tag("div.answers", *map(_short_answer, _QUESTIONS, answers)),
             tag("div.sections", *self.sections),
             tag("footer", *(tag("p", note) for note in notes), tag("p", *_maker())),
         )
-        style = (files("poqi_runner.report") / "page.css").read_text(encoding="utf-8")
+        style = "".join(
+            (files("poqi_runner.report") / name).read_text(encoding="utf-8")
+            for name in (["page.css", "run.css"] if self.run else ["page.css"])
+        )
         # Without the last two classes, a notebook would typeset what stands between dollar signs.
         whole = tag("div.poqi-report.tex2jax_ignore.mathjax_ignore", sheet)
         return f"<style>{style}</style>{whole}"
@@ -156,6 +174,15 @@ def section(title: str, caption: str, *content: Markup, is_half: bool = False) -
     """Return a section of a report; two that are half as wide stand side by side."""
     element = "section.half" if is_half else "section"
     return tag(element, tag("h2", title), tag("p.faint", caption), *content)
+
+
+def _about_run(run: RunReport) -> list[Markup]:
+    caption = "Their own answers, without simulated lies, beside the agreed answers of this run."
+    return [
+        tag("div.answers", *map(_short_answer, _SETTINGS, run.settings)),
+        *([tag("div.sections", *run.sections)] if run.sections else []),
+        tag("div.part", tag("h2", "The models"), tag("p.faint", caption)),
+    ]
 
 
 def _alert(heading: str, *paragraphs: str) -> Markup:

@@ -21,6 +21,7 @@ from poqi_runner.report.examples import (
 from poqi_runner.report.markup import LONGEST_NAME, Markup, named, shortened, tag, titled
 from poqi_runner.report.masks import MaskPictures, mask_cards, mask_pictures
 from poqi_runner.report.page import Accuracies, Report, ShortAnswer, section
+from poqi_runner.report.run import properties_section, run_report
 from poqi_runner.report.suspicion import MarkedModel, marked_models, suspicion_of
 from poqi_runner.voting.accuracy import VoterRecords
 from poqi_runner.voting.capture import advice
@@ -31,7 +32,6 @@ from poqi_runner.voting.significance import SIGNIFICANCE, p_as_text, paired_test
 from poqi_runner.voting.strays import without_strays
 from poqi_runner.voting.table import about_unread, doubts_of, is_mask, rule_of
 from poqi_runner.voting.tally import is_mostly_empty, labels_of
-from poqi_runner.voting.verdicts import judge_run, verdict_rows
 
 _MODELS = 14
 """Maximum number of models in a chart."""
@@ -98,8 +98,15 @@ def vote_report(
     view = _View(findings, dissent_of(findings), {one.model for one in marked}, unit, place)
     accuracies = _accuracies(findings, view.suspects, place, view.is_sparse)
     disputed = [*_most_disputed(view, pictures)]
+    run = run_report(findings, has_samples=place == "sample")
+    properties = []
+    if findings.run and not run and place == "sample":  # Edited rules have replaced the count.
+        properties.append(properties_section(findings, findings.run))
+    suspicion = suspicion_of(marked, len(findings.node_names))
+    if run and findings.faulty:  # The search for suspects does not see the simulated lies.
+        suspicion = suspicion._replace(question="Who stands out before any lie is added?")
     sections = (
-        *(_verdicts(findings) if place == "sample" else ()),
+        *properties,
         _accuracy_section(accuracies),
         _pairs(findings, view.suspects),
         *_about_suspects(view, marked, with_examples=pictures is None),
@@ -113,7 +120,7 @@ def vote_report(
         f"{counted(len(findings.node_names), 'model')} on {size}",
         (*_facts(findings, view.dissent),),
         _agreement(view.dissent, len(findings.node_names), place),
-        suspicion_of(marked, len(findings.node_names)),
+        suspicion,
         _lies(findings, place),
         sections,
         (*notes, *strays, *(() if disputed else doubts_of(findings))),
@@ -121,6 +128,7 @@ def vote_report(
         (*doubts_of(findings), *unread),
         findings.caveats,
         _about_bloc(findings),
+        run,
     )
 
 
@@ -137,18 +145,6 @@ def _about_bloc(findings: VoteFindings) -> tuple[str, ...]:
         advice(),
         tag("span.faint", "Members: ", *listed, f" and {more:,} more." if more else "."),
     )
-
-
-def _verdicts(findings: VoteFindings) -> Iterator[Markup]:
-    """Yield the section on the properties of a simulated run, if there was one."""
-    if findings.run is None:
-        return
-    rows = (
-        tag("tr", tag("th", name, scope="row"), tag("td", f"{verdict} {shortened(details, 200)}"))
-        for name, verdict, details in verdict_rows(findings, judge_run(findings.run))
-    )
-    caption = f"At the {counted(len(findings.run.honest), 'honest node')}; other runs can differ."
-    yield section("The properties in this run", caption, tag("table.versions", *rows))
 
 
 def _accuracy_section(accuracies: Accuracies) -> Markup:
@@ -227,7 +223,7 @@ def _notes(findings: VoteFindings, names: Sequence[Hashable]) -> Iterator[str]:
             f"Inputs are matched to samples by name, and none is called {first[0]}; to see them, "
             "give the samples the names of the inputs."
         )
-    if findings.faulty:
+    if findings.faulty and not (findings.run and findings.run.settings):
         names = ", ".join(findings.node_names[model] for model in findings.faulty)
         yield f"Declared faulty: {names}.  The page shows their own answers, not simulated lies."
 

@@ -48,10 +48,16 @@ class SampleInput(NamedTuple):
 
 
 class SampleRun(NamedTuple):
-    """The run of one sample, and the input of each sample in that run."""
+    """The run of one sample, and the input of each sample in that run.
+
+    Attributes:
+        interventions: the samples that the simulation has given up before or during the run, and
+            the sample itself if it was given up.
+    """
 
     run: Run
     inputs: Sequence[SampleInput]
+    interventions: tuple[int, ...] = ()
 
 
 class _Part(NamedTuple):
@@ -62,6 +68,7 @@ class _Part(NamedTuple):
     before: tuple[NodeState, ...]
     steps: Sequence[TakenStep]
     after: tuple[NodeState, ...]
+    is_given_up: bool
 
 
 def cut_from_simulation(
@@ -82,7 +89,8 @@ def cut_from_simulation(
             parts = _resumed(simulation, begin, copies, classes_of, progress)
             # The first states have the caches' numbers for labels, so they must not be the start.
             if found := _cut(simulation.config, parts, sample, earliest=begin and begin + 1):
-                return found
+                earlier = (one for one in simulation.interventions if one < begin)
+                return found._replace(interventions=(*earlier, *found.interventions))
         lead *= 8
 
 
@@ -145,13 +153,17 @@ def _simulate(exchange: PlainExchange, sample: int, given: SampleInput) -> _Part
     before = tuple(node.state for node in exchange.honest)
     steps = exchange.steps = []
     exchange.simulate_sample(sample, given.labels, given.told)
-    return _Part(sample, given, before, steps, tuple(node.state for node in exchange.honest))
+    after = tuple(node.state for node in exchange.honest)
+    return _Part(sample, given, before, steps, after, sample in exchange.interventions[-1:])
 
 
 def _cut(config: Config, parts: Iterator[_Part], sample: int, earliest: int) -> SampleRun | None:
     """Return the run of ``sample``; None if it would have to begin before ``earliest``."""
     kept: list[_Part] = []
+    given_up = []
     for part in parts:
+        if part.is_given_up:
+            given_up.append(part.sample)
         is_start = all(awaited_sample(state) == part.sample for state in part.before)
         if is_start and earliest <= part.sample <= sample:
             kept = [part]
@@ -161,7 +173,11 @@ def _cut(config: Config, parts: Iterator[_Part], sample: int, earliest: int) -> 
             break
     while kept and kept[-1].sample > sample and not _concludes(kept[-1], sample):
         kept.pop()
-    return _as_run(config, kept, sample) if kept else None
+    if not kept:
+        return None
+    # The run ends before its last sample is given up.
+    interventions = tuple(one for one in given_up if one < kept[-1].sample or one == sample)
+    return _as_run(config, kept, sample)._replace(interventions=interventions)
 
 
 def _is_open(states: Sequence[NodeState], sample: int) -> bool:

@@ -5,9 +5,9 @@
 2.  Then timers expire, and nodes answer with further messages, until no timer has an effect.  If
     nodes count rounds (reading ``agree_on=broadcast``), the messages of a round arrive in the next
     one, and all nodes are told when a round ends.
-3.  If an honest node has still not decided, it would wait forever.  So the simulation moves all
-    honest nodes on to the next sample (``NextSample``).  A node that has not decided records the
-    sample as undecided.
+3.  If an honest node has still not decided, it is stuck.  The simulation then moves all honest
+    nodes on to the next sample (``NextSample``), although the paper has no such rule.  A node that
+    has not decided records the sample as undecided.
 
 Messages arrive in the order of sending, or after random delays (:data:`NETWORKS`).  Each step
 of a node is computed once (:mod:`.step_cache`).  In the order of sending, so is each whole sample
@@ -156,7 +156,7 @@ class SampleResult(NamedTuple):
     """For each honest node, the steps that concern its books."""
     sent: SentCounts
     is_given_up: bool
-    """True if the simulation gave up the sample, because a node would have waited forever."""
+    """True if the simulation gave up the sample, because a node was stuck."""
 
 
 class MessageExchange:
@@ -166,8 +166,7 @@ class MessageExchange:
         config: the settings that all nodes share.
         books: the rewards and decisions of each honest node.
         sent: the message counts so far.
-        interventions: the samples that the simulation gave up, because a node would have waited
-            forever.
+        interventions: the samples that the simulation gave up, because a node was stuck.
     """
 
     def __init__(self, config: Config, faulty: Sequence[int], network: SendingOrder) -> None:

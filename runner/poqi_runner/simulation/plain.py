@@ -51,7 +51,7 @@ class PlainExchange:
     Attributes:
         honest: the honest nodes, in ascending order.
         sent: the message counts so far.
-        interventions: the samples that were given up, because a node would have waited forever.
+        interventions: the samples that were given up, because a node was stuck.
         steps: a list to which the steps of honest nodes are added, if the caller sets one.
     """
 

@@ -34,11 +34,12 @@ from poqi_core.node.state import awaited_sample
 from poqi_core.node.step_outputs import Decided, DecisionRule
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
 from poqi_runner.arrays import row_slices
-from poqi_runner.simulation.attacks import Attack, AttackView
+from poqi_runner.simulation.attacks import ATTACKS, Attack, AttackView
 from poqi_runner.simulation.books import Disputes
 from poqi_runner.simulation.equivalence import SimilarSamples
 from poqi_runner.simulation.evidence import EvidenceLog
 from poqi_runner.simulation.network import (
+    NETWORKS,
     MessageExchange,
     NodeCopy,
     SendingOrder,
@@ -50,6 +51,9 @@ from poqi_runner.simulation.spot_checks import CacheDiffersError, SampleChoice, 
 from poqi_runner.votes import labels_or_abstentions
 
 Watch: TypeAlias = Callable[["slice[int, int, None]", NDArray[np.float64]], object]
+
+_REWARD_POINTS = 200
+"""Maximum number of times at which a run notes the rewards."""
 
 
 @dataclass(frozen=True)
@@ -121,23 +125,44 @@ class AgreedLabels(NamedTuple):
     decided_by: tuple[str, ...]
 
 
+class RunSettings(NamedTuple):
+    """What was simulated.  ``attack`` and ``network`` are names; no attack is None."""
+
+    config: Config
+    network: str
+    attack: str | None
+    amplitude: float
+    seed: int
+
+
+class RewardPoint(NamedTuple):
+    """A node's table of the rewards of all nodes, after this number of ``samples``."""
+
+    samples: int
+    rewards: tuple[float, ...]
+
+
 @dataclass(frozen=True)
 class SimulatedRun:
     """Result of a whole run.
 
     Attributes:
         honest: the results of the honest nodes, in ascending order of their numbers.
-        interventions: the samples that the simulation gave up, because a node would have waited
-            forever.
+        interventions: the samples that the simulation gave up, because a node was stuck.
         sent_by_kind: message class name -> number of messages.  A broadcast counts once per
             recipient.
         sent_by_faulty: the number of messages that faulty nodes sent.
+        settings: None if the nodes only stand in for a count of the votes.
+        reward_history: the table of the first honest node at even intervals, from the start to the
+            end; only for the published protocol.
     """
 
     honest: tuple[NodeRun, ...]
     interventions: tuple[int, ...]
     sent_by_kind: dict[str, int]
     sent_by_faulty: int
+    settings: RunSettings | None = None
+    reward_history: tuple[RewardPoint, ...] = ()
 
     @property
     def has_one_history(self) -> bool:
@@ -193,6 +218,12 @@ def votes_in_protocol(config: Config, outputs: NDArray[np.float64]) -> NDArray[n
     return labels_or_abstentions(outputs) if config.uses_evidence else outputs.argmax(axis=-1)
 
 
+def _name_in(classes: Mapping[str, type], instance: object) -> str:
+    """Return the name under which the class of ``instance`` is listed, or else its own."""
+    own = type(instance)
+    return next((name for name, listed in classes.items() if listed is own), own.__name__)
+
+
 class Simulation:
     """Simulated nodes that decide the samples of a data set.
 
@@ -231,6 +262,7 @@ class Simulation:
         """The number of samples to decide."""
         self._at_the_start = deepcopy(attack), network.twin()
         """The attack and the network before they have drawn any random number."""
+        self._reward_history: list[RewardPoint] = []
         self._choice = SampleChoice()
         self._is_check_due = False
         self._exchange = MessageExchange(self.config, attack.faulty, network)
@@ -241,6 +273,11 @@ class Simulation:
         """First sample for which the nodes' decisions and rewards are not computed yet."""
         self._can_skip = self._are_in_same_state()
         """True if the next sample may reuse an earlier result instead of being simulated."""
+
+    @property
+    def interventions(self) -> Sequence[int]:
+        """The samples that were given up while the caches were in use."""
+        return self._exchange.interventions
 
     def run(
         self,
@@ -343,9 +380,18 @@ class Simulation:
         """Call ``decide`` with each sample, and with what each faulty node tells each receiver.
 
         ``decide`` is None if all samples are decided already.  ``rewards`` returns the current
-        rewards, for the attack.
+        rewards of the first honest node.
         """
         nodes, _, classes = self._vectors.shape
+        points = 0 if self.config.uses_evidence else _REWARD_POINTS
+        noted = {point * self._samples // (points - 1) for point in range(points)}
+        self._reward_history = []
+
+        def note_rewards(done: int) -> None:
+            if done in noted:
+                self._reward_history.append(RewardPoint(done, tuple(map(float, rewards()))))
+
+        note_rewards(0)
         for here in row_slices(self._samples, classes):
             own = self._vectors[list(self.attack.faulty), np.newaxis, here]
             faulty_outputs = np.repeat(own, nodes, axis=1).astype(np.float64)
@@ -356,6 +402,7 @@ class Simulation:
                         outputs[:] = self._faulty_outputs(sample, rewards)
                     labels = votes_in_protocol(self.config, outputs).tolist()
                     decide(sample, dict(zip(self.attack.faulty, labels, strict=True)))
+                    note_rewards(sample + 1)
                     progress(sample + 1)
             watch(here, faulty_outputs)
             progress(here.stop)
@@ -447,6 +494,14 @@ class Simulation:
             interventions=tuple(interventions),
             sent_by_kind=dict(sent.most_common()),
             sent_by_faulty=sum(n for (_, by_faulty), n in messages.items() if by_faulty),
+            settings=RunSettings(
+                self.config,
+                _name_in(NETWORKS, self.network),
+                _name_in(ATTACKS, self.attack) if self.attack.deceives else None,
+                self.attack.amplitude,
+                self.attack.seed,
+            ),
+            reward_history=tuple(self._reward_history),
         )
 
     def _are_in_same_state(self) -> bool:

@@ -47,13 +47,14 @@ def test_the_plain_command(data: Path, capsys: pytest.CaptureFixture[str]) -> No
     # Three of four nodes are right about every sample, so each gets its true label.
     assert "every honest node" in shown.out
     assert "decided by every honest node: consensus 40, experts 0" in shown.out
-    own, methods = (part.splitlines() for part in shown.out.split("\n\n")[1:3])
+    parts = shown.out.split("\n\n")
+    own, methods = (part.splitlines() for part in parts if part.startswith("accuracy in %"))
     assert own[0] == "accuracy in % of each model"
     assert own[3].split() == ["2", "net2", "75.00"]
     assert len(methods[0]) == len(methods[1]), "the columns are aligned"
     assert methods[0].endswith("  PoQI, paper")
     assert methods[1].split() == ["every", "honest", "node", *["100.00"] * 6]
-    assert methods[2:] == ["Undecided samples count as wrong."]
+    assert methods[2] == "Undecided samples count as wrong."
 
 
 @pytest.mark.parametrize("profile", ["paper", "hardened"])
@@ -78,7 +79,8 @@ def test_nodes_with_equal_figures_share_a_row(capsys) -> None:
     main([*command, "--json"])
     accuracy = json.loads(capsys.readouterr().out)["accuracy"]
     main(command)
-    _, *rows, _ = capsys.readouterr().out.split("\n\n")[2].partition("\nUndecided")[0].splitlines()
+    table = capsys.readouterr().out.rpartition("accuracy in %")[2]
+    _, *rows, _ = table.partition("\nUndecided")[0].splitlines()
     shown = {}
     for row in rows:
         nodes, figures = row.split(" ", 1)[1].split("  ", 1)

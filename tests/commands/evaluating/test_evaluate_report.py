@@ -46,12 +46,14 @@ accuracy in % of each model
  2  eve   75.00
  3  joe   50.00
 
+decided by every honest node: consensus 3, experts 0, most honest 0
+without a common label: undecided 1, disagreement 0
+
+--verbose adds notes on the baselines, each model's mistakes, rewards, messages and times.
+
 accuracy in %      weighted  majority  median  trimmed  geometric  PoQI, paper
 every honest node    100.00    100.00  100.00   100.00     100.00        75.00
 Undecided samples count as wrong.
-
-decided by every honest node: consensus 3, experts 0, most honest 0
-without a common label: undecided 1, disagreement 0
 
 In this run, at the 4 honest nodes:
 agreement    holds
@@ -62,8 +64,6 @@ termination  violated  on 1 sample, first on sample s
 
 To see how termination fails:
   poqi evaluate --outputs votes.csv --profile paper --explain s
-
---verbose adds notes on the baselines, each model's mistakes, rewards, messages and times.
 """
 
 

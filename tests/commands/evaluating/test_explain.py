@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 
 import poqi_traces
-from poqi.evaluating.explanation import format_explanation
+from poqi.evaluating.explanation import explanation_as_json, format_explanation
 from poqi.evaluating.sample_run import (
     EvaluatedSample,
     check_that_protocol_runs,
@@ -34,6 +34,7 @@ from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.load import read
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.simulation.attacks import ATTACKS
+from poqi_runner.simulation.verdicts import judge_run
 from poqi_runner.voting.rules import Rules
 from poqi_traces.itf import file as trace_file
 from poqi_traces.itf.file import from_text
@@ -84,7 +85,7 @@ def _compare_with_evaluation(
     number = sample.number
     assert sample.decisions == decided
     lines = format_explanation(sample, ["To see each step:", "  poqi show t"]).split("\n")
-    assert len(lines) < 24
+    assert not any(line.endswith(" ...") for line in lines)
     assert max(map(len, lines)) <= 80
     if sample.tie is not None:
         return "tie"
@@ -118,6 +119,21 @@ def _compare_with_evaluation(
     return violated
 
 
+def _compare_interventions(sample: EvaluatedSample, run) -> None:
+    """The explanation says of its sample what the report says of all."""
+    facts, verdicts, number = explanation_as_json(sample), judge_run(run), sample.number
+    text = " ".join(facts["text"].split())
+    assert facts["given_up"] == (number in run.interventions)
+    assert bool(facts["left_behind"]) == (number in verdicts.left_behind)
+    assert ("a deadlock leaves" in text) == (number in verdicts.deadlocks)
+    assert sample.found.interventions == run.interventions[: facts["interventions"]]
+    if earlier := sum(one < number for one in run.interventions):
+        assert f"gave up {earlier} earlier sample" in text
+        assert f"After sample {run.interventions[0]}, this is no longer a run" in text
+    else:
+        assert "earlier sample" not in text
+
+
 def _compare_drawn_samples(seed: int, profile: str) -> Iterator[str]:
     """Compare one sample for each way in which samples have ended; yield what they violate."""
     reading, rules = _draw(seed, profile)
@@ -129,6 +145,8 @@ def _compare_drawn_samples(seed: int, profile: str) -> Iterator[str]:
             for node, history in histories.items()
         }
         sample = evaluate_sample(reading, rules, number)
+        if vote.run is not None:
+            _compare_interventions(sample, vote.run)
         yield _compare_with_evaluation(sample, decided, vote.decided_by[number])
 
 
@@ -215,7 +233,7 @@ def test_a_node_that_runs_ahead_needs_the_sample_before(first_class: int) -> Non
     assert _compare_with_evaluation(sample, decided, vote.decided_by[3]) == "termination"
     assert sample.run.start_sample == 2
     text = " ".join(format_explanation(sample).split())
-    assert "for sample 2 towards sample 3" in text
+    assert "For sample 2, node 0 has" in text
     # The evaluation sends indices in place of so many classes, and the text says so.
     assert ("numbers so many classes anew" in text) == (first_class > 100)
 
@@ -266,6 +284,10 @@ def test_a_deadlock_says_who_waits_for_what(capsys: pytest.CaptureFixture[str]) 
     assert "42: primary 0 proposes bird; nodes 4, 5 object; deadlock" in text
     assert "Node 0: waiting for predictions (has 4 of 5)." in text
     facts = json.loads(_words(capsys, *words, "--json"))
+    assert (facts["given_up"], facts["interventions"]) == (True, 1), "none was given up before"
+    guide = (Path(__file__).parents[3] / "docs/guide/evaluating.md").read_text(encoding="utf-8")
+    shown = guide.partition("--explain 35 --trace")[2].split("```")[2].removeprefix("text")
+    assert all(" ".join(part.split()) in text for part in shown.split("..."))
     assert (facts["sample"], facts["violated"]) == (35, "termination")
     assert facts["labels"] == [2, 2, 2, 2, 3, 3, 2]
     assert facts["told"] == {"6": {"0": 1, "1": 7, "2": 7, "3": 1, "4": 3, "5": 3}}
@@ -484,7 +506,7 @@ def test_a_run_that_no_file_can_hold_is_refused(monkeypatch) -> None:
     assert len(sample.as_file("")) == size
     for limit, save in (1, sample.record), (size - 1, sample.as_file):
         monkeypatch.setattr(trace_file, "LARGEST_FILE", limit)
-        with pytest.raises(CommandError, match=r"steps of 4 nodes, too many .* leave out --trace"):
+        with pytest.raises(CommandError, match=r"steps of 4 nodes, too many .* fewer models"):
             save("")
 
 
@@ -507,7 +529,7 @@ def test_labels_are_saved_beside_an_explanation(
 
 
 @pytest.mark.slow  # Simulates 16 nodes.
-def test_many_models_with_long_names_fit_on_the_screen() -> None:
+def test_many_models_with_long_names_are_listed_in_groups() -> None:
     votes = np.random.default_rng(0).integers(12, size=(16, 1))
     models = {
         f"{node} {'model' * 20}": [f"{'class' * 20}{own[0]}"] for node, own in enumerate(votes)
@@ -515,7 +537,7 @@ def test_many_models_with_long_names_fit_on_the_screen() -> None:
     reading = read(models, ReadRequest())
     sample = evaluate_sample(reading, Rules((3, 5, 8), attack="random", profile="paper"), 0)
     lines = format_explanation(sample).split("\n")
-    assert len(lines) < 24
+    assert not any(line.endswith(" ...") for line in lines)
     assert max(map(len, lines)) <= 80
     assert {"Labels", "Lies", "Result", "Views", "Rule"} <= {line[:8].strip() for line in lines}
 
@@ -538,3 +560,10 @@ def test_the_hint_at_hardened_comes_before_a_long_simulation(
     error = " ".join(capsys.readouterr().err.split())
     hint = "30 models for 500 samples can take minutes; --profile hardened counts"
     assert (hint in error.partition("the vote begins")[0]) == is_hinted
+
+
+@pytest.mark.parametrize(("models", "has_table"), [(10, True), (11, False)])
+def test_up_to_ten_models_have_a_row_each(models: int, has_table: bool) -> None:
+    reading = read({f"m{node}": ["ant", "bee"] for node in range(models)}, ReadRequest())
+    text = format_explanation(evaluate_sample(reading, Rules(profile="paper"), 0))
+    assert ("predicts" in text, "Labels" not in text) == (has_table, has_table)

@@ -135,3 +135,27 @@ def test_a_page_that_cannot_be_written_is_refused(
     assert error in " ".join(capsys.readouterr().err.split())
     assert {path.name for path in Path().iterdir()} == {"mine.html", "prices.csv"}
     assert Path("mine.html").read_text(encoding="utf-8") == "mine"
+
+
+@pytest.mark.parametrize(
+    ("options", "is_warned"),
+    [
+        ("", True),
+        ("--faulty-nodes 6", True),
+        ("--profile paper", False),
+        ("--profile hardened", False),
+        ("--weights learned", False),
+        ("--outputs votes.csv", False),
+    ],
+)
+def test_a_page_that_changes_the_profile_says_how_to_keep_it(
+    options: str, is_warned: bool, capsys: Captured
+) -> None:
+    Path("votes.csv").write_text("ann,bob,eve\ncat,cat,dog\ndog,dog,dog\n", encoding="utf-8")
+    profiles = set()
+    for page in [], PAGE:
+        assert main(["evaluate", "--samples", "2", "--json", *options.split(), *page]) == 0
+        shown = capsys.readouterr()
+        profiles.add(json.loads(shown.out)["configuration"]["profile"])
+        assert ("add --profile paper" in " ".join(shown.err.split())) == bool(page and is_warned)
+    assert (len(profiles) == 2) == is_warned

@@ -134,7 +134,7 @@ def test_the_schema_fits_a_terminal_that_shows_only_stderr(poqi, monkeypatch) ->
     with os.fdopen(keyboard), os.fdopen(screen, "w") as terminal, monkeypatch.context() as patch:
         patch.setattr(sys, "stderr", terminal)
         text = poqi(f"evaluate {source} --profile hardened")[0]
-    assert too_wide(text[text.index("This schema") :]) == []
+    assert too_wide(text[text.index("This schema") : text.index("accuracy in %")]) == []
 
 
 PROMISES = {
@@ -290,3 +290,15 @@ def test_svhn_is_suspected_if_it_makes_over_twice_as_many_answers_right(
     np.save("labels.npy", digits + 1)
     warnings = poqi("evaluate --outputs scores.npy --labels labels.npy --profile hardened")[1]
     assert ("label 10 means class 0, as in SVHN" in flat(warnings)) == is_warned
+
+
+@pytest.mark.parametrize("options", ["--profile paper", "--profile paper --verbose", ""])
+def test_accuracy_and_verdicts_are_on_the_last_screen(options: str, poqi) -> None:
+    rows = [[*"xxxxxxxx"], [*"xxxxyyyx"], [*"xxxyyzzx"]]
+    names = [f"{LONG[:40]}{n}" for n in range(7)]
+    pd.DataFrame(rows, columns=[*names, "truth"]).to_csv("votes.csv", index=False)
+    text = poqi(f"evaluate --outputs votes.csv {options}")[0]
+    assert "This schema is a guess" in text
+    screen = "\n".join(text.splitlines()[-23:])
+    verdicts = "PoQI, paper.*gave up 1 sample, namely sample 1.*agreement.*deadlocked.*conflict"
+    assert re.search(verdicts if options else "PoQI, hardened", screen, re.S)

@@ -1,0 +1,191 @@
+"""Function :func:`poqi.evaluate`, its result, and the explanation of one sample."""
+
+from collections.abc import Hashable, Iterable
+from dataclasses import dataclass, replace
+from functools import partial
+from os import PathLike
+from pathlib import Path
+from typing import Unpack
+
+from poqi.arguments.calls import call_from_python, warn_at_call
+from poqi.arguments.readings import GivenReadings, list_readings
+from poqi.arguments.values import unwrap_scalar
+from poqi.evaluating.evaluator import Evaluator, load_evaluator
+from poqi.evaluating.explanation import format_explanation
+from poqi.evaluating.fields import AccuracyFields, list_accuracies
+from poqi.evaluating.report import with_warnings
+from poqi.evaluating.requests import EvaluateRequest
+from poqi.evaluating.sample_run import EvaluatedSample
+from poqi.evaluating.source import ONLY_FOR_EVALUATE, AnswerOptions, Truth, build_source, list_names
+from poqi.evaluating.text import format_for_python
+from poqi_common.fileio import write_file
+from poqi_runner.agreement.export import Results, save
+from poqi_runner.agreement.result import Agreement
+from poqi_runner.kinds.classes.known import KnownAnswers
+from poqi_runner.kinds.classes.numbering import GivenClasses
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.load import Networks
+from poqi_runner.reading.schema import GivenSchema
+from poqi_runner.report.page import Report
+from poqi_runner.report.verdicts import name_of_sample
+from poqi_runner.report.vote import vote_report
+from poqi_runner.simulation.verdicts import RunVerdicts, judge_run
+from poqi_runner.votes import SparseVotes
+from poqi_runner.voting.tally import Integers
+from poqi_runner.voting.weights import Floats, GivenWeights
+
+
+@dataclass(frozen=True, eq=False, repr=False)
+class Explanation:
+    """Why one sample ended as it did; ``print`` shows it."""
+
+    _sample: EvaluatedSample
+
+    def save(self, path: str | Path) -> None:
+        """Write the sample's run, as :meth:`poqi.Counterexample.save` does."""
+        with call_from_python():
+            if Path(path).suffix == ".json":
+                # Unlike a counterexample, this run can be too large to be read again.
+                write_file(Path(path), self._sample.as_file(""))
+                return
+            # Lazy import: an evaluation needs nothing else of the checker.
+            from poqi.checking.api import Counterexample
+
+            Counterexample(self._sample.record("")).save(path)
+
+    def __repr__(self) -> str:
+        return format_explanation(self._sample)
+
+
+@dataclass(frozen=True, eq=False, repr=False)
+class Evaluation:
+    """Result of :func:`poqi.evaluate`.  ``print`` shows the report, and a notebook the page.
+
+    Attributes:
+        accuracy: as in ``--json``, with shares for ``poqi`` and each baseline; None without truth.
+        violations: property -> the samples that violate it, by name or else by number.
+        interventions: the samples that the simulation gave up.
+        vote: the agreed labels, as :func:`poqi.agree` returns them.
+    """
+
+    accuracy: AccuracyFields | None
+    violations: dict[str, list[Hashable]]
+    interventions: list[Hashable]
+    vote: Agreement
+    _evaluator: Evaluator
+    _warnings: tuple[str, ...]
+
+    def explain(self, sample: Hashable) -> Explanation:
+        """Explain the sample with this name or number, as ``--explain`` does."""
+        with call_from_python():
+            number = self._evaluator.find_sample(str(unwrap_scalar(sample)))
+            return Explanation(self._evaluator.explain(number))
+
+    def save(self, path: str | Path) -> None:
+        """Write the page to an ``.html`` file."""
+        save(Path(path), Results(report=self._report))
+
+    def _report(self) -> Report:
+        return with_warnings(vote_report(self.vote), self._warnings)
+
+    def _repr_html_(self) -> str:
+        return self._report().fragment()
+
+    def __repr__(self) -> str:
+        return format_for_python(self._evaluator, self.vote)
+
+
+def evaluate(
+    answers: Networks | None = None,
+    truth: Truth = None,
+    faults: int | None = None,
+    *,
+    faulty_nodes: str | Iterable[int | str] | None = None,
+    attack: str | None = None,
+    profile: str | None = None,
+    readings: GivenReadings = (),
+    weights: GivenWeights | None = None,
+    known: KnownAnswers | str | Path | None = None,
+    network: str = "rounds",
+    amplitude: float = 1.0,
+    seed: int = 0,
+    kind: str | None = None,
+    classes: GivenClasses = (),
+    schema: GivenSchema | None = None,
+    **options: Unpack[AnswerOptions],
+) -> Evaluation:
+    """Run the protocol on votes or scores, and compare it with other votes.
+
+    The arguments are the options of ``poqi evaluate``, with the same defaults and warnings;
+    ``faults`` is ``-f``.  Give answers and truth as for :func:`poqi.certify`, ``readings`` as for
+    :func:`poqi.check`, and ``weights`` and ``known`` as for :func:`poqi.agree`.
+
+    Raises:
+        ValueError: an argument is invalid, or the answers are not classes.
+    """
+    with call_from_python():
+        source = build_source(
+            answers, truth, kind=kind, classes=classes, schema=schema, options=options
+        )
+        if source.kind in ONLY_FOR_EVALUATE:
+            raise _not_classes(source.kind)
+        request = EvaluateRequest(
+            source=source,
+            faults=faults,
+            faulty_nodes=list_names(faulty_nodes) or (),
+            attack=attack,
+            profile=profile,
+            readings=list_readings(readings),
+            weights=weights,
+            known=Path(known) if isinstance(known, str | PathLike) else known,
+            network=network,
+            amplitude=amplitude,
+            seed=seed,
+        )
+        return _evaluate(load_evaluator(request, warn_at_call))
+
+
+def _evaluate(evaluator: Evaluator) -> Evaluation:
+    reading = evaluator.reading
+    if not reading.has_classes:
+        raise _not_classes(reading.kind)
+    for warning in evaluator.warnings_about_time(reading.samples):
+        warn_at_call(warning)
+    evaluator = replace(evaluator, reading=_with_own_scores(reading))
+    comparison = evaluator.compare()
+    warnings = (*comparison.warnings, *evaluator.warnings_about_rules())
+    for warning in warnings:
+        warn_at_call(warning)
+    vote = evaluator.name_classes(comparison)
+    verdicts = judge_run(vote.run) if vote.run else RunVerdicts()
+
+    def named(samples: Iterable[int]) -> list[Hashable]:
+        return [name_of_sample(vote, sample) for sample in samples]
+
+    return Evaluation(
+        list_accuracies(vote),
+        {name: named(samples) for name, samples in verdicts.failed_samples.items()},
+        named(vote.run.interventions if vote.run else ()),
+        vote,
+        evaluator,
+        (*reading.answers.warnings, *warnings),
+    )
+
+
+def _with_own_scores(reading: LoadedAnswers) -> LoadedAnswers:
+    """Copy the scores, as the user's arrays and files can change before a sample is explained."""
+    answers = reading.answers
+    if isinstance(answers.votes, SparseVotes) or (vectors := answers.vectors) is None:
+        return reading
+    return replace(reading, answers=answers._replace(scores=partial(_select_samples, vectors)))
+
+
+def _select_samples(vectors: Floats, samples: "Integers | slice[int | None]") -> Floats:
+    return vectors[:, samples]
+
+
+def _not_classes(kind: str) -> ValueError:
+    return ValueError(
+        f"poqi.evaluate needs answers that are classes, not {kind}; use poqi.agree, or the command "
+        "poqi evaluate"
+    )

@@ -1,0 +1,144 @@
+"""The part of a report on a simulated run: its settings, accuracy, properties and rewards."""
+
+from collections.abc import Iterator
+
+from poqi_common.words import counted, percent
+from poqi_runner.report.charts import Bar, Curve, bar_chart, curve_chart
+from poqi_runner.report.markup import LONGEST_NAME, Markup, named, shortened, tag, titled
+from poqi_runner.report.page import RunReport, ShortAnswer, section
+from poqi_runner.report.verdicts import describe_interventions, name_of_sample, verdict_rows
+from poqi_runner.simulation.run import RunSettings, SimulatedRun
+from poqi_runner.simulation.verdicts import judge_run
+from poqi_runner.voting.accuracy import Accuracy
+from poqi_runner.voting.findings import VoteFindings, has_truth
+
+_NODES = 14
+"""Maximum number of liars that are named, and of nodes whose rewards are plotted."""
+
+_LIES = {
+    "random": "A liar sends each node a random output.",
+    "colluding": "All liars vote for the honest nodes' second most frequent label.",
+    "equivocating": "A liar tells each node the label of that node's own model. If all of these "
+    "are equal, half of the nodes get another label.",
+    "experts": "Liars first earn rewards, and then cause conflicts, which the rewards decide.",
+}
+
+
+def run_report(findings: VoteFindings, *, has_samples: bool) -> RunReport | None:
+    """Report on the simulation behind a vote; None for a plain vote.
+
+    ``has_samples`` is False if the nodes have decided pixels, tags or boxes.
+    """
+    run = findings.run
+    if run is None or run.settings is None:
+        return None
+    settings = _protocol(findings, run.settings), _liars(findings), _attack(run.settings)
+    return RunReport(settings, (*_sections(findings, run),) if has_samples else ())
+
+
+def _protocol(findings: VoteFindings, settings: RunSettings) -> ShortAnswer:
+    config = settings.config
+    profile, _, changes = findings.protocol.partition(" ")
+    kind = "A repaired protocol" if config.uses_evidence else "The published protocol"
+    quorum = "" if config.has_broadcast else f", quorum {config.quorum}"
+    sentences = [
+        f"{kind} {changes}".rstrip() + f": {counted(config.nodes, 'node')}, f = {config.faults}"
+        f"{quorum}, network {settings.network}, seed {settings.seed}.",
+        *(f"Warning: {caveat}." for caveat in findings.caveats),
+    ]
+    return ShortAnswer(profile, " ".join(sentences), bool(findings.caveats))
+
+
+def _liars(findings: VoteFindings) -> ShortAnswer:
+    faulty, names = findings.faulty, findings.node_names
+    if not faulty:
+        return ShortAnswer("None", "Every node follows the protocol.")
+    listed = [part for node in faulty[:_NODES] for part in (", ", _name_node(findings, node))][1:]
+    end = f" and {len(faulty) - _NODES:,} more." if faulty[_NODES:] else "."
+    headline = counted(len(faulty), "node")
+    if len(faulty) == 1:
+        headline = named(titled(names[faulty[0]], "model"))
+    return ShortAnswer(headline, tag("span", "Declared faulty: ", *listed, end), is_alarming=True)
+
+
+def _name_node(findings: VoteFindings, node: int) -> Markup:
+    number, name = f"node {node}", findings.node_names[node]
+    return tag("span", number, *([] if name == number else [" (", named(name), ")"]))
+
+
+def _attack(settings: RunSettings) -> ShortAnswer:
+    if settings.attack is None:
+        return ShortAnswer("None", "Each node sends the answers of its own model.")
+    sentence = f"{_LIES.get(settings.attack, '')} Amplitude {settings.amplitude:g}."
+    return ShortAnswer(settings.attack, sentence, is_alarming=True)
+
+
+def _sections(findings: VoteFindings, run: SimulatedRun) -> Iterator[Markup]:
+    accuracy = findings.accuracy if has_truth(findings) else None
+    if accuracy is not None:
+        yield _accuracy(findings, accuracy)
+    yield properties_section(findings, run, is_half=accuracy is not None)
+    if run.reward_history:
+        yield _rewards(findings, run)
+
+
+def _accuracy(findings: VoteFindings, accuracy: Accuracy) -> Markup:
+    def bar(name: str, share: float, role: str = "") -> Bar:
+        return Bar(name, share, f"{percent(share, 2)} %", role)
+
+    assert findings.truth is not None
+    shares = dict(accuracy.of_all)
+    bars = [bar("PoQI", shares.pop("poqi"), "agreed")]
+    bars += [bar(method.replace("_", " "), share) for method, share in shares.items()]
+    caption = (
+        f"Share of the {counted(int((findings.truth >= 0).sum()), 'sample')} with a true label "
+        "that every honest node gets right.  Undecided samples count as wrong.  For a baseline, "
+        "each node combines the outputs that it has received."
+    )
+    return section("Accuracy beside the baselines", caption, bar_chart(bars), is_half=True)
+
+
+def properties_section(
+    findings: VoteFindings, run: SimulatedRun, *, is_half: bool = False
+) -> Markup:
+    """Return the verdicts on a run, below what the simulation has added to it."""
+    content = []
+    if given_up := run.interventions:
+        first = shortened(str(name_of_sample(findings, given_up[0])), LONGEST_NAME)
+        sentences = describe_interventions(len(given_up), first)
+        content.append(tag("p.reservation", " ".join(sentences)))
+    rows = (
+        tag(
+            "tr",
+            tag("th", name, scope="row"),
+            tag(f"td.{verdict}", verdict),
+            tag("td", shortened(details, 200)),
+        )
+        for name, verdict, details in verdict_rows(findings, judge_run(run))
+    )
+    content.append(tag("table.versions.properties", *rows))
+    caption = f"At the {counted(len(run.honest), 'honest node')}; other runs can differ."
+    return section("The properties in this run", caption, *content, is_half=is_half)
+
+
+def _rewards(findings: VoteFindings, run: SimulatedRun) -> Markup:
+    names, honest = findings.node_names, [one.node for one in run.honest]
+    liars = findings.faulty[: max(_NODES // 2, _NODES - len(honest))]
+    shown = sorted([*liars, *honest][:_NODES])
+    curves = [
+        Curve(
+            titled(names[node], "model"),
+            [point.rewards[node] for point in run.reward_history],
+            "liar" if node in liars else "",
+        )
+        for node in shown
+    ]
+    samples = [point.samples for point in run.reward_history]
+    part = f"  Shown are {len(shown)} of {len(names):,} nodes." if names[_NODES:] else ""
+    caption = tag(
+        "span",
+        "Each node keeps its own table of rewards.  This is the table of the first honest node, ",
+        _name_node(findings, honest[0]),
+        f", at {counted(len(samples), 'point')} of the run.{part}",
+    )
+    return section("Rewards over the samples", caption, curve_chart(samples, curves, "samples"))
