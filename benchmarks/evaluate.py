@@ -5,6 +5,7 @@
     python benchmarks/evaluate.py --attacks       # only `poqi evaluate`, with every kind of attack
     python benchmarks/evaluate.py --sparse        # only reading five million votes, beside pandas
     python benchmarks/evaluate.py --explain       # only explaining the last sample, beside all
+    python benchmarks/evaluate.py --beside PYTHON # only evaluations, beside another installation
 
 The simple vote is a plurality vote in NumPy.  All times are CPU times.
 """
@@ -17,6 +18,7 @@ import sys
 import tempfile
 from collections.abc import Callable
 from concurrent.futures import ProcessPoolExecutor
+from contextlib import chdir
 from functools import partial
 from pathlib import Path
 from time import process_time
@@ -35,6 +37,12 @@ COMMANDS = ("evaluate --profile hardened", "evaluate", "robustness", "certify -f
 
 EXPLAINED = ("evaluate --profile hardened", "evaluate", "evaluate --faulty-nodes 6")
 """The evaluations to measure with ``--explain``."""
+
+COMPARED = (
+    *EXPLAINED,
+    "evaluate --faulty-nodes 6 --attack equivocating --profile paper --html r.html",
+)
+"""The evaluations to measure with ``--beside``."""
 
 ATTACKED = tuple(
     f"evaluate --network {network} --attack {attack} --faulty-nodes {faulty}"
@@ -81,9 +89,9 @@ def row(
     )
 
 
-def running(command: str, *options: str) -> tuple[float, int]:
+def running(command: str, *options: str, python: str = sys.executable) -> tuple[float, int]:
     """Run a ``poqi`` command; return ``(CPU seconds, peak memory in MiB)``."""
-    words = [sys.executable, "-m", "poqi", *command.split(), "--json", *options]
+    words = [python, "-m", "poqi", *command.split(), "--json", *options]
     # Warm the bytecode cache first, as an installed command would have one.
     subprocess.run([*words[:4], "--help"], stdout=subprocess.DEVNULL, check=True)
     process = subprocess.Popen(words, stdout=subprocess.DEVNULL)
@@ -165,6 +173,19 @@ def explaining(trace: Path) -> None:
         print(f"{command:<58}{whole:>8.2f}{last:>9.2f}{last / whole:>7.2f}", flush=True)
 
 
+def comparing(other: str) -> None:
+    """Print the best of three alternating runs of this PoQI, and of that in another Python."""
+    print(f"{'seconds':>8}{'other':>8}{'ratio':>7}{'MiB':>7}{'other':>7}{'ratio':>7}")
+    for command in COMPARED:
+        runs = [running(command, python=python) for python in (sys.executable, other) * 3]
+        (seconds, memory), (other_seconds, other_memory) = min(runs[::2]), min(runs[1::2])
+        print(
+            f"{seconds:>8.2f}{other_seconds:>8.2f}{seconds / other_seconds:>7.2f}"
+            f"{memory:>7,}{other_memory:>7,}{memory / other_memory:>7.2f}  {command}",
+            flush=True,
+        )
+
+
 def main() -> None:
     """Print how long commands take, compared with a simple vote."""
     parser = argparse.ArgumentParser(
@@ -176,12 +197,19 @@ def main() -> None:
     )
     parser.add_argument("--sparse", action="store_true", help="only reading a long table of votes")
     parser.add_argument("--explain", action="store_true", help="only explaining the last sample")
+    parser.add_argument("--beside", metavar="PYTHON", help="the Python of another installation")
     arguments = parser.parse_args()
     if arguments.sparse:
         with tempfile.TemporaryDirectory() as folder:
             sparse(Path(folder, "votes.csv"))
         return
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+    if arguments.beside:
+        other = str(Path(arguments.beside).absolute())
+        # In a clone, both would import the package poqi from the current folder.
+        with tempfile.TemporaryDirectory() as folder, chdir(folder):
+            comparing(other)
+        return
     if arguments.explain:
         with tempfile.TemporaryDirectory() as folder:
             explaining(Path(folder, "last.itf.json"))
