@@ -1,15 +1,16 @@
 """The fate of a recorded run under other rules: whether its events still violate a property."""
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
-from poqi_common.errors import CommandError
+from poqi_common.errors import CommandError, Exit
 from poqi_common.words import counted
 from poqi_core.readings import PROFILES
 from poqi_core.runs.possible_events import DepartureError
 from poqi_core.runs.run import Run
-from poqi_traces import Trace, reason, record, replay
-from poqi_traces.other_rules import NotViolatedError, with_other_rules
+from poqi_traces import Trace, UndeterminedError, reason, record, replay
+from poqi_traces.deadlocks import as_endless_run
+from poqi_traces.other_rules import DeadlockEndedError, NotViolatedError, with_other_rules
 
 
 @dataclass(frozen=True)
@@ -22,6 +23,7 @@ class RunFate:
         run: the recorded run, with the other rules.
         again: the run that they take, if it violates the property or has the same steps.
         departure: otherwise, why not.
+        undetermined: why neither is known; None if one is.
     """
 
     trace: Trace
@@ -30,6 +32,27 @@ class RunFate:
     run: Run
     again: Trace | None
     departure: DepartureError | None
+    undetermined: str | None = None
+
+    @property
+    def status(self) -> Exit:
+        """The exit status of a replay that asks for this fate."""
+        if self.undetermined is not None:
+            return Exit.UNDETERMINED
+        return Exit.OK if self.departure is None else Exit.VIOLATED
+
+    @property
+    def verdict(self) -> str:
+        """What the run does, such as ``still violates agreement``."""
+        name, breach = self.name, self.trace.breach
+        if name is None:
+            return "differs" if self.again is None else "sends and decides the same"
+        if self.undetermined is not None:
+            return f"unknown for {name}"
+        is_same = breach is not None and name == breach.property
+        if self.again is not None:
+            return f"{'still' if is_same else 'also'} violates {name}"
+        return f"{'no longer violates' if is_same else 'does not violate'} {name}"
 
     @property
     def violated_after(self) -> int | None:
@@ -38,24 +61,33 @@ class RunFate:
 
     def describe(self) -> Iterator[str]:
         """Yield the answer and its reason, a line each."""
-        name, breach, departure = self.name, self.trace.breach, self.departure
-        is_same = breach is not None and name == breach.property
+        name, departure = self.name, self.departure
         if self.again is not None:
             steps = counted(self.again.steps, "step")
             if name is None:
                 yield f"nodes send and decide the same in all {steps}"
                 return
-            yield f"the run {'still' if is_same else 'also'} violates {name}, after {steps}"
+            yield f"the run {self.verdict}, after {steps}"
             yield reason(self.again)
             return
-        assert departure is not None
-        verdict = "no longer violates" if is_same else "does not violate"
-        yield "the run differs" if name is None else f"the run {verdict} {name}"
-        where = f"it diverges from the trace at step {departure.step} of {self.trace.steps}: "
-        yield ("" if isinstance(departure, NotViolatedError) else where) + departure.reason
+        if departure is None:
+            yield f"it is unknown whether the run violates {name}"
+            yield f"{self.undetermined}"
+        else:
+            yield f"the run {self.verdict}"
+            yield from self._describe_departure(departure)
         if name is not None:
             command = _spell_search(self.run, self.profile, name)
             yield "other runs may violate it" + (command and f"; to search them:\n  {command}")
+
+    def _describe_departure(self, departure: DepartureError) -> Iterator[str]:
+        if isinstance(departure, DeadlockEndedError):
+            yield from self._describe_departure(departure.departure)
+            if self.name == "termination":
+                yield f"all honest nodes finish after {counted(len(departure.steps), 'step')}"
+            return
+        where = f"it diverges from the trace at step {departure.step} of {self.trace.steps}: "
+        yield ("" if isinstance(departure, NotViolatedError) else where) + departure.reason
 
 
 def find_fate(
@@ -71,14 +103,18 @@ def find_fate(
     """
     run = with_other_rules(trace.run, profile, readings or {})
     judged = trace.breach.property if name is None and trace.breach is not None else name
-    again, departure = None, None
+    again, departure, undetermined = None, None, None
     try:
         steps = replay(trace, profile=profile, readings=readings, property=name)
     except DepartureError as error:
         departure = error
+    except UndeterminedError as error:
+        undetermined = str(error)
     else:
-        again = record(replace(run, deliveries=tuple(one.delivery for one in steps)), judged)
-    return RunFate(trace, judged, profile or trace.origin.profile, run, again, departure)
+        again = record(as_endless_run(run, steps), judged)
+    return RunFate(
+        trace, judged, profile or trace.origin.profile, run, again, departure, undetermined
+    )
 
 
 def _spell_search(run: Run, profile: str, name: str) -> str:

@@ -17,8 +17,10 @@ from poqi_common.errors import Exit
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_message
 from poqi_core.messages.events import Received
+from poqi_core.messages.message_types import Message
 from poqi_core.version import format_fields
 from poqi_traces.itf.legacy_steps import recorded_steps
+from poqi_traces.text.names import in_own_names
 from poqi_traces.text.steps import message_in_words
 from poqi_traces.text.words import node_names
 
@@ -59,7 +61,7 @@ def _as_json(
                 "description": accusation.misbehaviour.description,
                 "readings": accusation.misbehaviour.where,
                 "messages": [
-                    {"step": step, "message": message_in_words(message, accusation.node)}
+                    {"step": step, "message": _describe(trace, message, accusation.node)}
                     for step, message in accusation.proof
                 ],
             }
@@ -86,7 +88,7 @@ def _as_text(trace: poqi_traces.Trace, accusations: tuple[poqi_traces.Accusation
             found = accusation.misbehaviour
             lines.append(f"node {node} {found.description} ({found.name})")
             lines += (
-                f"  step {step:>3}  {message_in_words(message, node)}"
+                f"  step {step:>3}  {_describe(trace, message, node)}"
                 f"{_recipient(trace, step, node)}"
                 for step, message in accusation.proof
             )
@@ -94,11 +96,17 @@ def _as_text(trace: poqi_traces.Trace, accusations: tuple[poqi_traces.Accusation
     lines += ["", *excuses] if nodes and excuses else excuses
     if nodes:
         lines += ["", "It is proof only if every message is signed, which the paper leaves open."]
+    elif trace.run.excerpt is not None and trace.run.start_sample and trace.byzantine:
+        lines.append("The trace lacks the evaluation's earlier messages, which may prove a lie.")
     elif trace.breach is not None:
         lines.append("So the protocol is at fault.")
     if trace.origin.scope and not nodes:
         lines += ["", f"Scope: {trace.origin.scope.removeprefix('Scope: ')}"]
     return "\n".join(lines)
+
+
+def _describe(trace: poqi_traces.Trace, message: Message, author: int) -> str:
+    return in_own_names(message_in_words(message, author), trace.run)
 
 
 def _recipient(trace: poqi_traces.Trace, step: int, author: int) -> str:

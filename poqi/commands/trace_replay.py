@@ -6,10 +6,8 @@ Examples:
   poqi trace replay out.itf.json --reading check_final=yes
 
 With --reading, --profile or --property, the same events happen under other rules, or are judged by
-another property.  The answer says whether the run still violates the property, or at which step it
-diverges from the trace.  The profile and the property are by default those of the file.
-
-After an edit of poqi_core, the replay gives that answer too.  With --property, it is the exit
+another property.  The answer says whether the run still violates the property, or where it
+diverges.  After an edit of poqi_core, the replay says that too; with --property, so does the exit
 status.
 
 A custom protocol is code.  For its trace, this runs the Python file that the trace names, if the
@@ -17,24 +15,26 @@ file is seen to define a protocol, and is in the working folder, beside the trac
 have run before.
 
 Exit status: 0 the result is the same (the property is still violated), 1 it differs, 2 the file is
-not a recorded run.
+not a recorded run, 3 unknown; for several files, the highest.
 """
 
 import argparse
 import json
-from typing import TypeGuard
+from collections import Counter
+from typing import NamedTuple, TypeGuard
 
 from poqi.arguments.readings import parse_changes
-from poqi.checking.fate import find_fate
+from poqi.checking.fate import RunFate, find_fate
 from poqi.checking.recorded import (
     RecordedPoqiRun,
     RecordedRun,
     read_run,
 )
+from poqi.command_line.errors import failure
 from poqi.options.common import add_readings_options
 from poqi.options.recorded import add_protocol_file_option
-from poqi_common.errors import CommandError, Exit
-from poqi_common.terminal import print_message
+from poqi_common.errors import COMMAND, CommandError, Exit
+from poqi_common.terminal import print_message, printable
 from poqi_common.words import counted, joined
 from poqi_core.config import ConfigError
 from poqi_core.runs.possible_events import DepartureError
@@ -42,38 +42,127 @@ from poqi_core.version import format_fields
 from poqi_traces import TraceError
 from poqi_traces.ongoing import CorrectedVerdictError
 
+_OLD_START = (
+    "the run starts in states that an evaluation reached under the old rules; evaluate again to "
+    "see what the new rules do"
+)
+
+_COUNTED_AS = {Exit.OK: "violated", Exit.VIOLATED: "not violated", Exit.UNDETERMINED: "unknown"}
+"""The status of a fate -> the word under which the last line counts its file."""
+
+
+class _Answer(NamedTuple):
+    """The result for one file.
+
+    Attributes:
+        fields: its object in JSON.
+        lines: its text if it is the only file.
+        brief: its text among several files.
+        group: the word under which it is counted among them.
+    """
+
+    status: Exit
+    fields: dict[str, object]
+    lines: list[str]
+    brief: str
+    group: str
+
 
 def configure(parser: argparse.ArgumentParser) -> None:
     """Declare the options."""
-    parser.add_argument("file", metavar="FILE", help="trace file, or - for standard input")
+    parser.add_argument(
+        "files", metavar="FILE", nargs="+", help="trace file, or - for standard input"
+    )
     add_readings_options(parser, default=None)
     parser.add_argument("--property", metavar="NAME", help="judge the run by this property")
     add_protocol_file_option(parser)
-    parser.add_argument("--json", action="store_true", help="print one JSON object")
+    parser.add_argument("--json", action="store_true", help="print one JSON object a file")
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Replay the run, and print whether the result is the same."""
-    recorded = read_run(arguments.file, arguments.protocol)
-    if arguments.profile or arguments.reading or arguments.property is not None:
-        return _ask_again(recorded, arguments)
-    departure, fate = _compare(recorded), None
-    if departure is not None and _can_be_judged(recorded, departure):
-        fate = find_fate(recorded.trace, recorded.violated)
+    """Replay the runs, and print whether the results are the same."""
+    readings = parse_changes(arguments.profile or "paper", arguments.reading)
+    if len(arguments.files) > 1:
+        return _replay_several(arguments, readings)
+    answer = _replay(arguments.files[0], arguments, readings)
     if arguments.json:
-        after = recorded.steps if departure is None and recorded.violated else None
-        after = after if fate is None else fate.violated_after
-        print(json.dumps({**_fields(recorded, departure), "violated_after": after}))
-    elif departure is None:
-        steps = counted(recorded.steps, "step")
-        print_message(f"{recorded.name}: {recorded.protocol} takes the same {steps}")
-        print_message(recorded.outcome())
+        print(json.dumps(answer.fields))
     else:
-        where, advice = recorded.difference(departure)
-        print_message("\n".join([where, *(() if fate is None else fate.describe())]))
-        if fate is None or fate.again is not None:  # Else the command may find nothing to record.
-            print_message(advice)
-    return Exit.OK if departure is None else Exit.VIOLATED
+        print_message("\n".join(answer.lines))
+    return answer.status
+
+
+def _replay_several(arguments: argparse.Namespace, readings: dict[str, str]) -> Exit:
+    """Print a line for each file, and count them."""
+    highest, counts = Exit.OK, Counter[str]()
+    for file in arguments.files:
+        try:
+            answer = _replay(file, arguments, readings)
+        except Exception as error:  # An edited rule can fail on one run, and work on the next.
+            said, status = failure(error, COMMAND.get())
+            fields = {**format_fields(1, "schema"), "file": file, "error": said}
+            brief = "not replayed: " + said.removeprefix(f"{file}: ")
+            answer = _Answer(status, fields, [], brief, "not replayed")
+        if arguments.json:
+            print(json.dumps(answer.fields), flush=True)
+        else:
+            print_message(printable(f"{file}: {answer.brief}"))
+        highest = max(highest, answer.status)
+        counts[answer.group] += 1
+    if not arguments.json:
+        groups = ", ".join(f"{count} {group}" for group, count in counts.most_common())
+        print_message(f"{len(arguments.files)} files: {groups}")
+    return highest
+
+
+def _replay(file: str, arguments: argparse.Namespace, readings: dict[str, str]) -> _Answer:
+    recorded = read_run(file, arguments.protocol)
+    if arguments.profile or readings or arguments.property is not None:
+        return _ask_again(recorded, arguments, readings)
+    departure = _compare(recorded)
+    return _reproduced(recorded) if departure is None else _departed(recorded, departure)
+
+
+def _reproduced(recorded: RecordedRun) -> _Answer:
+    """Return the answer for a run in which every state is as recorded."""
+    same = f"takes the same {counted(recorded.steps, 'step')}"
+    lines = [f"{recorded.name}: {recorded.protocol} {same}", recorded.outcome()]
+    after = recorded.steps if recorded.violated else None
+    fields = {**_fields(recorded, None), "violated_after": after}
+    lacks_function = isinstance(recorded, RecordedPoqiRun) and recorded.trace.lacks_function
+    if recorded.violated is None or lacks_function:
+        return _Answer(Exit.OK, fields, lines, same, "unchanged")
+    return _Answer(Exit.OK, fields, lines, f"still violates {recorded.violated}", "violated")
+
+
+def _departed(recorded: RecordedRun, departure: DepartureError) -> _Answer:
+    """Return the answer for a run that the protocol no longer takes as recorded."""
+    where, advice = recorded.difference(departure)
+    fields = {**_fields(recorded, departure), "violated_after": None}
+    if not _can_be_judged(recorded, departure):
+        if recorded.violated is None:
+            return _Answer(Exit.VIOLATED, fields, [where, advice], "differs", "different")
+        brief = f"differs; unknown for {recorded.violated}"
+        return _Answer(Exit.VIOLATED, fields, [where, advice], brief, "unknown")
+    fate = find_fate(recorded.trace, recorded.violated)
+    answer = _of_fate(fate, fields, has_other_rules=True)
+    # Without a violation, the command in the advice may find nothing to record.
+    lines = [where, *answer.lines, *([] if fate.again is None else [advice])]
+    return answer._replace(status=Exit.VIOLATED, lines=lines, brief=f"differs; {answer.brief}")
+
+
+def _of_fate(fate: RunFate, fields: dict[str, object], *, has_other_rules: bool) -> _Answer:
+    fields = {**fields, "violated_after": fate.violated_after}
+    lines, brief, group = [*fate.describe()], fate.verdict, _COUNTED_AS[fate.status]
+    if fate.name is None:
+        group = "different" if fate.again is None else "unchanged"
+    if fate.undetermined is not None:
+        fields["undetermined"] = fate.undetermined
+    if has_other_rules and fate.run.excerpt is not None:
+        fields["start_under_old_rules"] = True
+        lines.append(_OLD_START)
+        brief += ", from a start under the old rules"
+    return _Answer(fate.status, fields, lines, brief, group)
 
 
 def _compare(recorded: RecordedRun) -> DepartureError | None:
@@ -104,15 +193,16 @@ def _fields(recorded: RecordedRun, departure: DepartureError | None) -> dict[str
     }
 
 
-def _ask_again(recorded: RecordedRun, arguments: argparse.Namespace) -> int:
-    """Replay the run under other rules or for another property, and print what becomes of it."""
+def _ask_again(
+    recorded: RecordedRun, arguments: argparse.Namespace, readings: dict[str, str]
+) -> _Answer:
+    """Replay the run under other rules or for another property, and say what becomes of it."""
     if not isinstance(recorded, RecordedPoqiRun):
         raise CommandError(
             "--reading, --profile and --property apply only to a trace of PoQI; to try other rules "
             "of a custom protocol, name their file with --protocol FILE.py"
         )
     profile = arguments.profile
-    readings = parse_changes(profile or "paper", arguments.reading)
     difference = _compare(recorded)
     if difference is not None and recorded.trace.unknown_settings:
         raise CommandError("; ".join(recorded.difference(difference)))
@@ -120,15 +210,15 @@ def _ask_again(recorded: RecordedRun, arguments: argparse.Namespace) -> int:
         fate = find_fate(recorded.trace, arguments.property, profile, readings)
     except (ConfigError, TraceError) as error:
         raise CommandError(f"{recorded.name}: {error}") from None
-    if arguments.json:
-        asked = {"property": fate.name, "profile": profile, "readings": readings}
-        fields = _fields(recorded, fate.departure)
-        print(json.dumps({**fields, **asked, "violated_after": fate.violated_after}))
-    else:
-        rules = [f"profile {profile}"] if profile else []
-        rules += (f"{reading}={value}" for reading, value in readings.items())
-        under = f"with {joined(rules)}, " if rules else ""
-        if difference is not None:
-            print_message(recorded.difference(difference)[0])
-        print_message(f"{recorded.name}: {under}" + "\n".join(fate.describe()))
-    return Exit.OK if fate.departure is None else Exit.VIOLATED
+    asked = {"property": fate.name, "profile": profile, "readings": readings}
+    answer = _of_fate(
+        fate,
+        {**_fields(recorded, fate.departure), **asked},
+        has_other_rules=difference is not None or fate.run.config != recorded.trace.run.config,
+    )
+    rules = [f"profile {profile}"] if profile else []
+    rules += (f"{reading}={value}" for reading, value in readings.items())
+    under = f"with {joined(rules)}, " if rules else ""
+    where = [] if difference is None else [recorded.difference(difference)[0]]
+    verdict, *reasons = answer.lines
+    return answer._replace(lines=[*where, f"{recorded.name}: {under}{verdict}", *reasons])

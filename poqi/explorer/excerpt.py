@@ -15,7 +15,7 @@ from poqi_core.messages.message_content import contents, is_from_primary, messag
 from poqi_core.messages.message_types import Message, Relay, SignedPrediction
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.node.state import NodeState
-from poqi_core.properties import properties_for
+from poqi_core.properties import Violation, properties_for
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.shrinking.plans import is_lie
 
@@ -35,10 +35,17 @@ class ExcerptRun(ChosenRun):
                 if not (is_apart and entry.name == "reward-consistency")
             ],
         )
+        self._recorded_steps = run.deliveries
         self._labels = sorted({one for row in run.predicted for one in row.values()} - {ABSTAINS})
         self._recorded = dict.fromkeys(
             one.event for one in run.deliveries if is_lie(run, one) or type(one.event) is NextSample
         )
+
+    def violations(self) -> dict[str, Violation]:
+        """Return the violations; a sample that waits for later ones is one only as recorded."""
+        taken = tuple(step.delivery for step in self.executed_steps)
+        self.counts_open_samples = taken == self._recorded_steps
+        return super().violations()
 
     def possible_steps(self) -> Iterator[Delivery]:
         """Yield for each node the steps of the protocol, and then the lies."""

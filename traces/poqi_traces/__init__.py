@@ -9,6 +9,7 @@ from poqi_core.runs.possible_events import DepartureError
 from poqi_traces.blame import Accusation, RecordedMessage, blame, unproved
 from poqi_traces.custom.drawing import own_html, own_svg
 from poqi_traces.custom.trace import OWN, OwnTrace, ToldRun, ToldStep, own_from_text, write_own
+from poqi_traces.deadlocks import UndeterminedError
 from poqi_traces.drawings.page import html
 from poqi_traces.drawings.slide import svg
 from poqi_traces.itf.file import LARGEST_FILE, read, read_stream, write
@@ -34,6 +35,7 @@ __all__ = [
     "ToldStep",
     "Trace",
     "TraceError",
+    "UndeterminedError",
     "blame",
     "headline",
     "html",

@@ -101,9 +101,11 @@ def _why_not_accused(run: Run, node: int, has_sent: bool, misbehaviour: Misbehav
             f"Node {node} lied: it {misbehaviour.description}.  These readings do not prove it, as "
             f"an honest node may do the same unless {needed}."
         )
+    # In an evaluation, an attack can happen to send the real prediction.
+    lied = "lied" if run.excerpt is None else "may have lied"
     return (
-        f"Node {node} lied, but an honest node could have sent each of its messages: only the node "
-        "itself knows what its network predicted and which messages it received."
+        f"Node {node} {lied}, but an honest node could have sent each of its messages: only the "
+        "node itself knows what its network predicted and which messages it received."
     )
 
 

@@ -4,7 +4,8 @@ The nodes get the recorded events.  States may differ from the record; only the 
 Messages are translated as far as the rules change their form (:mod:`.translation`).
 
 In lock-step rounds, the other rules may send messages that the record lacks, and that must arrive.
-The record is then followed as a plan (:mod:`.playout`), with the same lies.
+The record is then followed as a plan (:mod:`.playout`), with the same lies.  A deadlock is played
+to its end in any network (:mod:`.deadlocks`).
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -15,6 +16,7 @@ from poqi_core.properties import Property
 from poqi_core.readings import profile_named, with_changes
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep
 from poqi_core.runs.run import Run
+from poqi_traces.deadlocks import play_to_the_end
 from poqi_traces.playout import Playout
 from poqi_traces.poqi_run import PoqiRun
 from poqi_traces.text.names import in_own_names
@@ -24,11 +26,24 @@ from poqi_traces.trace import TraceError
 from poqi_traces.translation import Translator, content_of
 
 _MOST_STEPS = 4
-"""How many times longer than the record a run under other rules can be."""
+"""How many times longer than the record a violation of safety under other rules can be."""
 
 
 class NotViolatedError(DepartureError):
     """Nodes act as in the record up to its last step, but the property is not violated."""
+
+
+class DeadlockEndedError(DepartureError):
+    """A recorded deadlock, played to its end, does not violate its property.
+
+    Attributes:
+        departure: where the run first differs from the record.
+        steps: the whole run.
+    """
+
+    def __init__(self, departure: DepartureError, steps: Sequence[ExecutedStep]) -> None:
+        super().__init__(departure.step, departure.reason)
+        self.departure, self.steps = departure, tuple(steps)
 
 
 def with_other_rules(run: Run, profile: str | None, readings: Mapping[str, str]) -> Run:
@@ -42,6 +57,9 @@ def with_other_rules(run: Run, profile: str | None, readings: Mapping[str, str])
     config = replace(run.config, readings=with_changes(rules, changes))
     if config.has_broadcast and run.network not in ("rounds", "lossy"):
         raise TraceError("these rules need lock-step rounds, which the recorded run does not have")
+    if run.network == "lossy" and config.uses_evidence and not run.config.uses_evidence:
+        # As in a check, the repaired protocols keep their proofs for nodes that miss a decision.
+        config = replace(config, proofs=len(run.predicted))
     return replace(run, config=config)
 
 
@@ -59,10 +77,46 @@ def replay_under(
             only such a step is an error.
     """
     ongoing = PoqiRun(run, [] if entry is None else [entry])
+    ongoing.counts_open_samples = False
+    departure = _take_recorded(ongoing, recorded, is_inferred=is_inferred, stops=True)
+    if not ongoing.violated():
+        if departure is not None:
+            if (planned := _with_forced_steps(run, entry)) is not None:
+                return tuple(planned.executed_steps)
+            raise departure
+        if entry is not None:
+            raise NotViolatedError(len(recorded), _why_not_violated(ongoing, entry))
+    return tuple(ongoing.executed_steps)
+
+
+def replay_deadlock_under(
+    run: Run, recorded: Sequence[ExecutedStep], entry: Property, *, is_inferred: bool = False
+) -> tuple[ExecutedStep, ...]:
+    """Do what :func:`replay_under` does, for a record that violates ``entry`` by never ending.
+
+    Raises:
+        DeadlockEndedError: played to its end, the run does not violate ``entry``.
+        UndeterminedError: the run does not reach its end.
+    """
+    ongoing = PoqiRun.for_trying(run, entry)
+    departure = _take_recorded(
+        ongoing, recorded, is_inferred=is_inferred, stops=ongoing.ends_at_a_deadlock
+    ) or NotViolatedError(len(recorded), _why_not_violated(ongoing, entry))
+    whole, is_violated = play_to_the_end(run, ongoing, recorded)
+    if not is_violated:
+        raise DeadlockEndedError(departure, whole.executed_steps)
+    return tuple(whole.executed_steps)
+
+
+def _take_recorded(
+    ongoing: PoqiRun, recorded: Sequence[ExecutedStep], *, is_inferred: bool, stops: bool
+) -> DepartureError | None:
+    """Take the possible steps, and return the first difference; ``stops`` ends at a violation."""
+    run = ongoing.run
     translator = Translator(ongoing)
     departure: DepartureError | None = None
     for number, old in enumerate(recorded, 1):
-        if ongoing.violated():
+        if stops and ongoing.violated():
             break
         try:
             new = ongoing.perform(translator.translate(old.delivery))
@@ -78,14 +132,7 @@ def replay_under(
         if difference is not None and departure is None:
             reason = f"{delivery_in_words(old.delivery, run)}; {difference}"
             departure = DepartureError(number, in_own_names(reason, run))
-    if not ongoing.violated():
-        if departure is not None:
-            if (planned := _with_forced_steps(run, entry)) is not None:
-                return tuple(planned.executed_steps)
-            raise departure
-        if entry is not None:
-            raise NotViolatedError(len(recorded), _why_not_violated(ongoing, entry))
-    return tuple(ongoing.executed_steps)
+    return departure
 
 
 def _with_forced_steps(run: Run, entry: Property | None) -> PoqiRun | None:

@@ -5,7 +5,7 @@ from dataclasses import fields, is_dataclass, replace
 from typing import NamedTuple, Self
 
 from poqi_core.history import Record
-from poqi_core.properties import Property, Violation
+from poqi_core.properties import Property, Violation, is_termination
 from poqi_core.runs.endless_runs import ONLY_TESTED, violation_in_the_end
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep, Execution
 from poqi_core.runs.run import Delivery, Run
@@ -27,6 +27,8 @@ class PoqiRun(Execution, OngoingRun[Delivery, RecordedStep]):
 
     Attributes:
         executed_steps: what each step so far has changed.
+        counts_open_samples: whether it violates termination if the sample of an excerpt waits for
+            samples outside it.  Only of the recorded run is it known that none of them decides it.
     """
 
     def __init__(self, run: Run, properties: Sequence[Property]) -> None:
@@ -34,11 +36,14 @@ class PoqiRun(Execution, OngoingRun[Delivery, RecordedStep]):
         super().__init__(run)
         self.properties = properties
         self.executed_steps: list[ExecutedStep] = []
+        self.counts_open_samples = True
 
     @classmethod
-    def for_trying(cls, run: Run, entry: Property) -> Self:
+    def for_trying(cls, run: Run, entry: Property, *, counts_open_samples: bool = False) -> Self:
         """Begin like ``run``, but for other events: its own say nothing about what is to come."""
-        return cls(replace(run, deliveries=()), [entry])
+        ongoing = cls(replace(run, deliveries=()), [entry])
+        ongoing.counts_open_samples = counts_open_samples
+        return ongoing
 
     @property
     def length(self) -> int:
@@ -137,6 +142,7 @@ class PoqiRun(Execution, OngoingRun[Delivery, RecordedStep]):
             entry.name: violation
             for entry in self.properties
             if (violation := violation_now(entry, self)) is not None
+            and (self.counts_open_samples or not needs_other_samples(self, entry))
         }
 
 
@@ -148,6 +154,31 @@ def violation_now(entry: Property, execution: Execution) -> Violation | None:
     if entry.for_protocol(execution.run.config).when_stuck:
         return violation_in_the_end(execution, entry)
     return execution.violation(entry)
+
+
+def needs_other_samples(execution: Execution, entry: Property) -> bool:
+    """Return whether an excerpt violates ``entry`` only because the evaluation does not go on.
+
+    That is so if each undecided node keeps the sample as a conflict, or has not reached it.
+    """
+    excerpt = execution.run.excerpt
+    if excerpt is None or not is_termination(entry):
+        return False
+    violation = execution.violation(entry)
+    return violation is not None and all(
+        state.sample < excerpt.sample or excerpt.sample in dict(state.conflicts)
+        for state in (execution.states[node] for node in violation.nodes)
+    )
+
+
+def ends_with_open_sample(run: Run, entry: Property) -> bool:
+    """Return :func:`needs_other_samples` for the end of ``run``."""
+    if run.excerpt is None:
+        return False
+    execution = Execution(run)
+    for delivery in run.deliveries:
+        execution.perform(delivery)
+    return needs_other_samples(execution, entry)
 
 
 def _difference(in_file: object, on_core: object, path: str = "") -> str | None:

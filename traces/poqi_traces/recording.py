@@ -10,7 +10,7 @@ from poqi_core.version import __version__
 from poqi_traces.itf.inferred_steps import inferred_steps
 from poqi_traces.itf.migrations import unknown_settings_error
 from poqi_traces.ongoing import replay_steps
-from poqi_traces.other_rules import replay_under, with_other_rules
+from poqi_traces.other_rules import replay_deadlock_under, replay_under, with_other_rules
 from poqi_traces.poqi_run import PoqiRun, RecordedStep
 from poqi_traces.trace import Breach, Origin, Trace, TraceError
 
@@ -66,7 +66,7 @@ def replay(
 
     With any of the options, the question is whether the same events still violate the property.
     States may then differ from the file, as they do after an edit of the core, and the steps end
-    with the violation.
+    with the violation.  A deadlock is played to its end.
 
     Args:
         trace: the recorded run.
@@ -77,6 +77,7 @@ def replay(
     Raises:
         DepartureError: a state differs from the file, the violation is not reproduced, or an event
             is impossible.  The error names the step, and says why.
+        UndeterminedError: a deadlock does not reach its end.
         ValueError: an option is unknown, or does not fit the run.
     """
     if profile is None and not readings and property is None:
@@ -89,6 +90,10 @@ def replay(
             raise
         recorded, is_inferred = tuple(inferred_steps(trace)), True
     entry = _property_for(trace, run, property)
+    if entry and entry.when_stuck and trace.breach and entry.name == trace.breach.property:
+        if run == trace.run and entry == trace.violated_property and not is_inferred:
+            return recorded
+        return replay_deadlock_under(run, recorded, entry, is_inferred=is_inferred)
     return replay_under(run, recorded, entry, is_inferred=is_inferred)
 
 

@@ -20,7 +20,7 @@ from poqi_core.messages.prediction import ABSTAINS, Label
 from poqi_core.properties import Property
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.ongoing import Step
-from poqi_traces.poqi_run import PoqiRun
+from poqi_traces.poqi_run import PoqiRun, ends_with_open_sample
 from poqi_traces.recording import record, replay
 from poqi_traces.shrinking.freedom import Freedom
 from poqi_traces.shrinking.guided_replay import followed
@@ -217,6 +217,7 @@ class RunShrinker:
         ``spend`` is called for each event that is tried; it can end the search with an exception.
         """
         self._entry, self._freedom, self._spend = entry, freedom, spend
+        self._is_open = ends_with_open_sample(run, entry)
         best = self._replayed(run)
         assert best is not None, "only a counterexample can be shrunk"
         self._best = best
@@ -278,15 +279,18 @@ class RunShrinker:
         found = followed(plan, self._start_of(plan), most, self._spend)
         return found and self._without_bystanders(found)
 
+    def _begin(self, run: Run) -> PoqiRun:
+        return PoqiRun.for_trying(run, self._entry, counts_open_samples=self._is_open)
+
     def _start_of(self, plan: Run) -> PoqiRun:
         """Return a run that has taken the first steps which ``plan`` shares with the best run."""
         best = self._best
         if replace(plan, deliveries=()) != replace(best.run, deliveries=()):
-            return PoqiRun.for_trying(plan, self._entry)
+            return self._begin(plan)
         shared = list(map(eq, plan.deliveries, self.run.deliveries[:-1]))
         length = sum(takewhile(bool, shared))
         if self._prefixes_of is not best:
-            self._prefixes_of, self._prefixes = best, [PoqiRun.for_trying(best.run, self._entry)]
+            self._prefixes_of, self._prefixes = best, [self._begin(best.run)]
         for step in best.executed_steps[len(self._prefixes) - 1 : length]:
             self._spend()
             longer = self._prefixes[-1].fork()
@@ -306,7 +310,7 @@ class RunShrinker:
 
     def _remove_single_steps(self) -> None:
         run = self.run
-        start = _CountedRun.for_trying(run, self._entry)
+        start = _CountedRun.for_trying(run, self._entry, counts_open_samples=self._is_open)
         start.spend = self._spend
         shrinker = Shrinker(start, run.deliveries, self._entry.name)
         try:

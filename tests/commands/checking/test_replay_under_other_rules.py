@@ -65,7 +65,7 @@ def test_a_run_that_still_violates_is_a_run_of_the_other_rules(before: str, afte
         ("forged final", "--profile paper --reading check_final=no", 0, "still violates"),
         ("two words", "--property unanimity", 0, "also violates unanimity, after 2 steps"),
         ("two words", "--property integrity", 1, "does not violate integrity"),
-        ("dead zone", "--reading timeout=vote", 1, "the run is not stuck where the record ends"),
+        ("dead zone", "--reading timeout=vote", 0, "it is a conflict sample"),
         ("no lock", "--profile hardened", 1, "no longer violates agreement"),
         ("two words", "--property true-label", 2, "needs true labels"),
         ("two words", "--property evidence-agreement", 2, "the published protocol lacks"),

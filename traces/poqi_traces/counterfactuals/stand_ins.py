@@ -42,6 +42,9 @@ def claimed_answers(
 
     A node without a claim gets the label of most honest nodes; if it has voted against primaries,
     a label that none of them predicts.  Finally, such a label is tried in spite of claims.
+
+    In an evaluation, a liar has a real answer, which the trace lacks.  So each label of an honest
+    node is tried too for the judged sample, and one other.
     """
     claims: dict[tuple[int, int], list[Prediction | Batch]] = {}
     opposed: dict[tuple[int, int], set[int | None]] = {}
@@ -76,6 +79,14 @@ def claimed_answers(
         {node: [answer_of(node, sample, place) for sample in samples] for node in nodes}
         for place in (0, -1, None)
     ]
+    if run.excerpt is not None:
+        judged = run.excerpt.sample
+        honest = sorted({*run.predicted_by_sample[judged].values()})
+        for label in *honest, max(*honest, 0) + 1:
+            choice = {node: answers.copy() for node, answers in choices[0].items()}
+            for answers in choice.values():
+                answers[judged - run.start_sample] = Sample(judged, label)
+            choices.append(choice)
     yield from (one for place, one in enumerate(choices) if one not in choices[:place])
 
 

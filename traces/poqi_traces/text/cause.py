@@ -18,11 +18,12 @@ from poqi_core.messages.message_types import (
     ViewChange,
     view_of,
 )
-from poqi_core.messages.prediction import label_of
+from poqi_core.messages.prediction import ABSTAINS, Label, label_of
 from poqi_core.runs.run import Run
 from poqi_traces.counterfactuals.lies import Lie, labels_that_count
 from poqi_traces.counterfactuals.missing_messages import Absence, Missing
 from poqi_traces.counterfactuals.needed_faults import Cause
+from poqi_traces.poqi_run import ends_with_open_sample
 from poqi_traces.text.episodes import message_label
 from poqi_traces.text.steps import message_in_short, name_in_words
 from poqi_traces.text.words import answer_in_words, letter, node_names
@@ -50,13 +51,24 @@ def cause_in_words(trace: Trace, cause: Cause, effect: str, *, is_brief: bool = 
         need = "this order of messages" if run.has_rounds else "a delay"
         sentences.append(f"The run also needs {need}: {joined(late)}.")
     sentences += _awaited(run, cause)
-    if cause.honest_run is not None:
+    if cause.honest_run is not None and run.excerpt is not None:
+        sentences += _with_unknown_predictions(trace, cause.honest_run)
+    elif cause.honest_run is not None:
         lead = "No faulty node is needed: the" if faults else "The"
         condition = _if_honest(run.faulty, cause.honest_run)
         sentences.append(f"{lead} run also violates {trace.violation.property} {condition}.")
-    if run.excerpt is not None and run.faulty and not cause.faulty:
-        sentences.append("That holds for this start, to which earlier lies may have led.")
     return sentences[0] if is_brief else " ".join(sentences)
+
+
+def _with_unknown_predictions(trace: Trace, honest_run: Run) -> Iterator[str]:
+    """Say what honest nodes would do in an excerpt, which lacks the predictions of its liars."""
+    run, result = trace.run, f"The run also violates {trace.violation.property}"
+    if ends_with_open_sample(honest_run, trace.violated_property):
+        result = "The sample also has to wait for a later decision"
+    condition = _if_honest(run.faulty, honest_run)
+    who = "its model" if len(run.faulty) == 1 else "their models"
+    yield f"{result} {condition}, but the trace does not say what {who} predicted."
+    yield "That holds for this start, to which earlier lies may have led."
 
 
 def _awaited(run: Run, cause: Cause) -> Iterator[str]:
@@ -75,8 +87,8 @@ def _first_sentence(run: Run, cause: Cause, faults: str, effect: str) -> str:
     if faults:
         though = ", though no node lied" if cause.missing and not run.faulty else ""
         return f"{faults[0].upper()}{faults[1:]}, so {effect}{though}."
-    if not run.faulty:
-        return f"No node lied, yet {effect}."
+    if not run.faulty or run.excerpt is not None:
+        return f"{_without_cause(run)} {effect}."
     return f"No {'fault' if cause.is_complete else 'faulty node'} is needed: {effect}."
 
 
@@ -87,10 +99,17 @@ def _without_cause(run: Run) -> str:
     return f"{node_names(run.faulty).capitalize()} {are} {run.fault.adjective}, and"
 
 
+def _answer(run: Run, label: Label) -> str:
+    """Name a stand-in's label; an excerpt has names only for the classes that occur in it."""
+    if run.excerpt and run.names and label not in (ABSTAINS, *dict(run.names.classes)):
+        return "another class"
+    return answer_in_words(label)
+
+
 def _by_answers(nodes: Sequence[int], honest_run: Run) -> dict[str, list[int]]:
     alike: dict[str, list[int]] = {}
     for node in nodes:
-        answers = [answer_in_words(row[node]) for row in honest_run.predicted]
+        answers = [_answer(honest_run, row[node]) for row in honest_run.predicted]
         alike.setdefault(", then ".join(briefly(answers)), []).append(node)
     return alike
 
