@@ -62,6 +62,8 @@ def test_the_first_command_of_the_page_finds_the_violation_of_agreement(tmp_path
     copytree(tlc.SPEC, tmp_path / "spec")
     ran = subprocess.run(command, shell=True, cwd=tmp_path, capture_output=True, text=True)
     assert tlc.Checked(ran.stdout, tmp_path).violated == promised(DRAWN) == "Agreement", ran.stderr
+    assert ran.stdout == "Error: Invariant Agreement is violated.\n"
+    assert "State 2:" in (tmp_path / "build" / "tlc.log").read_text()
     assert {path.name for path in tmp_path.iterdir()} <= {".venv", "spec", "build"}
 
 
