@@ -15,6 +15,7 @@ from poqi.checking.fate import find_fate
 from poqi.explorer.excerpt import ExcerptRun
 from poqi.main import main
 from poqi_core.messages.events import NextSample
+from poqi_traces.counterfactuals.stand_ins import claimed_answers
 from poqi_traces.poqi_run import ends_with_open_sample
 from tests.soaking import seed_range
 from tests.traces.helpers.evaluated_runs import evaluated
@@ -97,7 +98,7 @@ def test_a_sample_is_given_up_only_where_the_other_rules_are_stuck(tmp_path: Pat
     assert not any(isinstance(step.delivery.event, NextSample) for step in steps)
 
 
-def test_only_other_rules_make_the_start_an_old_one(said, monkeypatch) -> None:
+def test_only_other_rules_make_the_start_an_old_one(said) -> None:
     case, old = f"aaaa aaba {LIAR} --explain 1", "reached under the old rules"
     assert old in said("trace replay --reading name_sample=yes", case)
     fields = json.loads(said("trace replay --json --reading name_sample=yes", case))
@@ -130,3 +131,9 @@ def test_blame_does_not_acquit_for_messages_that_the_trace_lacks(said) -> None:
     assert "protocol is at fault" in said("blame", first)
     assert "earlier messages, which may prove a lie" in said("blame", CONFLICT)
     assert "Node 3 may have lied" in said("blame", CONFLICT)
+
+
+def test_any_label_is_tried_as_the_real_prediction_of_a_liar(tmp_path: Path) -> None:
+    trace = poqi_traces.read(evaluated(f"aaaa aaba {LIAR} --explain 1", tmp_path))
+    choices = claimed_answers(trace.run, poqi_traces.replay(trace), [3])
+    assert sorted(answer.prediction for choice in choices for answer in choice[3]) == [0, 1, 2]

@@ -17,14 +17,14 @@ from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_checker.question import Question
 from poqi_core import HARDENED, PAPER, Config, Received, Sample
 from poqi_core.config import ConfigError
-from poqi_core.messages.events import Timer
+from poqi_core.messages.events import Crash, Timer
 from poqi_core.messages.message_types import PrePrepare
 from poqi_core.properties import property_named
 from poqi_core.readings import PROFILES, REGISTER, REPAIR
 from poqi_core.runs.faults_and_networks import BYZANTINE, CRASH, PARTIALLY_SYNCHRONOUS, SILENCE
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces import DepartureError, Trace, UndeterminedError
-from poqi_traces.playout import limit_steps
+from poqi_traces.playout import limit_steps, play_out
 from poqi_traces.poqi_run import PoqiRun
 from poqi_traces.text.words import pattern
 from tests.core.helpers.timely_runs import timely_run
@@ -205,3 +205,29 @@ def test_a_run_that_was_no_deadlock_is_judged_where_it_ends() -> None:
     run = replace(example("deadlock").run, deliveries=(Delivery(0, Sample(0, 0)),))
     with pytest.raises(DepartureError, match="not stuck where the record ends"):
         poqi_traces.replay(poqi_traces.record(run, None), property="termination")
+
+
+def played(plan: Run) -> Run:
+    ongoing = PoqiRun.for_trying(plan, TERMINATION)
+    assert play_out(plan, ongoing, ())
+    return replace(plan, deliveries=tuple(step.delivery for step in ongoing.executed_steps))
+
+
+def test_a_crash_is_kept_if_new_messages_come_before_it() -> None:
+    crash, predicted = Delivery(3, Crash(), 2), {0: 0, 1: 0, 2: 1}
+    plan = Run(Config(4, 1, PAPER, 1), "rounds", 0, (0, 1, 2), (predicted,), (crash,), fault=CRASH)
+    trace = poqi_traces.record(played(plan), TERMINATION)
+    assert crash in find_fate(trace, None, readings={"collect": "1"}).again.run.deliveries
+
+
+def test_a_playout_ends_at_a_deadlock_that_only_a_later_lie_would_leave() -> None:
+    stuck = example("silent-primary", fault=BYZANTINE).run
+    lie = Delivery(1, Received(0, PrePrepare(0, 0, 0, 0)), 2)
+    assert played(replace(stuck, deliveries=(*stuck.deliveries, lie))) == stuck
+
+
+def test_a_lie_names_its_sample_in_a_playout_too() -> None:
+    named = poqi_traces.read(FOLDER / "two-proposals.itf.json")
+    unnamed = find_fate(named, None, readings={"name_sample": "no"}).again
+    readings = {"name_sample": "yes", "collect": "1", "commit_needs_prepare": "no"}
+    assert len(poqi_traces.replay(unnamed, readings=readings)) > unnamed.steps

@@ -15,6 +15,7 @@ from poqi_core import PAPER, Config, Decided, Received, initial
 from poqi_core.messages.message_types import PrePrepare
 from poqi_core.node.step_outputs import RewardsSoFar
 from poqi_core.properties import property_named
+from poqi_core.readings import LITERAL
 from poqi_core.runs.run import Delivery, Excerpt, Run
 from poqi_traces.counterfactuals.conflicts import Resolution, find_resolutions
 from poqi_traces.itf.legacy_steps import recorded_steps
@@ -25,7 +26,7 @@ from poqi_traces.text.explanation import explanation
 from poqi_traces.text.run import describe_steps
 from tests.soaking import seed_range
 from tests.traces.helpers.evaluated_runs import evaluated
-from tests.traces.helpers.trace_runs import two_words
+from tests.traces.helpers.trace_runs import two_words, violating
 from tests.traces.test_examples import FOLDER
 
 HONEST = 0, 1, 2
@@ -151,3 +152,10 @@ def test_a_view_with_two_outcomes_explains_that_views_are_inconsistent() -> None
     steps = poqi_traces.replay(split, property="view-consistency")
     run = replace(split.run, deliveries=split.run.deliveries[: len(steps)])
     assert why(poqi_traces.record(run, "view-consistency")).endswith("view without deciding.")
+
+
+def test_obedience_on_an_earlier_sample_does_not_explain_a_deadlock() -> None:
+    run = violating("termination", LITERAL, "AAAA,ABAA", "rounds")
+    trace = poqi_traces.record(run, "termination")
+    assert all(record.history for record in trace.snapshots[-1].records.values())
+    assert "obeyed" not in why(trace)
