@@ -51,13 +51,17 @@ def affordable_mebibytes() -> int:
 
 
 def _used_kibibytes(group: Path, usage: str, prefix: str) -> int:
-    """Return what all processes of a cgroup use, without the cached files that Linux can drop."""
+    """Return what all processes of a cgroup use, without the caches that Linux can drop."""
+    # The slab has the cached directory entries and inodes.
+    caches = f"{prefix}active_file", f"{prefix}inactive_file", "slab_reclaimable"
     used = 0
     with suppress(OSError, ValueError):
         used = int((group / usage).read_text())
         for line in (group / "memory.stat").read_text().splitlines():
             name, _, size = line.partition(" ")
-            used -= int(size) if name in (f"{prefix}active_file", f"{prefix}inactive_file") else 0
+            used -= int(size) if name in caches else 0
+        # Version 1 has only the sum of the kernel's memory, which is mostly that slab if large.
+        used -= int((group / "memory.kmem.usage_in_bytes").read_text())
     return used // 1024
 
 

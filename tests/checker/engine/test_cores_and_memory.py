@@ -61,6 +61,12 @@ def test_what_other_processes_of_the_container_use_is_not_free(
     cached = f"{prefix}active_file {20 << 20}\n{prefix}inactive_file {60 << 20}\n"
     (group / "memory.stat").write_text(f"anon {392 << 20}\n{cached}")
     assert resources.affordable_mebibytes() == 100 + 120 * 3 // 4
+    if prefix:
+        (group / "memory.kmem.usage_in_bytes").write_text(str(200 << 20))
+    else:
+        slab = f"slab_reclaimable {200 << 20}\nslab_unreclaimable {8 << 20}\nslab {208 << 20}\n"
+        (group / "memory.stat").write_text(cached + slab)
+    assert resources.affordable_mebibytes() == 100 + 320 * 3 // 4
 
 
 def test_freed_memory_no_longer_counts_as_occupied() -> None:
