@@ -23,6 +23,12 @@ def test_four_nodes_decide_a_sample(capsys) -> None:
     assert sorted(capsys.readouterr().out.splitlines()) == decisions
 
 
+def test_the_program_takes_the_labels_of_numpy(capsys) -> None:
+    before, after = PROGRAM.split("[7, 7, 7, 2]")
+    exec(f"import numpy\n{before}numpy.array([7, 7, 7, 2]){after}", {})
+    assert capsys.readouterr().out == SHOWN
+
+
 def test_the_page_uses_only_stable_names_of_the_package_itself() -> None:
     (imported,) = re.findall(r"^from poqi\S* import (.*)", PROGRAM, re.M)
     used = {*imported.split(", "), *re.findall(r"^\| `(\w+)", PAGE, re.M), "HARDENED"}
