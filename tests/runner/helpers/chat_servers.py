@@ -47,7 +47,8 @@ def chat_server(
                 for name, value in (pause | dict(*headers)).items():
                     self.send_header(name, value)
                 self.end_headers()
-                self.wfile.write(json.dumps(document).encode())
+                is_raw = isinstance(document, bytes)
+                self.wfile.write(document if is_raw else json.dumps(document).encode())
 
         def do_GET(self) -> None:
             self.do_POST()

@@ -260,7 +260,9 @@ class ChatClient:
         messages = [*self._preamble, {"role": "user", "content": question}]
         body = json.dumps({**fields, "messages": messages}).encode()
         try:
-            reply = exchange(self._api, deadline, body, self._head, tries=self._tries)
+            reply = exchange(
+                self._api, deadline, body, self._head, tries=self._tries, expects_json=True
+            )
             return self._reply_in(reply.body)
         except OverloadedError:
             raise

@@ -105,12 +105,13 @@ def exchange(
     headers: Mapping[str, str] | None = None,
     *,
     tries: float = 1,
+    expects_json: bool = False,
 ) -> HttpReply:
     """Send a request, and return the successful reply before the deadline.
 
     A busy server is asked again until then, and one that is unreachable, or fails with the
     status 408 or any from 500 on, ``tries`` times.  No request is sent before a ``Retry-After``
-    allows.
+    allows.  With ``expects_json``, a reply whose JSON breaks off counts as a lost connection.
 
     Raises:
         UnansweredError: the server is unreachable, busy or late.
@@ -135,6 +136,8 @@ def exchange(
         deadline.pause.wait(deadline)
         try:
             reply = _in_time(request, deadline)
+            if expects_json and _breaks_off(reply):
+                raise HTTPException("its reply breaks off")
         except TimeoutError:
             raise LateError(f"{public} does not answer in time") from None
         except (OSError, HTTPException) as error:
@@ -162,6 +165,24 @@ def exchange(
         raise TransientError(problem, pause) if next(failures) < tries else problem
 
     return retry(attempt, deadline.left())
+
+
+def _breaks_off(reply: HttpReply) -> bool:
+    """Return whether a successful reply is only the beginning of a JSON object.
+
+    HTTP cannot show that if the end of the connection ends the body, or a gateway forwards a part.
+    """
+    if reply.status != 200:
+        return False
+    text = reply.body.decode("utf-8-sig", errors="replace").strip()
+    if not text:
+        return "content-length" not in reply.headers
+    try:
+        json.JSONDecoder().raw_decode(text)
+    except json.JSONDecodeError as error:
+        is_at_end = error.msg.startswith("Unterminated") or "}" not in text[error.pos :]
+        return text.startswith("{") and is_at_end
+    return False
 
 
 def _status_of_failure(reply: HttpReply) -> int | None:
