@@ -69,7 +69,7 @@ def experiment(
             or number from 0: ``[0, 1, ["vgg11", "vgg16"]]``.  By default 0 to ``faults``.
         faults: f, the number of liars that the protocols tolerate and the trimmed mean drops; by
             default (N-1)/3, rounded down.
-        seeds: the number of runs of ``random``, ``equivocating`` and your subclasses.
+        seeds: the number of runs of ``random``, ``equivocating`` and your attacks.
         store: the folder for finished runs; by default in PoQI's cache folder.
         workers: the number of processes; by default one for each core.
         kind: ``votes``, ``probabilities``, ``logits``, or None to infer it.

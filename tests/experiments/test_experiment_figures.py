@@ -177,6 +177,30 @@ def test_intervals_and_tests_are_against_the_first_method(drawn, experiment) -> 
     assert (second.low, second.high) == pytest.approx(interval)
 
 
+def test_seeds_repeat_a_function_that_draws_lots(experiment) -> None:
+    random, sent = np.random.default_rng(0), []
+
+    def noise(scores, liars):
+        sent.append(9 * random.random((len(liars), *scores.shape[1:])))
+        return sent[-1]
+
+    found = experiment(methods=["mean", "median"], attacks=noise, seeds=4)
+    assert (len(sent), found.rows[0].seeds, found.rows[0].varies) == (4, 4, "seeds")
+
+
+def test_a_note_says_that_a_function_gets_only_one_hot_lies(experiment) -> None:
+    def total(scores):
+        return scores.sum(axis=0).argmax(axis=-1)
+
+    def named(**design):
+        return [one.split(":")[0] for one in experiment(**design).notes if "only one-hot" in one]
+
+    assert named(methods=["mean", total], attacks="adaptive") == ["total"]
+    assert not named(methods="mean", attacks="adaptive")
+    assert not named(methods=total, attacks="colluding")
+    assert not named(methods=total, attacks="adaptive", liars=0)
+
+
 def test_seeds_vary_only_where_they_change_the_figure(experiment) -> None:
     class Steady(Colluding):
         pass

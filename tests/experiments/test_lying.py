@@ -54,10 +54,10 @@ def conspiracy(**attack):
         ({"kind": Colluding}, False, False),
         ({"kind": RandomOutputs}, False, True),
         ({"kind": ByReceiver}, True, True),
-        ({"function": always_one}, True, False),
+        ({"function": always_one}, True, True),
     ],
 )
-def test_seeds_are_for_random_attacks_and_for_the_users_classes(attack, is_users, has_seeds):
+def test_seeds_are_for_random_attacks_and_for_the_users_own(attack, is_users, has_seeds):
     attacker = Attacker("mine", **attack)
     assert (attacker.is_users, attacker.has_seeds) == (is_users, has_seeds)
 

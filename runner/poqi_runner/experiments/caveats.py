@@ -134,6 +134,11 @@ def _describe_adaptive(ensemble: Ensemble, design: Design) -> Iterator[str]:
             f"{_join(learners)}: adaptive attacks each sample alone, or tips close votes. To a "
             "rule that learns across samples or draws lots, other attacks can do far more harm."
         )
+    if functions := _join(one for one in design.methods if isinstance(one, FunctionMethod)):
+        yield (
+            f"{functions}: adaptive sends a function only one-hot scores. Soft scores can do far "
+            "more harm, as to a rule of ranks; try them in an attack of your own."
+        )
     if published := _join(filter(_is_published, design.methods)):
         yield (
             f"{published}: adaptive only sends wrong labels. To the published protocol, liars who "

@@ -73,9 +73,9 @@ class Attacker(NamedTuple):
 
     @property
     def has_seeds(self) -> bool:
-        """True if another seed may give other lies."""
+        """True if another run may give other lies."""
         is_random = self.kind in [ATTACKS[name] for name in RANDOM_ATTACKS]
-        return self.kind is not None and (is_random or self.is_users)
+        return is_random or self.is_users
 
 
 class RunSetting(NamedTuple):
