@@ -187,6 +187,11 @@ def _objections(
     else:
         return
     key = guess[0].sample
+    if all(text.isdecimal() for one in column for text in one.texts if text):
+        # Models with one tokenizer share their counts of tokens, as those of one fold share names.
+        if _are_counts(clash) and not names_samples(name):
+            return
+        is_sure = is_sure and names_samples(name) and not _are_counts(clash)
     if not is_sure:
         yield _suspicion(clash, name, key)
         return
@@ -200,6 +205,13 @@ def _objections(
         keys = keys._replace(extract=(("sample", _STEM),))  # Each model has a folder of its own.
     schemas = tuple(map(keys.over, guess))
     yield Objection(clash.describe(name, key), [Rival(f"if {name} names the samples", schemas)])
+
+
+def _are_counts(clash: _Clash) -> bool:
+    """Return whether numbers coincide now and then, within a model and between two."""
+    ours, theirs = (Counter(filter(None, cell.names.texts)) for cell in (clash.one, clash.other))
+    repeat_unevenly = len({*ours.values(), *theirs.values()}) > 1
+    return repeat_unevenly and ours != theirs and not ours.keys().isdisjoint(theirs)
 
 
 def _other_folders(key: str, column: Sequence[_Names]) -> Iterator[Objection]:

@@ -164,6 +164,7 @@ DIFFERENT = {
     "each file twice": ("thing", in_two_folds("n{fold}x{half}.png")),
     "paths without an ending": ("thing", in_two_folds("runs/{model}/n{fold}x{row}")),
     "files with a space": ("thing", in_two_folds("runs/{model}/n{fold}x{row} copy.png")),
+    "numbers that are called ids": ("image_id", in_two_folds("{fold}1{row}")),
     "one question": ("question", but_for_one("n{}", 5)),
     "the file with the number 0": ("thing", but_for_one("{}.png", 0)),
     "files swapped within a class": ("thing", lambda model, row: f"n{row ^ (model == 3)}.png"),
@@ -249,6 +250,32 @@ def test_the_ranks_of_weak_answers_name_no_samples(ranked, tmp_path):
         keys = [f"q{row}" for row in range(400)]
         tables[name] = pd.DataFrame({"id": keys, "label": CLASSES[said], "place": order.argsort()})
     assert [*vote_on(write(tmp_path, tables)).samples] == keys
+
+
+@pytest.mark.parametrize(
+    ("header", "highest"), [("prompt_tokens", 100), ("length", 100_000), ("num_images", 100)]
+)
+def test_counts_that_some_models_share_name_no_samples(header, highest, tmp_path):
+    for seed in seed_range(ci=1, soak=30):
+        random = np.random.default_rng(seed)
+        counts = random.integers(highest, size=ROWS) + random.integers(30, size=(2, ROWS))
+        tables = panel(header, lambda model, row, counts=counts: counts[model // 2, row])
+        vote, said = vote_and_warnings(write(tmp_path, tables))
+        assert [*vote.samples] == [*tables["a"].idx]
+        assert not said or highest > 100 or header == "num_images"
+
+
+@pytest.mark.parametrize(
+    "spell",
+    [
+        in_two_folds("{fold}1{row}"),
+        lambda model, row: 100 * (1 + model // 2) + max(row, 1),
+        lambda model, row: 100 + 39 * (model // 2) + row,
+    ],
+)
+def test_numbers_that_may_name_two_folds_get_a_warning(spell, tmp_path):
+    _, said = vote_and_warnings(write(tmp_path, panel("thing", spell)))
+    assert "although they differ in thing" in said[0]
 
 
 def times(start):
