@@ -2,6 +2,8 @@
 
 import errno
 import os
+import re
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -57,6 +59,17 @@ def flush_folder(folder: Path) -> None:
         os.close(descriptor)
 
 
+def redirected_descriptor(path: Path) -> int | None:
+    """Return the descriptor that a path such as ``/dev/stdout`` names, if it leads to a file."""
+    while os.path.isfile(path):  # noqa: PTH113 - It never raises.
+        if named := re.fullmatch(r"/(?:dev|proc/self)/fd/(\d+)", str(path)):
+            return int(named[1])
+        if not path.is_symlink():
+            break
+        path = path.parent / path.readlink()
+    return None
+
+
 @contextmanager
 def replacing(path: Path, *, private: bool = False) -> Iterator[BinaryIO]:
     """Open a file that replaces ``path`` when the ``with`` block ends without an exception.
@@ -70,6 +83,12 @@ def replacing(path: Path, *, private: bool = False) -> Iterator[BinaryIO]:
     if path.exists() and not path.is_file():
         with path.open("wb") as device:
             yield device
+        return
+    if (descriptor := redirected_descriptor(path)) is not None:
+        # To open or replace the file would lose what it has, as after the shell's >>.
+        sys.stdout.flush()
+        with open(descriptor, "wb", closefd=False) as stream:
+            yield stream
         return
     target = path.resolve()
     # A random name avoids collisions between processes that write the same file.

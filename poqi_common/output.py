@@ -1,7 +1,7 @@
 """Output files: check paths and write results.
 
-Writes are atomic.  An existing file is overwritten only if PoQI wrote it.  A trace, or an input of
-the command, is overwritten only by a file of the same kind.
+Writes are atomic.  An existing file is overwritten only if it is empty or PoQI wrote it.  A trace,
+or an input of the command, is overwritten only by a file of the same kind.
 """
 
 import os
@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import TextIO
 
 from poqi_common.errors import CommandError, Exit
-from poqi_common.fileio import write_file
+from poqi_common.fileio import redirected_descriptor, write_file
 
 STANDARD_STREAM = Path("-")
 """Path ``-``, which stands for standard output or standard input."""
@@ -88,6 +88,12 @@ def protecting(named: Iterable[Path]) -> Iterator[None]:
         _NAMED.reset(before)
 
 
+def protect(path: Path) -> None:
+    """Add a file that the running command reads to those that :func:`protecting` has got."""
+    if named := _NAMED.get():
+        _NAMED.set((*named, path))
+
+
 def is_same_file(one: Path, other: Path) -> bool:
     """Return whether two paths lead to one file, which need not exist."""
     try:
@@ -96,21 +102,29 @@ def is_same_file(one: Path, other: Path) -> bool:
         return os.path.realpath(one) == os.path.realpath(other)
 
 
+def _is_stream(path: Path) -> bool:
+    """Return whether a write replaces nothing, as to ``/dev/null`` or ``/dev/stdout``."""
+    return (path.exists() and not path.is_file()) or redirected_descriptor(path) is not None
+
+
+def _is_standard_output(path: Path) -> bool:
+    return path == STANDARD_STREAM or redirected_descriptor(path) == 1
+
+
 def check_nothing_is_lost(path: Path, kind: FileKind | None = None) -> None:
     """Check that a file of this ``kind`` replaces neither a trace nor an input of another kind.
 
     Raises:
         CommandError: it would, or the command has another output of this name.
     """
-    exists = path.exists()
-    if exists and not path.is_file():  # A device, such as /dev/null.
+    if _is_stream(path):
         return
     try:
         with path.open("rb") as stream:
             existing = FileKind.of(stream.read(_NEAR))
     except OSError:
         existing = None
-    if kind is not None and (existing is kind or not exists):
+    if kind is not None and (existing is kind or not path.exists()):
         return
     if existing is FileKind.TRACE:
         raise CommandError(
@@ -121,6 +135,8 @@ def check_nothing_is_lost(path: Path, kind: FileKind | None = None) -> None:
             f"cannot write {path}: the command also reads or writes it; name another output file"
         )
     if kind is None:  # A report may replace the last one in a folder of inputs.
+        return
+    if kind is FileKind.TRACE and not path.stat().st_size:  # A node's empty file can be a lock.
         return
     if any(is_same_file(one, other) for one in path.resolve().parents for other in _NAMED.get()):
         raise CommandError(
@@ -145,7 +161,7 @@ def check_writable(path: Path | None, kind: FileKind | None = None) -> None:
         raise CommandError(f"cannot write {path}: it is a folder; name a file")
     if not path.parent.is_dir():
         raise CommandError(f"cannot write {path}: there is no folder {path.parent}")
-    if path.exists() and not path.is_file():
+    if _is_stream(path):
         return
     if not os.access(path.resolve().parent, os.W_OK):
         raise CommandError(f"cannot write {path}: you have no write permission for its folder")
@@ -153,20 +169,26 @@ def check_writable(path: Path | None, kind: FileKind | None = None) -> None:
     if not path.exists():
         return
     try:
-        with path.open("rb") as stream:
-            read = stream.read(_NEAR)
-            stream.seek(max(path.stat().st_size - _NEAR, 0))
-            read += stream.read()
-            if read.endswith(b"PAR1"):  # The marker is in Parquet's footer, whose length is here.
-                stream.seek(max(path.stat().st_size - int.from_bytes(read[-8:-4], "little"), 0))
-                read += stream.read()
+        read = read_ends(path)
     except OSError as error:
         raise CommandError(f"cannot write {path}: {error.strerror}") from None
-    if not _MARKS.search(read):
+    if read and not _MARKS.search(read):
         raise CommandError(
             f"{path} exists, and PoQI overwrites only its own traces and reports; remove it, or "
             "name another file"
         )
+
+
+def read_ends(path: Path) -> bytes:
+    """Return the beginning and the end of a file, where PoQI marks its own."""
+    with path.open("rb") as stream:
+        read = stream.read(_NEAR)
+        stream.seek(max(path.stat().st_size - _NEAR, 0))
+        read += stream.read()
+        if read.endswith(b"PAR1"):  # The marker is in Parquet's footer, whose length is here.
+            stream.seek(max(path.stat().st_size - int.from_bytes(read[-8:-4], "little"), 0))
+            read += stream.read()
+    return read
 
 
 def check_all_writable(
@@ -179,7 +201,7 @@ def check_all_writable(
     Raises:
         CommandError: two results go to the same file, or a file cannot be written.
     """
-    if len({*paths}) < len(paths) or (prints and STANDARD_STREAM in paths):
+    if len({*paths}) < len(paths) or prints + sum(map(_is_standard_output, paths)) > 1:
         raise CommandError("two outputs go to the same file; name another file")
     for path in paths:
         check_writable(path, kind)

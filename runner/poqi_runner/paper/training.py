@@ -153,7 +153,7 @@ def train(
     """
     identity: Note = {**plan.as_json(), "train_sha256": samples.sha256()}
     partial = partial_path(output)
-    if output.exists():
+    if output.exists() and output.stat().st_size:
         finished = _own_note(output, identity)
         partial.unlink(missing_ok=True)
         return finished

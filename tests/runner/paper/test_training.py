@@ -99,6 +99,7 @@ def test_interrupted_after_any_step_it_ends_with_the_same_weights(
             trained(output, kill_after=step)
         assert not output.exists()
         assert partial_path(output).exists()
+    output.touch()  # An empty file is no finished training.
     trained(output)
     assert output.read_bytes() == undisturbed
     assert [path.name for path in tmp_path.iterdir()] == ["w.safetensors"]
