@@ -3,7 +3,9 @@
 import argparse
 import copy
 import re
+import sys
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import nullcontext, redirect_stdout
 from difflib import get_close_matches
 from pathlib import Path
 from textwrap import wrap
@@ -13,7 +15,9 @@ from poqi import commands
 from poqi.commands import COMMANDS, FAMILIES, module_of
 from poqi.old_names import OLD_SPELLINGS, command_today, options_today
 from poqi_common.errors import CommandError, Exit
+from poqi_common.fileio import redirected_descriptor
 from poqi_common.output import protecting
+from poqi_common.result_files import is_result
 from poqi_common.terminal import columns, wrapped
 
 _GROUPS = {
@@ -119,7 +123,14 @@ def prepare(arguments: Sequence[str]) -> Callable[[], int]:
 def _run(name: str, parsed: argparse.Namespace) -> int:
     """Run a command, and keep its outputs from replacing the other files that it was given."""
     values = [one for value in vars(parsed).values() for one in _each(value)]
-    with protecting(one for one in values if isinstance(one, Path)):
+    paths = [one for one in values if isinstance(one, Path)]
+    # A pattern such as *.csv also matches the last result, which the reader leaves out.
+    for path in _each(getattr(parsed, "outputs", None)):
+        if isinstance(path, Path) and is_result(path):
+            paths.remove(path)
+    # After `--svg /dev/stdout > out.svg`, the report must not get into the picture.
+    is_taken = 1 in map(redirected_descriptor, paths)
+    with protecting(paths), redirect_stdout(sys.stderr) if is_taken else nullcontext():
         status: int = module_of(name).run(parsed)
     return status
 

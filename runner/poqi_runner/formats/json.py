@@ -10,6 +10,7 @@ from typing import TextIO, TypeAlias
 from poqi_runner.errors import DataError
 from poqi_runner.formats.header import name_by_index
 from poqi_runner.formats.nested import column_of_objects, column_with_lists, is_scalar
+from poqi_runner.formats.row_count import count_rows
 from poqi_runner.formats.table import Table, TableOptions, cleaned
 
 COCO = ("image_id", "category_id", "bbox")
@@ -65,9 +66,12 @@ def table_of_document(path: Path, content: object, options: TableOptions) -> Tab
         ValueError: the document is a single value.
     """
     fields = {cleaned(name): cells for name, cells in _columns(content, options).items()}
-    nested = [cells for cells in fields.values() if cells and isinstance(cells[0], list)]
-    lengths = Counter(map(len, nested or fields.values()))
-    usual = max(lengths, key=lengths.__getitem__, default=0)
+    usual = count_rows(
+        {name: len(cells) for name, cells in fields.items()},
+        {name: cells for name, cells in fields.items() if cells and isinstance(cells[0], list)},
+        lambda name: column_of_objects(name, fields[name]).cells,
+        options,
+    )
     columns, other_arrays = [], {}
     for name, cells in fields.items():
         if len(cells) != usual:

@@ -7,7 +7,7 @@ the names on a short allowlist are accepted here, and each is replaced by a harm
 import json
 import pickle
 import re
-from collections import Counter, OrderedDict
+from collections import OrderedDict
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -21,7 +21,8 @@ from numpy.typing import NDArray
 
 from poqi_runner.arrays import AnyArray, check_size, zeros
 from poqi_runner.errors import ForeignObjectError, naming_errors
-from poqi_runner.formats.table import Column, Table
+from poqi_runner.formats.row_count import count_rows
+from poqi_runner.formats.table import Column, Table, TableOptions
 from poqi_runner.provenance import check_format
 
 
@@ -309,7 +310,9 @@ def dense(path: Path, arrays: dict[str, AnyArray]) -> Mapping[str, AnyArray]:
     return {"": full}
 
 
-def table_of_arrays(path: Path, arrays: Mapping[str, AnyArray]) -> Table:
+def table_of_arrays(
+    path: Path, arrays: Mapping[str, AnyArray], options: TableOptions | None = None
+) -> Table:
     """Create a table from the arrays in a file.
 
     Arrays of the most frequent length become columns.  All others, such as the class names, are
@@ -331,11 +334,11 @@ def table_of_arrays(path: Path, arrays: Mapping[str, AnyArray]) -> Table:
             kept = {"": array}
     # A 3-D array has the shape (models, samples, classes), so its length is on axis 1.
     lengths = {name: one.shape[max(one.ndim - 2, 0)] for name, one in kept.items()}
-    large = [name for name, one in kept.items() if one.ndim > 1] or [*kept]
-    usual = Counter(lengths[name] for name in large).most_common(1)
+    nested = [name for name, one in kept.items() if one.ndim > 1]
+    usual = count_rows(lengths, nested, kept.__getitem__, options or TableOptions())
     columns, other_arrays = [], {}
     for name, one in kept.items():
-        if lengths[name] == usual[0][0]:
+        if lengths[name] == usual:
             columns.append(Column(name, one))
         else:
             other_arrays[name] = one

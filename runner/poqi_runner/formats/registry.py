@@ -51,11 +51,12 @@ def read_tables(
 
 
 def _numpy(path: Path, options: TableOptions, _: FileProgress) -> Iterator[Table]:
-    yield table_of_arrays(path, dense(path, read_arrays(path, mapped=options.nrows is not None)))
+    arrays = dense(path, read_arrays(path, mapped=options.nrows is not None))
+    yield table_of_arrays(path, arrays, options)
 
 
-def _tensors(path: Path, _: TableOptions, __: FileProgress) -> Iterator[Table]:
-    yield table_of_arrays(path, READERS[ending_of(path)](path))
+def _tensors(path: Path, options: TableOptions, _: FileProgress) -> Iterator[Table]:
+    yield table_of_arrays(path, READERS[ending_of(path)](path), options)
 
 
 def _json(path: Path, options: TableOptions, _: FileProgress) -> Iterator[Table]:

@@ -19,6 +19,7 @@ from poqi_runner.formats.cells import are_integers, as_numbers, decimals
 from poqi_runner.formats.coded import Coded, objects_of, texts_of
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import Rows, Table, thinned
+from poqi_runner.guessing.axes import fields_as_samples, longer_field
 from poqi_runner.guessing.layout import LayoutError, Objection, Rival
 from poqi_runner.guessing.rivals import crowd_in, has_key_pair, other_fields
 from poqi_runner.guessing.samples import other_keys
@@ -162,6 +163,7 @@ def _about_answers(
     if not (request.kind or request.classes or reading.truth):
         if doubt := _not_scores(found, models, table):
             raise AmbiguousKindError(doubt, ("probabilities", "logits", "numbers"))
+    yield fields_as_samples(found, reading, table) or longer_field(found, table)
     yield all_doubled(found, reading.copies)
     yield _computed_model(found, models)
     yield _no_vote(found, reading, table, request.kind)

@@ -26,8 +26,9 @@ from poqi_runner.kinds.assembly import Found
 from poqi_runner.reading.answers import most
 from poqi_runner.reading.fields import select
 from poqi_runner.reading.file_patterns import pattern_of, with_ignored
-from poqi_runner.reading.files import GivenFiles, has_agreed_labels
+from poqi_runner.reading.files import GivenFiles
 from poqi_runner.reading.names import has_answers
+from poqi_runner.reading.own_results import has_agreed_labels
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Schema, to_choose_from
 

@@ -13,7 +13,8 @@ from poqi_runner.guessing.keys import key_columns, possible_samples
 from poqi_runner.guessing.statistics import agreement_of_models, constant_sum, scores_of
 from poqi_runner.kinds.checks import SIGNIFICANT
 from poqi_runner.reading.answers import ModelAnswers
-from poqi_runner.reading.files import HAS_AGREED_LABELS, GivenFiles, has_agreed_labels
+from poqi_runner.reading.files import GivenFiles
+from poqi_runner.reading.own_results import IS_RESULT, has_agreed_labels
 from poqi_runner.reading.spelling import are_consecutive
 
 _PART = re.compile(
@@ -25,7 +26,7 @@ _PART = re.compile(
 def reason_to_leave_out(table: Table, files: GivenFiles) -> str:
     """Return why a table should not be read as a model's outputs, or "" if there is no reason."""
     if has_agreed_labels(table):
-        return HAS_AGREED_LABELS
+        return IS_RESULT
     if not files.in_folder or not table.columns:
         return ""
     first, *others = table.columns

@@ -39,7 +39,7 @@ from poqi_runner.reading.answers import ModelAnswers, most, usual
 from poqi_runner.reading.fields import select
 from poqi_runner.reading.file_patterns import pattern_of, with_ignored
 from poqi_runner.reading.files import GivenFiles
-from poqi_runner.reading.names import names_samples, true_columns, words_of
+from poqi_runner.reading.names import mentions_labels, names_samples, true_columns, words_of
 from poqi_runner.reading.paths import fields_at
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Schema
@@ -322,6 +322,7 @@ def _sort_out_files(groups: Sequence[_Group], files: GivenFiles) -> None:
     votes = {name: one for name, (one, _) in singles.items() if one.role == "answer"}
     has_scores = bool(scores) or any(g.has_models and g.layout.schemas[0].scores for g in groups)
     series = {series_of(name) for name in scores if re.search("[0-9]", name)}
+    lengths = {one.rows for one in scores.values()}
     dropped = [singles[name][1] for name in reasons]
     for name, reason in reasons.items():
         files.leave_out(singles[name][1].path, reason)
@@ -332,7 +333,11 @@ def _sort_out_files(groups: Sequence[_Group], files: GivenFiles) -> None:
         )
         is_called = is_alone and {"labels", "truth", "gold"} & {*words_of(name).split()}
         is_odd = has_scores and len(votes) == 1 and series_of(name) not in series
-        if is_odd and (files.truth is not None or _repeats_a_model(one, [*scores.values()])):
+        # The labels of another split cannot be the votes of a model.
+        is_split = scores and one.samples is None and one.rows not in lengths
+        if is_split and files.truth is not None and mentions_labels(name):
+            files.left_out.append(table.place)
+        elif is_odd and (files.truth is not None or _repeats_a_model(one, [*scores.values()])):
             files.leave_out(table.path, "it has only labels")
         elif (is_odd or is_called) and files.truth is None:
             files.truth, files.is_truth_sure = table, False

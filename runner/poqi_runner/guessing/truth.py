@@ -3,14 +3,16 @@
 from collections.abc import Sequence
 from contextlib import suppress
 
+from poqi_common.result_files import is_result
 from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.registry import table_in
 from poqi_runner.guessing.votes import are_shared
 from poqi_runner.kinds.truth import Known, TrueLabels, TruthSearch, labels_in, labels_in_column
 from poqi_runner.reading.align import column_beside
-from poqi_runner.reading.files import has_agreed_labels, is_labels
+from poqi_runner.reading.files import is_labels
 from poqi_runner.reading.names import TRUE_ROLES, ColumnRole, called_true, role_by_name
+from poqi_runner.reading.own_results import has_agreed_labels
 
 
 def find_truth(search: TruthSearch, known: Known) -> TrueLabels | None:
@@ -83,7 +85,7 @@ def _labels_in_folder(search: TruthSearch, known: Known) -> TrueLabels | None:
     )
     own = {table.path.absolute() for table in files.tables}
     for path in sorted(folder.iterdir()):
-        if is_labels(path) and path.is_file() and path not in own:
+        if is_labels(path) and path.is_file() and path not in own and not is_result(path):
             with suppress(DataError):
                 table = table_in(path, search.schema.dialect, {search.total})
                 if not has_agreed_labels(table):

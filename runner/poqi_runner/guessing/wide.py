@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations
+from mimetypes import MimeTypes
 
 import numpy as np
 
@@ -37,6 +38,8 @@ from poqi_runner.reading.names import (
     KINDS_OF_NUMBERS,
     LEAST_IS_BEST,
     ColumnRole,
+    is_name,
+    names_samples,
     role_by_name,
     words_of,
 )
@@ -184,7 +187,8 @@ def layouts_with_column_for_each_sample(
     if len(names) < 2 or len(names) * shared.tables < 4:
         return
     rows = np.stack([as_numbers(columns[name].cells[: 10 * ROWS_LOOKED_AT]) for name in names])
-    if constant_sum(some_rows(rows)):
+    # Logits have no sum, so the names stand in for that fact.
+    if constant_sum(some_rows(rows)) or _are_images(table, names, rows):
         classes = [
             name
             for name, column in columns.items()
@@ -194,6 +198,19 @@ def layouts_with_column_for_each_sample(
         schema = Schema(answer=paths_of(*classes[:1]), scores=paths, ignore=ignore)
         facts = (ROWS_SUM_UP, ALL_USED)
         yield TableLayout.of_scores("a column for each sample", schema, [rows], facts)
+
+
+def _are_images(table: Table, names: Sequence[str], scores: Rows) -> bool:
+    """Return whether the columns ``names`` are files of images or sounds, and the rows classes."""
+    if table.rows < 2 or not all("." in name for name in names):
+        return False
+    known = MimeTypes()  # Python's own types, which are the same on each machine.
+    types = (known.guess_type(name, strict=False)[0] or "" for name in names)
+    if not all(one.startswith(("image/", "audio/", "video/")) for one in types):
+        return False
+    # In a search for images, these are the classes, and each row is a query.
+    others = (name for name in table.scalars.keys() - names if not is_name(name))
+    return not any(map(names_samples, others)) and not constant_sum(some_rows(scores.T))
 
 
 def layouts_of_arrays(

@@ -25,6 +25,7 @@ from poqi_runner.kinds.encoding import Encoding, usual_role
 from poqi_runner.kinds.key_columns import find_unused_names, key_columns_of
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.registry import ANSWER_KINDS
+from poqi_runner.kinds.rival_labels import warnings_about_rivals
 from poqi_runner.kinds.truth import TruthFinder, TruthSearch
 from poqi_runner.reading.align import SampleAxis, align, column_beside
 from poqi_runner.reading.answers import Complaints, ModelAnswers, most
@@ -80,12 +81,13 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
         selected = selected._replace(models=[*_renamed(selected.models, request.file_names)])
     files, schema = selected.files, next(iter(selected.schemas), request.parts[0])
     classes = request.classes or schema.classes
-    chosen = _chosen(selected, request)
+    chosen, about_names = _chosen(selected, request)
     models = [
         replace(turned(model, len(classes)), has_exact_classes=model.name in files.estimators)
         for model in chosen
     ]
     complaints = Complaints(models)
+    complaints.warn(*about_names)
     axis = _axis(selected, request, models, complaints)
     count = _count_of_samples(request, axis, selected.unread)
     if request.needs_table:
@@ -117,6 +119,7 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
     )
     reader = ANSWER_KINDS[_name_of_reader(job, kind)]
     reading = reader.read(AlignedAnswers(job, search, bool(selected.schemas)))
+    complaints.warn(*warnings_about_rivals(reading, search))
     repetitions = Repetitions(reading)
     reading = _first(replace(reading, copies=repetitions.copies), count)
     reading = _with_origin(reading, selected, chosen, schema)
@@ -189,7 +192,7 @@ def _with_origin(
     reading = replace(
         reading,
         schemas=selected.schemas,
-        used={**selected.used},
+        used={**selected.used, **dict.fromkeys(_fields_of_other_lengths(selected), "")},
         left_out=(*files.left_out, *left_out),
         other_files=tuple(files.others),
         layouts=selected.layouts,
@@ -208,8 +211,22 @@ def _with_origin(
         )
         for part in selected.schemas
     )
-    used = {**selected.used, truth.column: "truth"} if is_beside else reading.used
+    used = {**reading.used, truth.column: "truth"} if is_beside else reading.used
     return replace(reading, schemas=schemas, used=used)
+
+
+def _fields_of_other_lengths(selected: Found) -> Iterator[str]:
+    """Yield the fields that a guess skips for their length, unless they name classes or models."""
+    tables = [table for table in selected.files.tables if table.other_arrays]
+    if not (tables and selected.is_guess):
+        return
+    models = selected.models
+    names = {text_of(name) for one in models for name in (one.name, one.alias, *one.classes)}
+    for table in tables:
+        for name, cells in table.other_arrays.items():
+            has_names = cells.ndim == 1 and all(text_of(cell) in names for cell in cells)
+            if name not in selected.used and not has_names:
+                yield name
 
 
 def _warnings_about_fields(
@@ -322,20 +339,18 @@ def _has_header_as_row(truth: Table, used: Mapping[str, str]) -> bool:
     return not keys & {*truth.scalars} and bool(keys & first)
 
 
-def _chosen(selected: Found, request: ReadRequest) -> Sequence[ModelAnswers]:
-    """Return the models that take part, in their order."""
+def _chosen(selected: Found, request: ReadRequest) -> tuple[Sequence[ModelAnswers], list[str]]:
+    """Return the models that take part, in their order, and warnings about the others."""
     if not selected.models:
         raise DataError(f"the schema selects no model in {selected.files.root}")
     if not selected.is_files and request.wanted is request.unwanted is None:
-        return selected.models
+        return selected.models, []
     by_name = {model.name: model for model in selected.models}
     aliases = {model.name: model.alias for model in selected.models}
-    return [
-        by_name[name]
-        for name in choose_nodes(
-            [*by_name], request.wanted, request.unwanted, selected.files.root, aliases
-        )
-    ]
+    names, warnings = choose_nodes(
+        [*by_name], request.wanted, request.unwanted, selected.files.root, aliases
+    )
+    return [by_name[name] for name in names], warnings
 
 
 def _with_names(axis: SampleAxis, request: ReadRequest, unread: int) -> SampleAxis:

@@ -5,6 +5,7 @@ by chance.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from itertools import product
 from statistics import median_low
 
 import numpy as np
@@ -39,6 +40,15 @@ The examined samples are spread evenly over the data set.
 
 _LEAST_MIX_UPS = 5
 """Minimum number of confusions between two classes before they count as swapped."""
+
+_LUCK = 2.33
+"""Lead over chance, in standard deviations, that one shuffle in a hundred has."""
+
+_ODDS = 200.0
+"""Odds against chance from which the cells of a confusion matrix show swapped classes."""
+
+_LEAST_OTHERS = 10
+"""Number of true labels beside the most frequent class from which their frequencies count."""
 
 _GAIN = 0.01
 """Limit that decides whether to warn that a network's classes look permuted.
@@ -109,9 +119,6 @@ def warnings_about_accuracy(
     """
     if (true < 0).any():
         answers, true = answers[:, true >= 0], true[true >= 0]
-    expected, deviation = len(true) / classes, np.sqrt(len(true) * (classes - 1)) / classes
-    # With few samples, a good network can be wrong by bad luck.
-    limit = expected + (deviation if len(true) >= _MANY else -2 * deviation)
     found: dict[str, list[str]] = {}
     for name, given in zip(names, answers, strict=True):
         exchanged, gain = _exchanged(given, true, classes)
@@ -122,12 +129,38 @@ def warnings_about_accuracy(
                 f"class {called[one]} is label {labels[other]}" for one, other in exchanged[:5]
             ]
             fault = f"its classes look permuted: in its outputs {', '.join(pairs)}"
-        elif np.count_nonzero(given == true) < limit:
+        elif _is_right_by_chance(given, true, classes):
             fault = "right no more often than by chance; do outputs and labels have the same order?"
         else:
             continue
         found.setdefault(fault, []).append(name)
     return tuple(f"{', '.join(named)}: {fault}" for fault, named in found.items())
+
+
+def chance_of(given: Indices, true: Indices, classes: int) -> tuple[float, float]:
+    """Return the mean and the deviation of the number of right answers if rows are shuffled.
+
+    If nearly all labels are one class, a shuffle changes nothing, so a blind guess counts.
+    """
+    count = len(true)
+    labels, codes = np.unique(np.concatenate([given, true]), return_inverse=True)
+    ours, theirs = (np.bincount(own, minlength=len(labels)) for own in np.split(codes, 2))
+    if count - theirs.max(initial=0) < _LEAST_OTHERS:
+        return count / classes, (count * (classes - 1)) ** 0.5 / classes
+    both = ours / count * theirs
+    mean = float(both.sum())
+    variance = (mean * count + mean**2 - float(both @ (ours + theirs))) / (count - 1)
+    return mean, max(variance, 0) ** 0.5
+
+
+def _is_right_by_chance(given: Indices, true: Indices, classes: int) -> bool:
+    expected, deviation = chance_of(given, true, classes)
+    lead = int(np.count_nonzero(given == true)) - expected
+    if len(true) < _MANY:  # With few samples, a good network can be wrong by bad luck.
+        return lead < -2 * deviation
+    # One shuffle in six leads by a deviation.  More counts as luck only if it mends few mistakes.
+    is_slight = lead < _LUCK * deviation and 10 * lead < len(true) - expected
+    return classes > 1 and (lead <= deviation or is_slight)
 
 
 def _exchanged(
@@ -152,9 +185,24 @@ def _exchanged(
     together = (counts == most_of_class[column]) & (counts == most_of_label[label])
     few = counts > 2 * np.maximum(right[column], right[label])
     chosen = together & few & (counts >= _LEAST_MIX_UPS)
+    # Shuffled rows also leave some cell as the largest, but not far above what chance gives it.
+    of_class, of_label = np.bincount(given)[column], np.bincount(true)[label]
+    evidence = _surprise(counts, of_class, of_label, len(true)) - 2 * np.log(classes)
+    chosen &= evidence > 0
+    if evidence[chosen].sum() < np.log(_ODDS):
+        return [], 0
     column, label = column[chosen], label[chosen]
     gain = int((counts[chosen] - right[column]).sum())
     return list(zip(column.tolist(), label.tolist(), strict=True)), gain
+
+
+def _surprise(counts: Indices, rows: Indices, columns: Indices, total: int) -> NDArray[np.float64]:
+    """Return the log-likelihood ratio (G-test) by which cells exceed what their margins give."""
+    seen = np.array([counts, rows - counts, columns - counts, total - rows - columns + counts])
+    margins = product((rows, total - rows), (columns, total - columns))
+    expected = np.array([row * column for row, column in margins]) / max(total, 1)
+    ratios = np.divide(seen, expected, out=np.ones(seen.shape), where=seen > 0)
+    return np.where(counts > expected[0], (seen * np.log(ratios)).sum(axis=0), 0)
 
 
 def agreeing_by_chance(models: Sequence[ModelAnswers], votes: Indices) -> list[ModelAnswers]:

@@ -539,11 +539,14 @@ def _names_met(ours: list[str], theirs: list[str]) -> dict[str, str]:
 def _unknown_order_error(table: Table, search: TruthSearch, known: Known) -> DataError:
     has_names = bool(search.axis.names) and any(map(names_samples, table.scalars))
     if not has_names and (table.rows != search.total or not search.axis.names):
-        turned = table.rows == known.size
+        advice = "give the labels of the same test set"
+        if table.rows == known.size:
+            advice = "save their transpose"
+            if table.rows == [*search.used.values()].count("scores"):
+                advice += f", or if each field is a sample, use {setting('scores', '{sample}')}"
         return DataError(
             f"{table.path} has {table.rows} labels and the outputs have {search.total} samples of "
-            f"{known.size} classes; "
-            + ("save their transpose" if turned else "give the labels of the same test set")
+            f"{known.size} classes; {advice}"
         )
     theirs = {name for one in table.scalars.values() for name in as_text(one.cells)}
     ours = search.axis.names

@@ -11,7 +11,9 @@ from itertools import islice
 from pathlib import Path
 from zipfile import BadZipFile, ZipFile
 
-from poqi_runner.errors import DataError, NoFilesError
+from poqi_common.output import protect
+from poqi_common.result_files import is_result
+from poqi_runner.errors import DataError, NoFilesError, setting
 from poqi_runner.formats.cells import as_text, markers_among
 from poqi_runner.formats.registry import (
     READ,
@@ -24,6 +26,12 @@ from poqi_runner.formats.registry import (
 from poqi_runner.formats.table import Table, TableOptions
 from poqi_runner.reading.fields import default_names
 from poqi_runner.reading.names import TRUE_ROLES, role_by_name, words_of
+from poqi_runner.reading.own_results import (
+    IS_RESULT,
+    admit_results,
+    has_agreed_labels,
+    is_unwanted_result,
+)
 from poqi_runner.reading.paths import captured_in_place, is_mentioned, is_pattern, use_of
 from poqi_runner.reading.request import ReadProgress, ReadRequest
 from poqi_runner.reading.schema import Schema
@@ -42,9 +50,6 @@ _MANY_FILES = 10
 _SEARCHED = 10_000
 """Maximum number of files among which tables are looked for in the folders further down."""
 
-HAS_AGREED_LABELS = "it has agreed labels, written by --save-labels"
-"""Reason to leave out a file that PoQI itself has written."""
-
 
 @dataclass(eq=False)
 class GivenFiles:
@@ -57,6 +62,7 @@ class GivenFiles:
         folders: the places of the tables that are in a model's own folder.
         truth: the table with the true labels; None if there is none.
         is_truth_sure: False if ``truth`` is only a file with labels among those with scores.
+        spare_labels: the places of further files that are called like true labels.
         classes: the class names, if a file has them.
         left_out: the places of files that may contain outputs, but are not used.
         others: the names of files without data, such as ``README.md``.
@@ -77,6 +83,7 @@ class GivenFiles:
     folders: set[str] = field(default_factory=set)
     truth: Table | None = None
     is_truth_sure: bool = True
+    spare_labels: list[str] = field(default_factory=list)
     classes: tuple[str, ...] = ()
     left_out: list[str] = field(default_factory=list)
     others: list[str] = field(default_factory=list)
@@ -118,6 +125,15 @@ class GivenFiles:
         self.left_out.append(self.place_of(path))
         self.warnings.append(f"{self.place_of(path)} is left out: {reason}")
 
+    def warnings_about_spare_labels(self) -> list[str]:
+        """Return a warning about the :attr:`spare_labels`, for answers that cannot judge them."""
+        if self.truth is None or not self.spare_labels:
+            return []
+        return [
+            f"the true labels are taken from {self.place_of(self.truth.path)}, and not from "
+            f"{', '.join(self.spare_labels)}; name the right file with {setting('labels')}"
+        ]
+
 
 def root_of(paths: Sequence[Path]) -> Path:
     """Return the folder of the data: the one that the user names, or the one with all files."""
@@ -141,12 +157,6 @@ def _has_cached_answers(path: Path) -> bool:
     with suppress(OSError, BadZipFile), ZipFile(path) as archive:
         return {"samples.npy", "hashes.npy", "note.npy"} <= {*archive.namelist()}
     return False
-
-
-def has_agreed_labels(table: Table) -> bool:
-    """Return whether a table is a result of PoQI, written by the option ``--save-labels``."""
-    names = {*(one.name for one in table.columns), *table.skipped}
-    return {"agreed_label", "decided_by"} <= names
 
 
 def in_natural_order(name: str) -> tuple[list[str | int], str]:
@@ -187,11 +197,14 @@ def files_in(given: Sequence[Path], request: ReadRequest, progress: ReadProgress
     if true is None and schemas[0].labels is not None:
         true = found.root / schemas[0].labels
     labels: list[Path] = []
+    without_results = partial(_without_results, true=true, request=request, found=found)
     if any(one.files for one in schemas):
-        paths = _matching(given, schemas, found)
+        paths = without_results(_matching(given, schemas, found))
     elif found.in_folder:
-        paths, labels = _sorted_by_purpose(given[0], found)
+        inside = without_results(_visible([*given[0].iterdir()]))
+        paths, labels = _sorted_by_purpose(given[0], inside, found)
     else:  # A shell glob such as *.csv may have included the true labels.
+        given = without_results(given)
         paths = [path for path in given if not is_labels(path)] or [*given]
         labels = [path for path in given if path not in paths]
     ignore = [pattern for one in schemas[:1] for pattern in one.ignore if not one.files]
@@ -206,13 +219,40 @@ def files_in(given: Sequence[Path], request: ReadRequest, progress: ReadProgress
     ]
     if not paths:
         raise NoFilesError(f"no file in {found.root} is left for a model")
+    found.warnings += admit_results(paths, request)
     _open(paths, request, found, progress)
     sample_counts = settle_first_rows(found.models, schemas[0].dialect, found.warnings)
     if true is not None and request.truth is not False:
+        protect(true)
         found.truth = table_in(true, schemas[0].dialect._replace(header=None), sample_counts)
     for path in labels:
         _take_labels(path, found, schemas[0].dialect, sample_counts, has_truth=true is not None)
     return found
+
+
+def _without_results(
+    paths: Sequence[Path], request: ReadRequest, found: GivenFiles, true: Path | None = None
+) -> list[Path]:
+    """Leave out PoQI's results, unless they are all that the user gives for the models."""
+    models = [path for path in paths if not (true and path.resolve() == true.resolve())]
+    results = [
+        path
+        for path in models
+        for tables in [_tables_in(path) if path.is_dir() else [path]]
+        if tables and all(is_unwanted_result(table, request) for table in tables)
+    ]
+    rest = (path for path in models if path not in results and not is_labels(path))
+    if not any(_tables_in(path) if path.is_dir() else ending_of(path) in READ for path in rest):
+        return [*paths]
+    for path in results:
+        if path.is_dir():
+            for table in _tables_in(path):
+                found.leave_out(table, IS_RESULT)
+        elif ending_of(path) in READ:
+            found.leave_out(path, IS_RESULT)
+        else:  # Nobody expects a page or a picture to vote.
+            found.others.append(found.place_of(path))
+    return [path for path in paths if path not in results]
 
 
 def _open(
@@ -224,7 +264,7 @@ def _open(
     for index, path in enumerate(paths):
         progress(index, len(paths))
         tables = found.models.setdefault(names[found.place_of(path)], [])
-        parts = _parts(path)
+        parts = _parts(path, request, found)
         for number, part in enumerate(parts):
             place = found.place_of(part)
             schemas = [
@@ -302,15 +342,16 @@ def _matching(given: Sequence[Path], schemas: Sequence[Schema], found: GivenFile
     return paths
 
 
-def _sorted_by_purpose(folder: Path, found: GivenFiles) -> tuple[list[Path], list[Path]]:
-    """Classify the files in a folder, and return ``(model files, true-label files)``.
+def _sorted_by_purpose(
+    folder: Path, inside: Sequence[Path], found: GivenFiles
+) -> tuple[list[Path], list[Path]]:
+    """Classify the files ``inside`` a folder, and return ``(model files, true-label files)``.
 
     All other files are recorded in ``found``.
 
     Raises:
         NoFilesError: no file can be a model.
     """
-    inside = _visible([*folder.iterdir()])
     folders = [path for path in inside if path.is_dir() and _tables_in(path)]
     readable = [path for path in inside if ending_of(path) in READ and path not in folders]
     labels = [path for path in readable if is_labels(path)]
@@ -378,7 +419,7 @@ def _tables_in(folder: Path) -> list[Path]:
     ]
 
 
-def _parts(path: Path) -> list[Path]:
+def _parts(path: Path, request: ReadRequest, found: GivenFiles) -> list[Path]:
     """Return the files that make up one table: the tables in a folder, or ``path`` itself.
 
     Programs such as Spark and Dask write a table as a folder with one file per partition.
@@ -388,7 +429,7 @@ def _parts(path: Path) -> list[Path]:
     """
     if not path.is_dir():
         return [path]
-    files = _tables_in(path)
+    files = _without_results(_tables_in(path), request, found)
     if not files:
         raise DataError(f"cannot read {path}: it is a folder without tables")
     if len({series_of(file.name) for file in files}) > 1 and len(files) < _MANY_FILES:
@@ -412,15 +453,16 @@ def _take_labels(
     if has_truth:
         return
     table = table_in(path, options, sample_counts)
-    if has_agreed_labels(table):
-        found.leave_out(path, HAS_AGREED_LABELS)
+    if has_agreed_labels(table) or is_result(path):
+        found.leave_out(path, IS_RESULT)
     elif names := _names_of_classes(table, sample_counts):
         found.classes = names
         found.others.append(found.place_of(path))
     elif found.truth is None:
         found.truth = table
     else:
-        found.leave_out(path, f"{found.truth.path.name} contains the true labels")
+        found.spare_labels.append(found.place_of(path))
+        found.left_out.append(found.place_of(path))
 
 
 def _names_of_classes(table: Table, sample_counts: set[int]) -> tuple[str, ...]:

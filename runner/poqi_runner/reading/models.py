@@ -5,7 +5,7 @@ from difflib import get_close_matches
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from poqi_common.arguments import spell_argument
+from poqi_common.arguments import spell_argument, spell_either
 from poqi_runner.errors import DataError
 from poqi_runner.formats.registry import READ
 
@@ -59,8 +59,8 @@ def choose_nodes(
     unwanted: Sequence[str] | None,
     path: Path,
     aliases: Mapping[str, str] | None = None,
-) -> list[str]:
-    """Return the names of the models that take part, in the order of ``wanted``.
+) -> tuple[list[str], list[str]]:
+    """Return the names of the models that take part, in the order of ``wanted``, and warnings.
 
     Args:
         names: the names of all models.
@@ -83,9 +83,20 @@ def choose_nodes(
         name for pattern in wanted or ("*",) for name in matching(pattern, names, aliases)
     )
     nodes = [name for name in chosen if name not in excluded]
+    warnings = [_explain_default(sorted(excluded))] if excluded and unwanted is None else []
     if not nodes:
-        raise DataError(f"every node in {path} is left out: {', '.join(chosen)}")
-    return nodes
+        raise DataError(f"every node in {path} is left out: {', '.join(warnings or chosen)}")
+    return nodes, warnings
+
+
+def _explain_default(names: Sequence[str]) -> str:
+    remedy = spell_either(
+        command="add --exclude ''", call="pass exclude=[], or rename it for poqi.agree"
+    )
+    return (
+        f"no vote for {', '.join(names)}: a model with crossval in its name may have been trained "
+        f"on the test samples; to include it, {remedy}"
+    )
 
 
 def faulty_numbers(

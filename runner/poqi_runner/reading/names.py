@@ -177,6 +177,14 @@ def has_word_for_truth(name: str) -> bool:
     )
 
 
+def mentions_labels(name: str) -> bool:
+    """Return whether a name is like ``train_labels``, and not like ``predicted_labels``."""
+    words = words_of(name)
+    roles = {role_by_name(word.rstrip("0123456789")) for word in (words, *words.split())}
+    is_answer = ColumnRole.PREDICTION in roles or COMPUTED.search(words)
+    return not is_answer and not roles.isdisjoint(TRUE_ROLES)
+
+
 def true_columns(names: Collection[str]) -> list[str]:
     """Return the columns that are :func:`called_true`, unless no other is left for a model."""
     true = called_true(names)

@@ -204,6 +204,8 @@ def test_no_option_replaces_an_input(recorded: bytes, capsys) -> None:
         file.write_text(MARK)
     for name, _, words in writers():
         for reader in sorted({*file_options(name)} & READ_ONLY):
+            if (words[-1], reader) == ("--html", "--outputs"):
+                continue  # A page is never read as a model.
             commands = [[*words, str(file), reader, str(file)] for file in files]
             assert is_refused(commands, "the command also reads", capsys), (words, reader)
     assert {file.read_text() for file in files} == {MARK}
@@ -270,3 +272,26 @@ def test_a_folder_of_inputs_takes_a_new_trace_and_a_report_again(recorded: bytes
 def test_nothing_is_lost_in_a_device_that_is_named_twice() -> None:
     with protecting([null := Path(os.devnull), null]):
         check_nothing_is_lost(null, FileKind.BACKUP)
+
+
+def test_an_empty_file_takes_a_result_unless_it_is_an_input(recorded: bytes) -> None:
+    (empty := Path("empty")).touch()
+    with protecting([empty, empty]), pytest.raises(CommandError, match="also reads"):
+        write_result(empty, recorded)
+    with protecting([Path()]):
+        with pytest.raises(CommandError, match="in a folder"):
+            check_nothing_is_lost(empty, FileKind.BACKUP)
+        for content in recorded, b"report":
+            empty.write_bytes(b"")
+            write_result(empty, content)
+            assert empty.read_bytes() == content
+
+
+def test_redirected_standard_output_gets_the_result_after_what_it_has(recorded, capfd) -> None:
+    assert main(["show", "run.itf.json", "--svg", "run.svg"]) == 0
+    for name in "/dev/stdout", "/dev/fd/1":
+        capfd.readouterr()
+        print("earlier")
+        assert main(["show", "run.itf.json", "--svg", name]) == 0
+        assert capfd.readouterr().out == "earlier\n" + Path("run.svg").read_text()
+        assert main(["show", "run.itf.json", "--svg", name, "--html", "-"]) == 2

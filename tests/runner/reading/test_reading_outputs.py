@@ -118,6 +118,7 @@ def test_damaged_files_are_refused_in_one_line(tmp_path: Path, name: str) -> Non
         assert f"{name} is not a NumPy file, or is damaged" in refusal(path)
 
 
+@pytest.mark.filterwarnings("ignore:no vote for c_crossval")
 def test_labels_that_fit_and_labels_that_do_not(folder: Path, tmp_path: Path) -> None:
     outputs = folder
     np.savez(tmp_path / "test.npz", labels=np.array([2, 0]), images=np.zeros(3))

@@ -45,14 +45,15 @@ def boxes_in_files(
             files.leave_out(tables[0].path, reason)
         else:
             models[name] = tables
-    chosen = choose_nodes([*models], request.wanted, request.unwanted, paths[0])
+    chosen, warnings = choose_nodes([*models], request.wanted, request.unwanted, paths[0])
     if len(chosen) < 2:
         raise DataError(
             f"{paths[0]} contains the boxes of only one model; name a file for each model"
         )
     boxes = boxes_in_tables({name: models[name] for name in chosen}, _form(request), named)
     true = None if files.truth is None else files.truth.path
-    return boxes._replace(warnings=(*files.warnings, *boxes.warnings)), true
+    warnings += files.warnings_about_spare_labels()
+    return boxes._replace(warnings=(*files.warnings, *warnings, *boxes.warnings)), true
 
 
 def boxes_in_rows(models: Mapping[str, object], request: ReadRequest) -> BoxTables | None:

@@ -50,6 +50,7 @@ def read(given: GivenPictures) -> LoadedAnswers:
     paths, request = given.paths, given.request
     true: Mapping[str, Path] | None = None
     models: Mapping[str, object]
+    about_names: list[str] = []
     if paths:
         files = mask_files(paths, request.file_names)
         samples, are_named = cast("Sequence[Hashable]", ()), True
@@ -58,7 +59,8 @@ def read(given: GivenPictures) -> LoadedAnswers:
         if isinstance(request.truth, Path):
             true = pictures_in(request.truth)
         names = [name for name in files if files[name] != true]
-        names = names and choose_nodes(names, request.wanted, request.unwanted, paths[0])
+        if names:
+            names, about_names = choose_nodes(names, request.wanted, request.unwanted, paths[0])
         models = {name: files[name] for name in names}
     else:
         models, samples, are_named = given.by_model()
@@ -67,6 +69,7 @@ def read(given: GivenPictures) -> LoadedAnswers:
         return replace(reading, answers=without_ignored(reading.answers), kind="masks")
     masks = read_masks(given.matched(models, samples), request.classes)
     answers, truth = masks.answers._replace(nodes=(*models,) if are_named else ()), None
+    answers = answers._replace(warnings=(*about_names, *answers.warnings))
     if true is not None and request.truth is not False:
         pixels, warnings = true_masks(true, masks)
         answers = answers._replace(warnings=(*answers.warnings, *warnings))

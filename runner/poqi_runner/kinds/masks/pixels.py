@@ -16,6 +16,7 @@ from typing import NamedTuple, TypeAlias, TypeVar
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.result_files import is_result
 from poqi_core.messages.message_limits import LARGEST_LABEL
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.arrays import AnyArray
@@ -98,7 +99,7 @@ def pictures_in(path: Path) -> dict[str, Path]:
         "" if one is path else one.stem: one
         for one in held
         # macOS writes a file ._a.png beside a.png.
-        if one.suffix.lower() in _ENDINGS and not one.name.startswith("._")
+        if one.suffix.lower() in _ENDINGS and not one.name.startswith("._") and not is_result(one)
     }
 
 

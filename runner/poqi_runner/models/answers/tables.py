@@ -16,7 +16,7 @@ from poqi_runner.formats.cells import as_text
 from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.numpy import read_arrays, table_of_arrays
 from poqi_runner.formats.registry import table_in
-from poqi_runner.formats.table import Table
+from poqi_runner.formats.table import Table, TableOptions
 from poqi_runner.kinds.classes.scores import KINDS_OF_SCORES
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.texts.options import match_option
@@ -150,7 +150,8 @@ def described(
     # Beside named classes, a function that answers "N/A" and means none of them abstains.
     literal = frozenset[str]() if request.named_answers and request.kind != "texts" else None
     for name, own in [*saved.items()]:
-        table = table_of_arrays(own.table.path, own.arrays)
+        # The hashes are longer than the answers, which can be square.
+        table = table_of_arrays(own.table.path, own.arrays, TableOptions(mentions=lambda _: True))
         files.models[name] = [table._replace(place=own.table.place, literal=literal)]
         if name in left_out:
             files.leave_out(own.table.path, left_out[name])

@@ -1,0 +1,68 @@
+"""Recognise the results that PoQI has written, which a folder or ``*.csv`` puts among the inputs.
+
+A mark counts only where PoQI writes it, since a model's answer can quote anything.  The outputs of
+models that PoQI has run are no results.
+"""
+
+import json
+import os
+import re
+from pathlib import Path
+
+from poqi_common.output import (
+    AGREED_LABELS,
+    AGREED_NUMBERS,
+    AGREED_SETS,
+    AGREEING_MODELS,
+    EXPERIMENT_ROWS,
+    MARK,
+    read_ends,
+)
+
+_COLUMNS = AGREED_LABELS, AGREED_SETS, AGREED_NUMBERS, EXPERIMENT_ROWS, (AGREEING_MODELS,)
+
+_DRAWN = ".html", ".svg", ".png", ".pdf", ".md", ".tex"
+"""Endings of pages, pictures and printed tables."""
+
+_MARKED = re.compile(
+    "|".join(
+        [
+            r'\{\s*"schema": \d+,\s*"poqi": "',  # What --json prints.
+            rf'\{{\s*"#meta":\s*\{{[^{{}}]*"description":\s*"{MARK}',
+            rf'\{{"created": "{MARK}"',
+            rf"(.NUMPY|PK\x03\x04).*{MARK}\Z",
+            rf"PAR1.*\x18\x00\x18.{MARK}",  # The value of the empty key in Parquet's metadata.
+        ]
+    ).encode(),
+    re.S,
+)
+
+_LONGEST_ROW = 1 << 16
+"""Number of characters that are read to find the names of a table's columns."""
+
+
+def is_result(path: Path) -> bool:
+    """Return whether PoQI has written a file as a result, or is printing one to it."""
+    try:
+        if not path.is_file():
+            return False
+        if not (ends := read_ends(path)):
+            return os.path.samestat(path.stat(), os.fstat(1))
+        if path.suffix.lower() in _DRAWN:
+            return MARK.encode() in ends
+        names = {*read_column_names(path)}
+        return bool(_MARKED.match(ends)) or any(map(names.issuperset, _COLUMNS))
+    except OSError:
+        return False  # Whoever reads the file will say what is wrong with it.
+
+
+def read_column_names(path: Path) -> list[str]:
+    """Return the names in the first row of a table that is written as PoQI writes CSV or JSON."""
+    with path.open(encoding="utf-8-sig", errors="replace") as stream:
+        line = stream.readline(_LONGEST_ROW).rstrip().removeprefix("[")
+    if not line.startswith("{"):
+        return re.split("[,\t]", line)
+    try:
+        return [*json.JSONDecoder().raw_decode(line)[0]]
+    except (ValueError, RecursionError):
+        return []

@@ -1,0 +1,169 @@
+"""A guess finds the axis of the samples, and names the fields and files that it leaves out.
+
+Tests of :mod:`poqi_runner.formats.row_count`, :mod:`poqi_runner.guessing.wide`,
+:mod:`poqi_runner.guessing.axes` and :mod:`poqi_runner.reading.models`.
+"""
+
+import json
+
+import numpy as np
+import pandas as pd
+import pytest
+from PIL import Image
+
+from tests.runner.helpers.read_files import models_in, refusal_of, report_on, vote_and_warnings
+
+TRUE = np.random.default_rng(0).permutation(60) % 4
+LOGITS = np.random.default_rng(1).normal(size=(4, 60, 4)) + 2.5 * np.eye(4)[TRUE]
+FORMS = pytest.mark.parametrize("form", ["json", "npz"])
+
+
+def write(folder, form, fields_of):
+    for name, logits in zip("abcd", LOGITS, strict=True):
+        fields, path = fields_of(logits), folder / f"{name}.{form}"
+        if form == "npz":
+            np.savez(path, **fields)
+        elif form == "csv":
+            pd.DataFrame(fields).to_csv(path, index=False)
+        else:
+            path.write_text(json.dumps(fields, default=np.ndarray.tolist))
+    return folder
+
+
+def softmax(logits):
+    return np.exp(logits) / np.exp(logits).sum(axis=-1, keepdims=True)
+
+
+@FORMS
+@pytest.mark.parametrize("scale", [1, 1 / 15])
+@pytest.mark.parametrize("field", ["y_pred", "logits"])
+def test_a_confusion_matrix_changes_no_vote(form, scale, field, tmp_path):
+    def plain(logits):
+        return {field: logits if field == "logits" else logits.argmax(axis=1), "y_true": TRUE}
+
+    def metrics(logits):
+        matrix = np.bincount(4 * TRUE + logits.argmax(axis=1)).reshape(4, 4) * scale
+        return {
+            "coarse": matrix[:2, :2],
+            "cm": matrix,
+            **dict.fromkeys(("recall", "precision", "f1"), matrix.diagonal() / 15),
+            **dict.fromkeys(("loss", "val_loss", "lr"), np.linspace(1, 0.1, 90)),
+        }
+
+    before = report_on(write(tmp_path, form, plain))
+    report = report_on(write(tmp_path, form, lambda logits: metrics(logits) | plain(logits)))
+    assert (report["samples"], report["accuracy"]) == (60, before["accuracy"])
+    assert report["input"]["fields_not_used"] == [*metrics(LOGITS[0])]
+
+
+@FORMS
+@pytest.mark.parametrize("matrix", [[[1, 9], [48, 2]], [[0.6, 0.4], [0, 1]]])
+def test_a_matrix_yields_to_a_list_of_probabilities(form, matrix, tmp_path):
+    write(tmp_path, form, lambda own: {"cm": matrix, "prob": softmax(own)[:, 0]})
+    assert report_on(tmp_path)["samples"] == 60
+
+
+@FORMS
+def test_a_few_scores_stay_scores(form, tmp_path):
+    others = {"loss": np.linspace(1, 0.1, 9), "epoch": np.arange(9)}
+    write(tmp_path, form, lambda own: {"logits": own[:4], **others})
+    assert report_on(tmp_path)["samples"] == 4
+    write(tmp_path, form, lambda own: {"logits": own[:4], "seen": TRUE})
+    assert report_on(tmp_path, "--schema", "scores=logits")["samples"] == 4
+    write(tmp_path, form, lambda own: {"logits": own[:5], "seen": TRUE, "classes": [*"wxyz"]})
+    report = report_on(tmp_path)
+    assert (report["samples"], report["input"]["fields_not_used"]) == (5, ["seen"])
+
+
+@pytest.mark.parametrize(
+    ("size", "diagonal", "samples"), [(100, 0, 120), (101, 0, 101), (101, 9, 120)]
+)
+def test_a_large_square_yields_only_if_it_is_like_confusions(size, diagonal, samples, tmp_path):
+    square = softmax(np.random.default_rng(0).normal(size=(size, size)) + diagonal * np.eye(size))
+    write(tmp_path, "npz", lambda own: {"p": square, "y_pred": np.tile(own.argmax(axis=1), 2)})
+    assert report_on(tmp_path)["samples"] == samples
+
+
+def test_a_longer_field_further_down_is_named(tmp_path):
+    write(tmp_path, "json", lambda own: {"cm": softmax(own[:4]), "test": {"y_pred": TRUE}})
+    assert "4 samples, but test/y_pred has 60 entries" in report_on(tmp_path)["warnings"][-1]
+    write(tmp_path, "json", lambda own: {"cm": softmax(own[:4]), "test": {"y_pred": TRUE[:4]}})
+    assert not report_on(tmp_path)["warnings"]
+
+
+def under(name, rows):
+    return {name.format(number): row for number, row in enumerate(rows)}
+
+
+@pytest.mark.parametrize(
+    ("form", "name", "count"),
+    [
+        ("json", "val/n{}.JPEG", 60),
+        ("json", "{}.wav", 3),
+        ("npz", "i{}.png", 60),
+        ("csv", "{}.jpg", 60),
+    ],
+)
+def test_logits_under_images_are_read_as_probabilities_are(form, name, count, tmp_path):
+    first, second = (
+        report_on(write(tmp_path, form, lambda own, scale=scale: under(name, scale(own[:count]))))
+        for scale in (np.asarray, softmax)
+    )
+    assert (first["samples"], first["input"]) == (count, second["input"])
+
+
+def test_logits_can_name_their_classes(tmp_path):
+    def named(own):
+        return [dict(zip("wxyz", row, strict=True)) for row in own]
+
+    write(tmp_path, "json", lambda own: under("{}.png", named(own)))
+    assert report_on(tmp_path)["samples"] == 60
+    write(tmp_path, "json", lambda own: under("img_{}", named(own[:3])))
+    assert "--schema 'scores={sample}'" in report_on(tmp_path)["warnings"][-1]
+    assert report_on(tmp_path, "--schema", "scores={sample}")["samples"] == 3
+
+
+@pytest.mark.parametrize("name", ["img_{}", "{}", "n0{}x"])
+def test_under_other_names_the_schema_is_offered(name, tmp_path):
+    write(tmp_path, "json", lambda own: under(name, own))
+    assert "--schema 'scores={sample}'" in report_on(tmp_path)["warnings"][-1]
+    np.save(tmp_path / "labels.npy", TRUE)
+    assert "--schema 'scores={sample}'" in refusal_of(tmp_path)
+    assert min(report_on(tmp_path, "--schema", "scores={sample}")["accuracy"]["nodes"]) > 0.8
+
+
+@pytest.mark.parametrize(
+    ("fields_of", "samples"),
+    [
+        (lambda own: under("logit.c{}", own.T), 60),
+        (lambda own: under("{}.png", softmax(own).T), 60),
+        (lambda own: {"query": [*under("q{}", own)], **under("{}.png", own.T)}, 60),
+        (lambda own: under("c{}", own[:4].T), 4),
+        (lambda own: under("c{}", softmax(own[:3]).T), 3),
+        (lambda own: {"id": [*"xyz"], **under("c{}", own[:3].T)}, 3),
+    ],
+)
+def test_classes_stay_classes(fields_of, samples, tmp_path):
+    report = report_on(write(tmp_path, "csv", fields_of))
+    assert (report["samples"], report["warnings"]) == (samples, [])
+
+
+def test_a_model_called_crossval_gets_the_reason_and_the_option(tmp_path):
+    write(tmp_path, "npz", lambda own: {"logits": own})
+    path = (tmp_path / "d.npz").rename(tmp_path / "d_crossval.npz")
+    (warning,) = report_on(tmp_path)["warnings"]
+    assert warning.startswith("no vote for d_crossval: a model with crossval in its name may")
+    assert warning.endswith("--exclude ''")
+    assert warning in refusal_of(path)
+    assert models_in(report_on(tmp_path, "--exclude", "")) == [*"abc", "d_crossval"]
+    assert not report_on(tmp_path, "--exclude", "d*")["warnings"]
+
+
+@pytest.mark.parametrize(("kind", "ending"), [("masks", "png"), ("boxes", "json")])
+def test_so_does_one_with_masks_or_boxes(kind, ending, tmp_path):
+    box = {"image_id": 1, "category_id": 1, "bbox": [9, 9, 5, 5], "score": 0.9}
+    for name in "a", "b", "crossval":
+        Image.fromarray(np.eye(8, dtype=np.uint8)).save(tmp_path / f"{name}.png")
+        (tmp_path / f"{name}.json").write_text(json.dumps([box]))
+    _, said = vote_and_warnings(sorted(tmp_path.glob(f"*.{ending}")), kind=kind)
+    assert any(one.startswith("no vote for crossval") for one in said)
