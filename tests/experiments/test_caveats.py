@@ -148,7 +148,12 @@ def find_subjects(result):
 def test_the_notes_name_the_methods_that_adaptive_flatters(experiment):
     methods = ["majority", surest, trusted, "experiments", "literal", "hardened", "synchronous"]
     result = experiment(methods=methods)
-    assert find_subjects(result) == ["trusted", "experiments and literal", "hardened"]
+    assert find_subjects(result) == [
+        "trusted",
+        "surest and trusted",
+        "experiments and literal",
+        "hardened",
+    ]
     assert all("adaptive" in caveat for caveat in result.caveats)
 
 
