@@ -37,6 +37,7 @@ def softmax(logits):
 @FORMS
 @pytest.mark.parametrize("scale", [1, 1 / 15])
 @pytest.mark.parametrize("field", ["y_pred", "logits"])
+@pytest.mark.slow
 def test_a_confusion_matrix_changes_no_vote(form, scale, field, tmp_path):
     def plain(logits):
         return {field: logits if field == "logits" else logits.argmax(axis=1), "y_true": TRUE}
@@ -64,6 +65,7 @@ def test_a_matrix_yields_to_a_list_of_probabilities(form, matrix, tmp_path):
 
 
 @FORMS
+@pytest.mark.slow
 def test_a_few_scores_stay_scores(form, tmp_path):
     others = {"loss": np.linspace(1, 0.1, 9), "epoch": np.arange(9)}
     write(tmp_path, form, lambda own: {"logits": own[:4], **others})
@@ -78,6 +80,7 @@ def test_a_few_scores_stay_scores(form, tmp_path):
 @pytest.mark.parametrize(
     ("size", "diagonal", "samples"), [(100, 0, 120), (101, 0, 101), (101, 9, 120)]
 )
+@pytest.mark.slow
 def test_a_large_square_yields_only_if_it_is_like_confusions(size, diagonal, samples, tmp_path):
     square = softmax(np.random.default_rng(0).normal(size=(size, size)) + diagonal * np.eye(size))
     write(tmp_path, "npz", lambda own: {"p": square, "y_pred": np.tile(own.argmax(axis=1), 2)})
@@ -104,6 +107,7 @@ def under(name, rows):
         ("csv", "{}.jpg", 60),
     ],
 )
+@pytest.mark.slow
 def test_logits_under_images_are_read_as_probabilities_are(form, name, count, tmp_path):
     first, second = (
         report_on(write(tmp_path, form, lambda own, scale=scale: under(name, scale(own[:count]))))
@@ -112,6 +116,7 @@ def test_logits_under_images_are_read_as_probabilities_are(form, name, count, tm
     assert (first["samples"], first["input"]) == (count, second["input"])
 
 
+@pytest.mark.slow
 def test_logits_can_name_their_classes(tmp_path):
     def named(own):
         return [dict(zip("wxyz", row, strict=True)) for row in own]
@@ -124,6 +129,7 @@ def test_logits_can_name_their_classes(tmp_path):
 
 
 @pytest.mark.parametrize("name", ["img_{}", "{}", "n0{}x"])
+@pytest.mark.slow
 def test_under_other_names_the_schema_is_offered(name, tmp_path):
     write(tmp_path, "json", lambda own: under(name, own))
     assert "--schema 'scores={sample}'" in report_on(tmp_path)["warnings"][-1]
@@ -143,6 +149,7 @@ def test_under_other_names_the_schema_is_offered(name, tmp_path):
         (lambda own: {"id": [*"xyz"], **under("c{}", own[:3].T)}, 3),
     ],
 )
+@pytest.mark.slow
 def test_classes_stay_classes(fields_of, samples, tmp_path):
     report = report_on(write(tmp_path, "csv", fields_of))
     assert (report["samples"], report["warnings"]) == (samples, [])

@@ -49,6 +49,7 @@ def everything():
         "experiment --methods mean --liars 0 --workers 1 --save out.csv",
     ],
 )
+@pytest.mark.slow
 def test_a_command_replaces_its_result_which_changes_no_vote(command):
     before = report_on(".")
     for _ in range(2):
@@ -70,6 +71,7 @@ def test_a_printed_report_is_a_result_also_while_it_is_empty(capfd):
 
 
 @pytest.mark.parametrize("place", ["out.csv", "a/out.csv", "results/out.csv"])
+@pytest.mark.slow
 def test_a_result_can_be_among_the_folders_of_models(place):
     Path("results").mkdir()
     for name in MODELS:
@@ -87,6 +89,7 @@ def test_a_model_that_quotes_a_mark_is_no_result(form):
     assert "also reads" in refusal_of(*everything(), "--save-labels", f"e.{form}")
 
 
+@pytest.mark.slow
 def test_a_result_that_the_user_selects_votes_and_is_not_replaced():
     vote = vote_on(".")
     for name in "x.csv", "w.npy", "z.npy":
@@ -109,6 +112,7 @@ def test_a_result_nearby_is_not_taken_for_the_true_labels():
     assert report_on(".")["labels"] is None
 
 
+@pytest.mark.slow
 def test_the_picture_of_a_vote_is_no_mask():
     from PIL import Image
 

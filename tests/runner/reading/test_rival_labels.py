@@ -55,6 +55,7 @@ def test_folders_with_different_labels_under_one_name(own, are_named):
 
 
 @pytest.mark.parametrize("kind", ["votes", "texts"])
+@pytest.mark.slow
 def test_named_labels_may_have_another_order_or_lack_samples(kind):
     random, ids = np.random.default_rng(2), [f"q{row}" for row in range(200)]
     labels = pd.DataFrame({"id": ids, "label": WORDS[TRUE]})
@@ -73,6 +74,7 @@ def test_named_labels_may_have_another_order_or_lack_samples(kind):
 
 
 @pytest.mark.parametrize("rival", ["a/val_labels", "c/cifar_targets2", "b/anything"])
+@pytest.mark.slow
 def test_the_file_that_fits_best_is_named_with_its_accuracy(rival):
     files, right = models(), save(rival, TRUE)
     save("a/test_labels", OTHER)
@@ -138,6 +140,7 @@ def test_chance_is_that_of_shuffled_rows():
 
 
 @pytest.mark.parametrize("shares", [[7, 1], [1, 1], [20, 3, 1], [1] * 10, [1] * 30])
+@pytest.mark.slow
 def test_shuffled_rows_and_permuted_classes_are_told_apart(shares):
     classes, shuffled = len(shares), []
     for seed in seed_range(ci=100, soak=2000):
