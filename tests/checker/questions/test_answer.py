@@ -8,7 +8,6 @@ from poqi_checker import budget
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.evidence.engine import EvidenceEngine
 from poqi_checker.poqi_protocol.planner.engines import InstanceQuestion, answer_instance
 from poqi_checker.poqi_protocol.results.counterexamples import CheckerError
 from poqi_checker.poqi_protocol.results.verdicts import InstanceResult, QuestionResult
@@ -145,8 +144,8 @@ def test_progress_tells_where_the_search_is(engine: str, monkeypatch: pytest.Mon
 def test_a_counterexample_that_does_not_replay_raises_an_internal_error(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    def without_first_event(asked: InstanceQuestion, engine: EvidenceEngine) -> InstanceResult:
-        result = answer_instance(asked, engine)
+    def without_first_event(asked: InstanceQuestion, *caches) -> InstanceResult:
+        result = answer_instance(asked, *caches)
         return replace(
             result,
             findings={

@@ -167,7 +167,7 @@ def test_an_invalid_character_is_reported_with_its_place(text: str, place: int) 
         ("-n 20 --labels 3 --samples 2", "more than 100,000 combinations of predictions"),
         (
             "--fault crash --network asynchronous",
-            "--fault crash finds the same violations as --fault none",
+            "--fault crash is not searched in an asynchronous network",
         ),
         ("--fault none --byzantine 0", "no node is faulty"),
         ("--fault silence --adversary-labels 2", "leave them out with --fault silence"),

@@ -22,7 +22,12 @@ from poqi_checker.poqi_protocol.monolithic.premises import (
     ignored_events_have_no_effect,
     lets_votes_wait,
 )
-from poqi_checker.poqi_protocol.monolithic.rounds import LockStepStateSpace, LockStepTables
+from poqi_checker.poqi_protocol.monolithic.rounds import (
+    KnownRounds,
+    LockStepStateSpace,
+    LockStepTables,
+)
+from poqi_checker.poqi_protocol.monolithic.shared_rounds import SharedRounds
 from poqi_checker.poqi_protocol.monolithic.signers import with_real_signers
 from poqi_checker.poqi_protocol.monolithic.system import HonestMessage, PoqiSystem, PossibleEvent
 from poqi_checker.poqi_protocol.results.verdicts import Finding, SearchResult, Status
@@ -61,11 +66,12 @@ def explore(
     groups: Sequence[Sequence[Property]],
     budget: Budget,
     limits: Mapping[str, int],
+    shared: SharedRounds | None = None,
 ) -> Iterator[SearchResult]:
     """Explore all nodes together, with one search per group of properties.
 
     ``limits`` maps a property's name to the length of its known counterexample; only shorter ones
-    are searched for.
+    are searched for.  ``shared`` has the work of other cases in rounds, and gets that of this one.
     """
     system = system_of(question, instance, [entry for group in groups for entry in group])
     tables: PoqiTables | LockStepTables
@@ -73,14 +79,17 @@ def explore(
     if question.network == "asynchronous":
         tables = Tables(system)
     else:
-        tables = LockStepTables(system, question.network)
+        build = LockStepTables if shared is None else shared.build_tables
+        tables = build(system, question.network)
         names_signers = tables.names_signers
     explorer = _Explorer(question, instance, budget, limits, tables, names_signers)
     for group in groups:
         if group[0].of_signed is not None:
             yield explorer.search(group, SignedObserver(instance, group[0]))
         else:
-            yield explorer.search(group, RecordObserver(instance, group))
+            observer = RecordObserver(instance, group)
+            known = shared.find_rounds(instance, observer.facets) if shared else None
+            yield explorer.search(group, observer, known)
 
 
 class _Explored(NamedTuple):
@@ -108,9 +117,14 @@ class _Explorer:
     tables: PoqiTables | LockStepTables
     names_signers: bool
 
-    def search(self, group: Sequence[Property], observer: PropertyObserver[Seen]) -> SearchResult:
+    def search(
+        self,
+        group: Sequence[Property],
+        observer: PropertyObserver[Seen],
+        known: KnownRounds[Seen] | None = None,
+    ) -> SearchResult:
         if isinstance(self.tables, LockStepTables):
-            explored, runs, can_return = self._in_rounds(self.tables, observer)
+            explored, runs, can_return = self._in_rounds(self.tables, observer, known)
         else:
             explored, runs, can_return = self._in_any_order(self.tables, observer)
         findings: dict[str, Finding] = {}
@@ -150,8 +164,15 @@ class _Explorer:
             lambda: not all(acyclic(table.moves()) for table in tables.processes),
         )
 
-    def _in_rounds(self, tables: LockStepTables, observer: PropertyObserver[Seen]) -> _Explored:
-        state_space = LockStepStateSpace(tables, observer, dominate=not self.question.unreduced)
+    def _in_rounds(
+        self,
+        tables: LockStepTables,
+        observer: PropertyObserver[Seen],
+        known: KnownRounds[Seen] | None,
+    ) -> _Explored:
+        state_space = LockStepStateSpace(
+            tables, observer, dominate=not self.question.unreduced, known=known
+        )
         found = Search(state_space).explore(self.budget, self.limits)
         runs = {
             name: _run_with_real_signers(

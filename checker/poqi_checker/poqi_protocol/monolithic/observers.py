@@ -81,9 +81,10 @@ class RecordObserver:
         self._properties = tuple(map(guarded, properties))
         self.could_fail: set[str] = set()
         """The names of the properties that are not vacuous, because some run has exercised them."""
-        self._facets = Facet(0)
+        self.facets = Facet(0)
+        """What the records have beside the decisions."""
         for entry in properties:
-            self._facets |= entry.facets
+            self.facets |= entry.facets
 
     @property
     def properties(self) -> Sequence[str]:
@@ -96,7 +97,7 @@ class RecordObserver:
 
     def observe(self, seen: Record, shown: Facts) -> Record:
         """Return the record ``seen``, extended by the outputs of one step."""
-        return extend_record(seen, shown.outputs, shown.after, self._facets)
+        return extend_record(seen, shown.outputs, shown.after, self.facets)
 
     def broken(self, seen: Sequence[Record], *, stuck: bool) -> Sequence[str]:
         """Return the names of the properties that the honest nodes violate.

@@ -8,10 +8,12 @@ The rules of a round are in :class:`poqi_core.runs.lock_step_rounds.RoundRules`.
 the messages that faulty nodes can send.
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from copy import copy
+from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import pairwise, product
-from typing import Generic, NamedTuple, TypeAlias, TypeVar
+from typing import Generic, NamedTuple, Self, TypeAlias, TypeVar
 
 from poqi_checker.budget import check_budget, count_work
 from poqi_checker.engine.search import StateSpace, Successors
@@ -24,7 +26,7 @@ from poqi_checker.system import Observer, ProcessDelivery, Seen
 from poqi_core.interning import Numbering
 from poqi_core.messages.events import Crash, Event, RoundEnded, Sample
 from poqi_core.messages.quoted_signatures import Statement, statements
-from poqi_core.node.state import NodeState
+from poqi_core.node.state import NodeState, awaited_sample
 from poqi_core.node.step_outputs import Output
 from poqi_core.protocols.running_timers import TIME_OUTS
 from poqi_core.runs import run as core
@@ -81,6 +83,9 @@ liars.
 NO_EVENTS: EventPath = (0, 0, ())
 """The empty sequence of events."""
 
+Following: TypeAlias = dict[int, list[StateBeforeRound]]
+"""A number of events -> the global states after a round of that length."""
+
 Reached = TypeVar("Reached", ObservedNode, Moment)
 
 
@@ -91,13 +96,52 @@ class LocalRound(NamedTuple):
         ends: the states in which the node can end the round.
         moments: the records that the node can have during the round, on which properties are
             checked.
+        awaited: ``(sample, node)`` for each prediction that can be due after one of the ``ends``.
     """
 
     ends: Mapping[ObservedNode, EventPath]
     moments: Mapping[Moment, EventPath]
+    awaited: tuple[tuple[int, int], ...]
 
 
-class _RoundsWithoutNames(RoundRules):
+@dataclass
+class KnownRounds(Generic[Seen]):
+    """The rounds that searches have computed, for observers that record the same.
+
+    Attributes:
+        seen: the records of nodes.
+        snapshots: the nodes at the beginning of a round.
+        by_start: ``(snapshot, losses left, signed statements)`` -> what the node can do.
+        following: a global state, and the predictions that can be due next -> its successors.
+    """
+
+    seen: Numbering[Seen] = field(default_factory=Numbering)
+    snapshots: Numbering[ObservedNode] = field(default_factory=Numbering)
+    by_start: dict[tuple[int, int, int], LocalRound] = field(default_factory=dict)
+    following: dict[Hashable, Following] = field(default_factory=dict)
+
+
+class SharedRules(RoundRules):
+    """The rules of a round, whose cached steps can serve other predictions too."""
+
+    def __init__(self, run: core.Run) -> None:
+        super().__init__(run)
+        self._within_limits: dict[int, bool] = {}
+
+    def is_within_limits(self, state: int) -> bool:
+        """Return whether a node in ``state`` is within the limits; a search asks that often."""
+        if state not in self._within_limits:
+            self._within_limits[state] = super().is_within_limits(state)
+        return self._within_limits[state]
+
+    def with_predictions_of(self, run: core.Run) -> Self:
+        """Return the rules for ``run``, which has other predictions, with the same caches."""
+        other = copy(self)
+        other._run = run
+        return other
+
+
+class _RoundsWithoutNames(SharedRules):
     """The rules of a round, with the signers of certificates anonymised."""
 
     def step(self, before: NodeState, event: Event) -> tuple[NodeState, tuple[Output, ...]]:
@@ -111,14 +155,16 @@ class LockStepTables:
     Searches for different properties can share the same tables.
     """
 
-    def __init__(self, system: PoqiSystem, network: str) -> None:
+    def __init__(self, system: PoqiSystem, network: str, known: SharedRules | None = None) -> None:
+        """Begin with no steps, or with those ``known`` from a case with other predictions."""
         self.instance: Instance = system.instance
         run = self.instance.run(network, ())
         self.running = run.running
         # Faulty nodes can quote signed statements, so the signers cannot be anonymised.
-        quotes = self.instance.fault.forges and bool(self.instance.byzantine)
-        self.names_signers = quotes or system.names_signers
-        self.rules = RoundRules(run) if self.names_signers else _RoundsWithoutNames(run)
+        self.has_liars = self.instance.fault.forges and bool(self.instance.byzantine)
+        self.names_signers = self.has_liars or system.names_signers
+        kind = SharedRules if self.names_signers else _RoundsWithoutNames
+        self.rules = kind(run) if known is None else known.with_predictions_of(run)
         self._system = system
         self._signed: Numbering[Statement] = Numbering()
         self._signed_by: dict[int, int] = {}
@@ -186,16 +232,28 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
     """The global states of an instance in lock-step rounds, as a graph for :class:`.Search`."""
 
     def __init__(
-        self, tables: LockStepTables, observer: Observer[Facts, Seen], *, dominate: bool
+        self,
+        tables: LockStepTables,
+        observer: Observer[Facts, Seen],
+        *,
+        dominate: bool,
+        known: KnownRounds[Seen] | None = None,
     ) -> None:
-        """Create the graph; if ``dominate`` is True, skip states that cannot change the verdict."""
+        """Create the graph; if ``dominate`` is True, skip states that cannot change the verdict.
+
+        ``known`` has the rounds of other cases with the same steps, and gets the new ones.
+        """
         self._tables, self._rules, self._observer = tables, tables.rules, observer
         self._config = tables.instance.config
         self._dominate = dominate and not self._config.has_timers
-        self._seen: Numbering[Seen] = Numbering()
-        self._snapshots: Numbering[ObservedNode] = Numbering()
-        self._local_rounds: dict[tuple[int, int, int], LocalRound] = {}
-        self._ahead: dict[StateBeforeRound, dict[int, list[StateBeforeRound]]] = {}
+        self._following = None if known is None else known.following
+        known = known or KnownRounds()
+        self._seen = known.seen
+        self._snapshots = known.snapshots
+        self._local_rounds = known.by_start
+        self._broken: dict[tuple[int, ...], Sequence[str]] = {}
+        """The records of all nodes -> the safety properties that they violate."""
+        self._ahead: dict[StateBeforeRound, Following] = {}
         """For each global state, the next states that :meth:`successors` has not returned yet.
 
         The next states are grouped by the number of events in the round that leads to them.
@@ -224,14 +282,33 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         """Return the global states reachable in one round of exactly ``events`` events."""
         if not events:
             self._beyond = self._beyond or self._is_beyond(global_state)
-            ahead = self._ahead[global_state] = {}
-            for after, paths in self._rounds(global_state):
-                ahead.setdefault(_events_in(paths), []).append(after)
+            self._ahead[global_state] = self._find_following(global_state)
         ahead = self._ahead.pop(global_state)
         following = ahead.pop(events, [])
         if ahead:
             self._ahead[global_state] = ahead
         return Successors(following, more=bool(ahead))
+
+    def _find_following(self, global_state: StateBeforeRound) -> Following:
+        """Return the successors, which another case may have computed."""
+        if self._following is None:
+            return self._compute_following(global_state)
+        predicted = self._tables.instance.predicted
+        due = [
+            predicted[sample][node]
+            for local in self._local_rounds_from(global_state)
+            for sample, node in local.awaited
+        ]
+        key = global_state, *due
+        if key not in self._following:
+            self._following[key] = self._compute_following(global_state)
+        return dict(self._following[key])
+
+    def _compute_following(self, global_state: StateBeforeRound) -> Following:
+        following: Following = {}
+        for after, paths in self._rounds(global_state):
+            following.setdefault(_events_in(paths), []).append(after)
+        return following
 
     def _rounds(
         self, global_state: StateBeforeRound
@@ -256,9 +333,10 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         ``ended`` contains the nodes at the end of the previous round.  ``signed`` is a bit mask of
         the statements that honest nodes had signed when the previous round began.
         """
-        for end in ended:
-            for packet in end.node.sent:
-                signed |= self._tables.signed_by(packet)
+        if self._tables.has_liars:  # Nobody else can quote a statement that it has not received.
+            for end in ended:
+                for packet in end.node.sent:
+                    signed |= self._tables.signed_by(packet)
         nodes = self._rules.begin(number, [end.node for end in ended])
         snapshots = map(ObservedNode, nodes, [end.seen for end in ended])
         # Cap the round number, so that equal states merge once no partition lies ahead.
@@ -299,12 +377,17 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
             check_budget()
             if sum([moment.lost for moment, _ in combination]) > global_state.losses:
                 continue
-            paths = [path for _, path in combination]
-            seen = [self._seen.values[moment.seen] for moment, _ in combination]
-            for name in self._observer.broken(seen, stuck=False):
+            for name in self._judge(tuple([moment.seen for moment, _ in combination])):
+                paths = [path for _, path in combination]
                 if name not in found or _events_in(paths) < _events_in(found[name]):
                     found[name] = paths
         return found
+
+    def _judge(self, records: tuple[int, ...]) -> Sequence[str]:
+        if records not in self._broken:
+            seen = [self._seen.values[number] for number in records]
+            self._broken[records] = self._observer.broken(seen, stuck=False)
+        return self._broken[records]
 
     def run(
         self, global_states: Sequence[StateBeforeRound], violated: str
@@ -381,7 +464,18 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
                 _keep_best(ends, ObservedNode(rules.end(node), seen), paths[here])
         if self._dominate:
             ends = self._without_dominated(ends, global_state.signed)
-        return LocalRound(ends, moments)
+        return LocalRound(ends, moments, self._list_awaited(ends))
+
+    def _list_awaited(self, ends: Iterable[ObservedNode]) -> tuple[tuple[int, int], ...]:
+        states = (self._rules.states.values[node.state] for node, _ in ends if not node.crashed)
+        samples = len(self._tables.instance.predicted)
+        return tuple(
+            {
+                (sample, state.node)
+                for state in states
+                if (sample := awaited_sample(state)) is not None and sample < samples
+            }
+        )
 
     def _then(self, path: EventPath, event: int) -> EventPath:
         length, byzantine, events = path

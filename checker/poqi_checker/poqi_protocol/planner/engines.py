@@ -4,7 +4,7 @@ The engines :mod:`..evidence` and :mod:`..compositional` may leave a property op
 It then goes to :mod:`..monolithic`, which explores all nodes together and can check every property.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
@@ -13,6 +13,7 @@ from poqi_checker.budget import Budget, Resource
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.compositional.engine import engine_for
 from poqi_checker.poqi_protocol.evidence.engine import EvidenceEngine
+from poqi_checker.poqi_protocol.monolithic.shared_rounds import SharedRounds
 from poqi_checker.poqi_protocol.results.counterexamples import first_steps
 from poqi_checker.poqi_protocol.results.verdicts import (
     CheckMethod,
@@ -25,6 +26,7 @@ from poqi_checker.question import Question
 from poqi_common.garbage import collector_paused
 from poqi_core.history import FACETS_OF_VIEWS
 from poqi_core.properties import Property
+from poqi_core.runs.faults_and_networks import has_rounds
 
 _LEAST_WORK, _WORK_OF_AN_ALLOWED_STATE, _WORK_OF_A_FOUND_STATE = 1_000_000, 1_000, 50_000
 """Liars can have millions of messages for one state, so a limit on states also limits the work."""
@@ -55,10 +57,12 @@ class InstanceQuestion(NamedTuple):
 
 
 @collector_paused()
-def answer_instance(asked: InstanceQuestion, evidence_engine: EvidenceEngine) -> InstanceResult:
+def answer_instance(
+    asked: InstanceQuestion, evidence_engine: EvidenceEngine, shared: SharedRounds
+) -> InstanceResult:
     """Check the properties of a task.
 
-    ``evidence_engine`` is passed in so that instances with the same faulty nodes share its cache.
+    ``evidence_engine`` and ``shared`` have the work of instances with the same faulty nodes.
     """
     question, instance, budget = asked.question, asked.instance, asked.budget
     predicted = instance.predicted_by_honest
@@ -94,7 +98,7 @@ def answer_instance(asked: InstanceQuestion, evidence_engine: EvidenceEngine) ->
         take(_by_views(asked, composed))
     remaining = left()
     if remaining:
-        for part in _all_nodes_together(asked, remaining):
+        for part in _all_nodes_together(asked, remaining, shared):
             take(part)
     return InstanceResult(
         instance,
@@ -121,14 +125,32 @@ def _has_had_its_work(asked: InstanceQuestion) -> bool:
 
 
 def _all_nodes_together(
-    asked: InstanceQuestion, properties: Sequence[Property]
-) -> Iterator[SearchResult]:
+    asked: InstanceQuestion, properties: Sequence[Property], shared: SharedRounds
+) -> Iterable[SearchResult]:
     """Check ``properties`` by a search over the states of all nodes."""
     # Lazy import: most questions need no such search.
     from poqi_checker.poqi_protocol.monolithic.engine import explore
 
-    groups = searched_together(asked.question, properties)
-    return explore(asked.question, asked.instance, groups, asked.budget, asked.limits)
+    question, budget = asked.question, asked.budget
+    search = partial(explore, question, asked.instance, budget=budget, limits=asked.limits)
+    # Sharing changes the counted work, which must not depend on the number of processes.
+    if asked.shortest or budget.states is not None or not shares_rounds(question):
+        return search(searched_together(question, properties))
+    # Without lies, a longer history adds few states, so one search is quicker than three.
+    groups = searched_together(question, properties, merges=True)
+    parts = list(search(groups, shared=shared))
+    findings = (finding for part in parts for finding in part.findings.values())
+    if budget.exhausted or all(one in (Status.HOLDS, Status.VACUOUS) for one in findings):
+        return parts
+    # Earlier cases decide which of two equally short runs is found, and may have added a cycle.
+    alone = list(search(groups))
+    return parts if budget.exhausted else alone
+
+
+def shares_rounds(question: Question) -> bool:
+    """Return whether the searches of all nodes share their work between cases."""
+    is_default = question.engine == "auto" and question.predictions is None
+    return is_default and has_rounds(question.network) and not question.has_liars
 
 
 def _by_views(asked: InstanceQuestion, properties: Sequence[Property]) -> SearchResult:
@@ -166,7 +188,9 @@ def _explore_views(asked: InstanceQuestion, properties: Sequence[Property]) -> S
     return part
 
 
-def searched_together(question: Question, properties: Sequence[Property]) -> list[list[Property]]:
+def searched_together(
+    question: Question, properties: Sequence[Property], *, merges: bool = False
+) -> list[list[Property]]:
     """Partition ``properties`` into groups, each of which gets its own search.
 
     A search that tracks less history can merge more states.  The groups are:
@@ -176,11 +200,13 @@ def searched_together(question: Question, properties: Sequence[Property]) -> lis
     - properties about the end of runs;
     - each property about signed messages, on its own.
 
-    If ``question.unreduced`` is True, the first three groups are merged.
+    With ``merges``, or if ``question.unreduced`` is True, the first three groups are merged.
     """
     by_kind: dict[tuple[str, bool, bool], list[Property]] = {}
     for entry in properties:
         alone = entry.name if entry.of_signed is not None else ""
         kind = alone, entry.when_stuck, bool(entry.facets & FACETS_OF_VIEWS)
-        by_kind.setdefault((alone, False, False) if question.unreduced else kind, []).append(entry)
+        by_kind.setdefault(
+            (alone, False, False) if merges or question.unreduced else kind, []
+        ).append(entry)
     return list(by_kind.values())

@@ -21,6 +21,7 @@ from operator import attrgetter
 from poqi_checker.budget import Budget, Limits, Resource
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.evidence.engine import EvidenceEngine
+from poqi_checker.poqi_protocol.monolithic.shared_rounds import SharedRounds
 from poqi_checker.poqi_protocol.planner.engines import InstanceQuestion, answer_instance
 from poqi_checker.poqi_protocol.planner.workers import Chunk, results_in_order
 from poqi_checker.poqi_protocol.results.counterexamples import Rank, confirm, rank_of
@@ -59,6 +60,8 @@ class InstanceSweep:
         report: Callable[[Progress], None] | None,
         methods: Mapping[str, CheckMethod],
         lengths: Mapping[str, int] | None = None,
+        *,
+        gives_up: bool = False,
     ) -> None:
         """Prepare a sweep over ``instances``, within the time, memory and states of ``limits``.
 
@@ -68,6 +71,7 @@ class InstanceSweep:
         Pass ``lengths`` to find shortest counterexamples, within ``limits.shortest_work``.  It maps
         each property to the length of its known counterexample.  Otherwise a property is searched
         up to its first violation, unless the question names an engine that finds shortest runs.
+        With ``gives_up``, its search also ends at the first instance that stays unfinished.
         """
         self.work = 0
         """The counted work of the searches whose results have been taken."""
@@ -76,6 +80,8 @@ class InstanceSweep:
         self._limits = limits
         self._report = report
         self._shortens = bool(lengths)
+        self._gives_up = gives_up
+        self._given_up: set[str] = set()
         self._started = time.monotonic()
         self._results: dict[Instance, InstanceResult] = {}
         self._states = 0
@@ -84,6 +90,7 @@ class InstanceSweep:
         """Violated property -> exclusive upper bound on the length of the runs to look for."""
         self._exhausted: Resource | None = None
         self._evidence_engine = EvidenceEngine()
+        self._shared_rounds = SharedRounds()
         self._methods = methods
         self._composed = {name for name in methods if methods[name] is CheckMethod.COMPOSED}
         is_limited = self._shortens and limits.shortest_work is not None
@@ -124,7 +131,8 @@ class InstanceSweep:
     def _wanted(self) -> tuple[Property, ...]:
         """Return the properties for which further instances are searched."""
         properties = self._question.properties if self.work < self._most_work else ()
-        return tuple(one for one in properties if self._goes_on or one.name not in self._best)
+        done = self._given_up if self._goes_on else self._given_up | self._best.keys()
+        return tuple(one for one in properties if one.name not in done)
 
     def _chunks(self, instances: Sequence[Instance]) -> list[Chunk]:
         """Split ``instances`` into tasks for worker processes."""
@@ -152,7 +160,7 @@ class InstanceSweep:
                 self._most_work,
                 self._shortens,
             )
-            result = answer_instance(asked, engine)
+            result = answer_instance(asked, engine, self._shared_rounds)
             yield result
             work += result.work
             runs = {name for name, found in result.findings.items() if isinstance(found, Run)}
@@ -197,6 +205,8 @@ class InstanceSweep:
         for name, finding in result.findings.items():
             if isinstance(finding, Run):
                 self._keep(name, result.instance, finding)
+            elif finding is Status.UNFINISHED and self._gives_up:
+                self._given_up.add(name)
         if result.exhausted is not None:
             self._exhausted = result.exhausted
         elif self._limits.states is not None and self._states > self._limits.states:
