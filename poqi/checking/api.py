@@ -13,6 +13,7 @@ from poqi.arguments.nodes import list_members, list_nodes, split_items
 from poqi.arguments.readings import GivenReadings, list_readings
 from poqi.checking.paper_question import SAMPLES
 from poqi.checking.plain_check import PlainReport
+from poqi.checking.question_warnings import warn_of_second_sample
 from poqi.checking.report import TableReport
 from poqi.checking.requests import (
     CheckRequest,
@@ -129,7 +130,7 @@ class CheckResult:
         notes: how the search was adapted to the user's edits of the protocol's code, if any.
         scope_table: the scope as a table.
         descriptions: property name -> its verdict in words, with the bounds that decide it; also
-            for those of the paper's properties that were not checked.
+            for the lines of the table that ``verdicts`` lacks.
         seed: the seed of the runs of :func:`poqi.simulate`; None after a search.
         four_properties: if the question had only ``nodes``, ``faults``, ``profile`` and
             ``readings``, the result for the paper's four properties with two samples; else None.
@@ -342,6 +343,9 @@ def check(
             question, settings, list_members(members), list_nodes("stolen", stolen)
         )
         report = search(request, warn_at_call, keeps_runs=True)
+        fields, status = "the verdicts of the result", "its status (holds, bool)"
+        for warning in warn_of_second_sample(report, fields=fields, status=status):
+            warn_at_call(warning)
     if report.is_interrupted:
         raise KeyboardInterrupt
     command = spell_command(request)

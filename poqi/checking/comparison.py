@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from itertools import chain, islice, zip_longest
 from typing import NamedTuple, NotRequired, TypeAlias, TypedDict
 
-from poqi.checking.gaps import JsonFollowUp, spell_follow_ups
+from poqi.checking.follow_ups import JsonFollowUp, spell_follow_ups
 from poqi.checking.scope_table import scope_table
 from poqi_common.terminal import columns, fitted, table
 from poqi_common.words import counted, joined
@@ -27,6 +27,7 @@ class JsonReport(TypedDict):
 
     results: Sequence[JsonResult]
     scope: str
+    unchecked: NotRequired[Sequence[JsonResult]]
     notes: NotRequired[Sequence[str]]
     follow_ups: NotRequired[Sequence[JsonFollowUp]]
     limits: NotRequired[Mapping[str, str]]
@@ -132,7 +133,9 @@ class Comparison:
         pairs = list(_pairs(self.before, self.after))
         four = self.after.get("four_properties")
         if four is None:
-            return _fit_tables([head, *_rows(pairs)])[0]
+            rows = _rows(list(_pairs(_with_omitted(self.before), _with_omitted(self.after))))
+            rows.sort(key=lambda row: row[0] != "validity")
+            return _fit_tables([head, *rows])[0]
         leading = _rows(list(_pairs(self.before.get("four_properties"), four)))
         others = _rows([pair for pair in pairs if is_verbose or not _says_nothing(*pair)])
         upper, lower = _fit_tables([head, *leading], others)
@@ -155,6 +158,11 @@ def _fit_tables(*parts: Sequence[Sequence[str]]) -> list[str]:
     rows = [[line for row in part for line in wrap(row)] for part in parts]
     lines = iter(table([*chain.from_iterable(rows)]).split("\n"))
     return ["\n".join(islice(lines, len(part))) for part in rows]
+
+
+def _with_omitted(report: JsonReport) -> JsonReport:
+    """Return ``report`` with a result for each line of its table; these count for no change."""
+    return {**report, "results": [*report["results"], *report.get("unchecked", ())]}
 
 
 def _by_name(report: JsonReport | None) -> dict[str, JsonResult]:

@@ -1,9 +1,9 @@
 """The fate of a recorded run under other rules: whether its events still violate a property."""
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from poqi_common.errors import CommandError, Exit
+from poqi_common.errors import Exit
 from poqi_common.words import counted
 from poqi_core.readings import PROFILES
 from poqi_core.runs.possible_events import DepartureError
@@ -77,7 +77,9 @@ class RunFate:
             yield f"the run {self.verdict}"
             yield from self._describe_departure(departure)
         if name is not None:
-            command = _spell_search(self.run, self.profile, name)
+            # Within the views that have left this answer unknown, a search would have none either.
+            run = self.run if self.undetermined is None else replace(self.run, views=None)
+            command = _suggest_search(run, self.profile, name)
             yield "other runs may violate it" + (command and f"; to search them:\n  {command}")
 
     def _describe_departure(self, departure: DepartureError) -> Iterator[str]:
@@ -117,34 +119,30 @@ def find_fate(
     )
 
 
-def _spell_search(run: Run, profile: str, name: str) -> str:
+def _suggest_search(run: Run, profile: str, name: str) -> str:
     """Return the check of all runs with the rules and bounds of ``run``; empty if there is none."""
-    from poqi.checking.requests import CheckRequest, QuestionRequest  # Slow to import.
-    from poqi.checking.spelling import spell_command
+    from poqi.checking.follow_ups import suggest_check  # Slow to import.
+    from poqi_checker.question import Question, properties_named
 
     config, samples = run.config, len(run.predicted)
     if run.names is not None or config.samples != samples or profile not in PROFILES:
         return ""  # A run on real data is no case of a check.
     labels = {label for predicted in run.predicted for label in predicted.values()}
-    usual = dict(PROFILES[profile].items())
+    has_all_views = config.uses_evidence or run.views == config.conflict_after
     try:
-        question = QuestionRequest(
+        question = Question(
             config.nodes,
             config.faults,
-            properties=(name,),
-            profile=profile,
-            readings=tuple(
-                f"{key}={it}" for key, it in config.readings.items() if it != usual[key]
-            ),
-            network=run.network,
-            labels=len(labels) if len(labels) > 2 else None,
-            fault=run.fault.name,
-            losses=run.losses,
-            partition=None if run.partition is None else run.partition.text(),
+            config.readings,
+            run.network,
+            labels=max(len(labels), Question.labels),
             samples=samples,
-            views=None if config.uses_evidence else run.views,
+            views=None if has_all_views else run.views,
+            properties=properties_named([name]),
+            fault=run.fault,
+            losses=run.losses,
+            partition=run.partition,
         )
-        question.build_question()
-    except CommandError:  # Such as a property that only a witness can violate.
+    except ValueError:  # Such as a property that only a witness can violate.
         return ""
-    return spell_command(CheckRequest(question))
+    return suggest_check(profile, question, name).command

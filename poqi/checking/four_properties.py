@@ -6,9 +6,9 @@ from dataclasses import dataclass, replace
 from typing import TypeAlias
 
 import poqi_traces
-from poqi.checking.gaps import find_follow_ups, group_follow_ups, spell_follow_ups, spell_violation
-from poqi.checking.paper_question import SAMPLES, find_split_run, question_of_the_paper
-from poqi.checking.requests import PaperComparisonRequest
+from poqi.checking.follow_ups import find_follow_ups, group_follow_ups, spell_follow_ups
+from poqi.checking.paper_question import SAMPLES, question_of_the_paper
+from poqi.checking.requests import PaperComparisonRequest, QuestionRequest
 from poqi.checking.scope import Scope
 from poqi.checking.scope_table import scope_table
 from poqi.checking.scope_text import (
@@ -20,13 +20,14 @@ from poqi.checking.scope_text import (
     describe_search,
     describe_tests,
 )
+from poqi.checking.spelling import spell_check, spell_violation
 from poqi.checking.verdict_table import WIDTH
 from poqi.checking.verdicts import SearchVerdict, build_verdict
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError, parse_patterns
 from poqi_checker.poqi_protocol.planner.notes import failure_notes
-from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
 from poqi_checker.progress import Progress, SearchProgress
 from poqi_checker.question import MOST_INSTANCES, Question, TooManyInstancesError
 from poqi_checker.verdict import Verdict
@@ -200,10 +201,12 @@ def _list_verdicts(scope: Scope) -> list[SearchVerdict]:
 
 def _describe_violation(result: PropertyResult) -> str:
     """Say in one sentence who lies in the violating run, and what goes wrong."""
+    is_scripted = result.method is CheckMethod.KNOWN_ATTACK
     if result.run is None or result.run.config.nodes > _MOST_EXPLAINED:
-        return "a run violates it"
+        return f"a {result.method_name if is_scripted else 'run'} violates it"
     sentence = short_summary(poqi_traces.record(result.run, result.name))
-    return sentence[0].lower() + sentence[1:].removesuffix(".")
+    lead = f"in a {result.method_name}, " if is_scripted else ""
+    return lead + sentence[0].lower() + sentence[1:].removesuffix(".")
 
 
 def _list_fields(scope: Scope) -> dict[str, object]:
@@ -274,12 +277,13 @@ def _build_question(nodes: int, faults: int, profile: str, names: Iterable[str])
         if not isinstance(error, TooManyInstancesError):
             raise CommandError(str(error)) from error
     pattern = "?" * faults + ("AB" * nodes)[: nodes - faults]
-    common = f"-n {nodes} -f {faults} --network rounds"
+    runs = QuestionRequest(nodes, faults, network="rounds")
+    one_case = spell_check(replace(runs, predictions=f"{pattern},{pattern}"))
     raise CommandError(
         f"there are more than {MOST_INSTANCES:,} combinations of predictions and faulty nodes.  "
         "Check one of them, or draw them at random; add --profile synchronous for the repair:\n"
-        f"  poqi check {common} --predictions '{pattern},{pattern}'\n"
-        f"  poqi simulate {common} --samples {SAMPLES}"
+        f"  {one_case}\n"
+        f"  {spell_check(replace(runs, samples=SAMPLES), 'simulate')}"
     )
 
 
@@ -328,13 +332,10 @@ def _find_runs_of_commands(
     started = time.monotonic()
     results = []
     for entry, result in zip(question.properties, answered.results, strict=True):
-        split = find_split_run(question, result, limits.since(started), tell)
-        if split is not None:
-            result = split
-        elif result.predictions is not None:
+        if result.predictions is not None and result.method is not CheckMethod.KNOWN_ATTACK:
             predictions = parse_patterns(",".join(result.predictions))
             asked = replace(question, predictions=predictions, properties=(entry,))
             (shown,) = answer(asked, limits.since(started), tell).results
-            result = replace(result, run=shown.run)
+            result = replace(result, run=shown.run, method=shown.method or result.method)
         results.append(result)
     return replace(answered, results=tuple(results))

@@ -5,14 +5,14 @@ samples.  Once a violation has decided the exit status, they get a limited amoun
 """
 
 import time
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 from typing import TypeAlias
 
-from poqi.checking.gaps import group_follow_ups
-from poqi.checking.paper_question import SAMPLES, prefer_split_runs, question_of_the_paper
+from poqi.checking.follow_ups import group_follow_ups
+from poqi.checking.paper_question import SAMPLES, question_of_the_paper
 from poqi.checking.question_report import QuestionReport, build_report
 from poqi.checking.report import list_effort
 from poqi.checking.scope import Scope
@@ -36,7 +36,6 @@ from poqi_checker.verdict import Verdict
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import Exit
 from poqi_common.interrupt import interrupted
-from poqi_common.parallel import in_background
 from poqi_common.words import counted
 from poqi_core.properties import OF_THE_PAPER
 from poqi_traces import Trace
@@ -87,6 +86,12 @@ class PlainReport(QuestionReport):
         return self.four.counterexample if self.four.first_violated else super().counterexample
 
     @property
+    def in_order(self) -> list[SearchVerdict]:
+        """The verdicts for one sample; an omitted validity has its line among the four."""
+        repeated = [entry for entry in self.omitted if entry.name in OF_THE_PAPER]
+        return [entry for entry in super().in_order if entry not in repeated]
+
+    @property
     def four_heading(self) -> str:
         """What the four properties are about, for JSON and Python."""
         network = _NETWORKS[self.four.scope.question.network]
@@ -100,8 +105,7 @@ class PlainReport(QuestionReport):
 
     def describe_verdicts(self) -> dict[str, str]:
         """Return the words for one sample; what these leave out is among the four."""
-        own = {entry.name: entry.describe() for entry in self.in_order}
-        return self.four.describe_verdicts() | own
+        return self.four.describe_verdicts() | super().describe_verdicts()
 
     def build_table(self, *, is_verbose: bool = False) -> VerdictTable:
         """Return the table with both groups; unless it is verbose, no line repeats another."""
@@ -111,7 +115,7 @@ class PlainReport(QuestionReport):
         # The line of a vacuous property names the option for its verdict, and needs no command.
         advised = [entry for entry in shown if is_verbose or not entry.is_vacuous]
         notes += four.advise(is_verbose)
-        notes += replace(self, verdicts=advised, gaps=()).advise(is_verbose)
+        notes += replace(self, verdicts=advised, omitted=()).advise(is_verbose)
         return VerdictTable(
             describe_protocol(four.scope),
             describe_faults(four.scope.question),
@@ -197,22 +201,16 @@ def check_four_properties(usual: QuestionReport, limits: Limits, tell: _Teller) 
     brief = replace(limits, states=MOST_STATES) if allows_more else limits
     # After Ctrl-C in a command, the checker gives at once the verdicts that take no search.
     if usual.is_interrupted and not interrupted():
-        parts = [unanswered(question, Resource.CTRL_C)]
+        answered = unanswered(question, Resource.CTRL_C)
     elif should_stop(limits, step := usual.scope.answer.forbidden_step):
-        parts = [replace(unanswered(question, None), forbidden_step=step)]
+        answered = replace(unanswered(question, None), forbidden_step=step)
     else:
-        parts = _answer_in_parts(question, brief, tell)
-    is_violated = Verdict.VIOLATED in {usual.verdict, *(part.verdict for part in parts)}
-    is_interrupted = any(part.exhausted is Resource.CTRL_C for part in parts)
-    if allows_more and not (is_violated or is_interrupted):
-        parts = [_finish_part(question, part, limits.since(started), tell) for part in parts]
-    answered = prefer_split_runs(question, _join_parts(parts), limits.since(started), tell)
+        answered = _answer_unless_too_large(question, brief, tell)
+    is_violated = Verdict.VIOLATED in (usual.verdict, answered.verdict)
+    if allows_more and not is_violated:
+        answered = _finish(question, answered, limits.since(started), tell)
     four = build_report(Scope(usual.scope.profile, question, answered))
-    part_by_name = {result.name: part for part in parts for result in part.results}
-    verdicts = [
-        _word_verdict(entry, question, part_by_name[entry.name], allows_more and is_violated)
-        for entry in four.verdicts
-    ]
+    verdicts = [_word_verdict(entry, allows_more and is_violated) for entry in four.verdicts]
     return PlainReport(**vars(usual), four=replace(four, verdicts=verdicts))
 
 
@@ -222,87 +220,43 @@ def _report_refusal(usual: Scope, error: QuestionError) -> QuestionReport:
     question = question_of_the_paper(first.nodes, first.faults, first.readings, is_drawn=True)
     refused = unanswered(question, Resource.CASES)
     verdicts = [
-        _word_verdict(build_verdict(question, refused, result), question, refused, False)
-        for result in refused.results
+        _word_verdict(build_verdict(question, refused, result), False) for result in refused.results
     ]
     note = f"with {counted(SAMPLES, 'sample')}, {error}"
     return QuestionReport(Scope(usual.profile, question, refused), verdicts, [note])
 
 
-def _word_verdict(
-    entry: SearchVerdict, question: Question, part: QuestionResult, is_brief: bool
-) -> SearchVerdict:
-    """Return ``entry`` with the obstacle that its own ``part`` of the answer has met."""
-    own = build_verdict(question, part, entry.result)
+def _word_verdict(entry: SearchVerdict, is_brief: bool) -> SearchVerdict:
+    """Return ``entry`` with the words for a limit that the user has not set."""
     # The command that shows a run shrinks it, so its length here would mislead.
-    entry = replace(entry, tells_steps=False, obstacle=own.obstacle, stopped_by=own.stopped_by)
-    if own.stopped_by is Resource.CASES:
+    entry = replace(entry, tells_steps=False)
+    if entry.stopped_by is Resource.CASES:
         return replace(entry, obstacle=_TOO_LARGE, is_unchecked=True)
-    if is_brief and own.stopped_by is Resource.STATES:
+    if is_brief and entry.stopped_by is Resource.STATES:
         return replace(entry, obstacle=_CUT_SHORT)
     return entry
 
 
-def _answer_in_parts(question: Question, limits: Limits, tell: _Teller) -> list[QuestionResult]:
-    """Answer ``question`` in one part or in two."""
-    if question.config.uses_evidence:
-        return [_answer_part(question, OF_THE_PAPER, limits, tell)]
-    # The argument for integrity takes seconds, which must not keep random runs from a violation.
-    # So these runs get a core of their own, or else the first turn.
-    started = time.monotonic()
-    in_turn = tell if limits.workers < 2 else None
-    one_core = replace(limits, workers=1)
-    with in_background(
-        lambda: _answer_part(question, ("agreement", "total-order"), one_core, in_turn),
-        limits.workers,
-    ) as between_nodes:
-        names = "validity", "integrity"
-        of_one_node = _answer_part(question, names, one_core.since(started), tell)
-        return [between_nodes(), of_one_node]
-
-
-def _answer_part(
-    question: Question, names: Container[str], limits: Limits, tell: _Teller
-) -> QuestionResult:
-    properties = tuple(entry for entry in question.properties if entry.name in names)
-    asked = replace(question, properties=properties)
+def _answer_unless_too_large(question: Question, limits: Limits, tell: _Teller) -> QuestionResult:
     try:
-        return answer(asked, limits, tell)
+        return answer(question, limits, tell)
     except TooManyInstancesError:
-        return unanswered(asked, Resource.CASES)
+        return unanswered(question, Resource.CASES)
 
 
-def _finish_part(
-    question: Question, part: QuestionResult, limits: Limits, tell: _Teller
+def _finish(
+    question: Question, brief: QuestionResult, limits: Limits, tell: _Teller
 ) -> QuestionResult:
-    """Answer the properties of ``part`` again if :data:`MOST_STATES` may have been too few.
+    """Answer ``question`` again if :data:`MOST_STATES` may have been too few.
 
     That limit also cuts the random runs before a search, which are all that too many cases get.
     """
-    if part.exhausted not in (Resource.STATES, Resource.CASES):
-        return part
-    again = _answer_part(question, [result.name for result in part.results], limits, tell)
+    if brief.exhausted not in (Resource.STATES, Resource.CASES):
+        return brief
+    again = _answer_unless_too_large(question, limits, tell)
     # Ctrl-C or the time limit can end the second try before it has the verdicts of the first.
     results = (
         old if new.verdict is Verdict.UNDETERMINED and old.verdict is not new.verdict else new
-        for old, new in zip(part.results, again.results, strict=True)
+        for old, new in zip(brief.results, again.results, strict=True)
     )
     return replace(again, results=tuple(results))
-
-
-def _join_parts(parts: Sequence[QuestionResult]) -> QuestionResult:
-    """Return one answer with the results of all ``parts``; a limit that ended one ends it."""
-    results = {result.name: result for part in parts for result in part.results}
-    stopped = [part for part in parts if part.exhausted not in (None, Resource.PROPERTIES)]
-    stopped.sort(key=lambda part: part.exhausted is Resource.CTRL_C)
-    return replace(
-        (stopped or parts)[-1],
-        results=tuple(results[name] for name in OF_THE_PAPER),
-        states=sum(part.states for part in parts),
-        shared_states=sum(part.shared_states for part in parts),
-        relies_on_ci=any(part.relies_on_ci for part in parts),
-        premises_left_to_ci=any(part.premises_left_to_ci for part in parts),
-        transitions=sum(part.transitions for part in parts),
-        random_runs=sum(part.random_runs for part in parts),
-        seconds=sum(part.seconds for part in parts),
-    )

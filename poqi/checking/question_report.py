@@ -1,21 +1,18 @@
 """The report on one question about PoQI's protocol: its verdicts, its scope, and advice."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
 
 import poqi_traces
-from poqi.checking.gaps import (
+from poqi.checking.follow_ups import (
     FollowUp,
-    Gap,
     find_follow_ups,
     find_place_in_paper,
     group_follow_ups,
-    spell_check,
     spell_follow_ups,
-    spell_question,
-    spell_violation,
+    suggest_check,
 )
 from poqi.checking.loading import run_as_text, this_command
 from poqi.checking.report import TableReport, describe_effort, list_effort
@@ -29,13 +26,14 @@ from poqi.checking.scope_text import (
     list_limits,
     tabulate_scope,
 )
+from poqi.checking.spelling import build_request, spell_check, spell_violation
 from poqi.checking.verdict_table import VerdictTable
 from poqi.checking.verdicts import SearchVerdict, build_verdict
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.poqi_protocol.planner.notes import failure_notes
 from poqi_checker.poqi_protocol.planner.second_sample import with_second_sample
 from poqi_checker.poqi_protocol.planner.shortest import shrink_runs
-from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
 from poqi_checker.question import properties_named
 from poqi_checker.verdict import Verdict
 from poqi_common.words import joined
@@ -52,7 +50,7 @@ class QuestionReport(TableReport):
     Attributes:
         scope: the question, and what its answer covers.
         notes: caveats about the verdicts.
-        gaps: those of the paper's properties that were not checked.
+        omitted: what is known of validity and termination, if the default properties lack them.
         second_sample: what random runs with two samples have found; None if there were none.
         limits: what is left for shrinking one of those runs.
     """
@@ -60,7 +58,7 @@ class QuestionReport(TableReport):
     scope: Scope
     verdicts: Sequence[SearchVerdict]
     notes: Sequence[str] = ()
-    gaps: Sequence[Gap] = ()
+    omitted: Sequence[SearchVerdict] = ()
     second_sample: QuestionResult | None = None
     limits: Limits = field(default_factory=Limits)
 
@@ -78,7 +76,8 @@ class QuestionReport(TableReport):
     @property
     def in_order(self) -> list[SearchVerdict]:
         """The verdicts in the order of their lines: the paper's four come first."""
-        return sorted(self.verdicts, key=lambda entry: find_place_in_paper(entry.name))
+        entries = *self.verdicts, *self.omitted
+        return sorted(entries, key=lambda entry: find_place_in_paper(entry.name))
 
     @property
     def first_violated(self) -> SearchVerdict | None:
@@ -108,8 +107,7 @@ class QuestionReport(TableReport):
 
     def describe_verdicts(self) -> dict[str, str]:
         """Return property -> its verdict in words; the paper's four come first."""
-        words = {gap.row.name: f"not checked: {gap.reason}" for gap in self.gaps}
-        return words | {entry.name: entry.describe() for entry in self.in_order}
+        return {entry.name: entry.describe() for entry in self.in_order}
 
     def describe_scope(self) -> str:
         """Return the scope as a sentence."""
@@ -122,7 +120,7 @@ class QuestionReport(TableReport):
     def build_table(self, *, is_verbose: bool = False) -> VerdictTable:
         """Return the table, with the commands for the properties that have no verdict."""
         scope = self.scope
-        rows = [*(gap.row for gap in self.gaps), *(entry.as_row() for entry in self.in_order)]
+        rows = [entry.as_row() for entry in self.in_order]
         return VerdictTable(
             describe_protocol(scope),
             describe_faults(scope.question),
@@ -134,20 +132,21 @@ class QuestionReport(TableReport):
     def advise(self, is_verbose: bool) -> Iterator[str]:
         """Yield the commands for missing verdicts; if verbose, all commands and the whole scope."""
         profile, question, answer = self.scope.profile, self.scope.question, self.scope.answer
-        options = spell_question(profile, question)
         # No command can name a user's own property.
         shipped = {entry.name for entry in EVERY_PROPERTY}
         entries = [entry for entry in self.in_order if entry.name in shipped]
-        follow_ups = [gap.follow_up for gap in self.gaps if gap.row.verdict == "not checked"]
+        follow_ups = []
         for entry in entries:
-            if entry.stopped_by in _USERS_LIMITS:
-                follow_ups.append(FollowUp(entry.name, options, "without a limit"))
+            if entry.is_unchecked and entry.stopped_by is None:
+                follow_ups.append(suggest_check(profile, question, entry.name))
+            elif entry.stopped_by in _USERS_LIMITS:
+                follow_ups.append(suggest_check(profile, question, entry.name, "without a limit"))
             elif is_verbose or (entry.is_vacuous and not entry.fails_with_two_samples):
                 follow_ups += entry.follow_ups
         yield from spell_follow_ups(group_follow_ups(follow_ups))
         if too_large := [entry.name for entry in entries if entry.stopped_by is Resource.CASES]:
             yield f"to try {joined(too_large)} in random runs:"
-            yield f"  {spell_check(options, *too_large, command='simulate')}"
+            yield f"  {spell_check(build_request(profile, question, *too_large), 'simulate')}"
         if not is_verbose:
             return
         for entry in entries:
@@ -176,7 +175,7 @@ class QuestionReport(TableReport):
         answer = self.scope.answer
         return {
             "results": self.list_results(trace_file),
-            "unchecked": [gap.as_json() for gap in self.gaps],
+            "unchecked": list(map(self._list_omitted_fields, self.omitted)),
             "follow_ups": group_follow_ups(self.follow_ups),
             **list_effort(answer, answer.seconds),
             "notes": self.notes,
@@ -184,9 +183,20 @@ class QuestionReport(TableReport):
             "limits": {name: text for name, text in list_limits(self.scope) if text},
         }
 
+    def _list_omitted_fields(self, entry: SearchVerdict) -> dict[str, str]:
+        is_assumed = entry.result.method is CheckMethod.ASSUMED
+        return {
+            "property": entry.name,
+            "summary": entry.summary,
+            "reason": f"it holds {entry.result.reason}" if is_assumed else entry.as_row().reason,
+            "command": suggest_check(self.scope.profile, self.scope.question, entry.name).command,
+        }
+
 
 def build_report(
-    scope: Scope, gaps: Sequence[Gap] = (), second_sample: QuestionResult | None = None
+    scope: Scope,
+    omitted: Iterable[PropertyResult] = (),
+    second_sample: QuestionResult | None = None,
 ) -> QuestionReport:
     """Return the report on the answer in ``scope``, with each counterexample as a trace."""
     question = scope.question
@@ -207,4 +217,8 @@ def build_report(
             verdict = replace(verdict, trace=trace)
         verdicts.append(verdict)
     notes = tuple(failure_notes(question, scope.answer))
-    return QuestionReport(scope, verdicts, notes, gaps, second_sample)
+    unasked = [
+        replace(build_verdict(question, scope.answer, result), is_unchecked=not result)
+        for result in omitted
+    ]
+    return QuestionReport(scope, verdicts, notes, unasked, second_sample)

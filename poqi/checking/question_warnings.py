@@ -1,10 +1,13 @@
 """Warnings about a question whose answer will say little, or will take long."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
+from poqi.checking.plain_check import PlainReport
+from poqi.checking.question_report import QuestionReport
+from poqi.checking.report import CheckReport
+from poqi_checker.provable import obstacle_to_termination
 from poqi_checker.question import Question
 from poqi_common.arguments import spell_argument
-from poqi_common.errors import IN_COMMAND
 from poqi_common.words import counted, joined
 
 ALREADY_WARNED = "POQI_ALREADY_WARNED"
@@ -13,8 +16,11 @@ ALREADY_WARNED = "POQI_ALREADY_WARNED"
 An option would be refused by the check of an earlier release.
 """
 
+IN_COMPARISON = "POQI_IN_COMPARISON"
+"""The variable that tells a check that its JSON and its status go to ``poqi compare``."""
 
-def find_warnings(question: Question, *, names_properties: bool) -> Iterator[str]:
+
+def find_warnings(question: Question) -> Iterator[str]:
     """Yield the warnings that are given before the search, one sentence each."""
     config = question.config
     if question.engine == "fast":
@@ -39,41 +45,34 @@ def find_warnings(question: Question, *, names_properties: bool) -> Iterator[str
             "search may take very long; to look for violations, limit it with "
             f"{spell_argument('max_seconds')}"
         )
-    if config.has_ballots and not question.adds_termination:
-        yield from _warn_of_termination(question, names_properties)
+    if question.needs_partial_synchrony and any(entry.when_stuck for entry in question.properties):
+        yield _warn_of_termination(question)
 
 
-def warn_of_second_sample(names: Sequence[str], *, is_plain: bool) -> str:
-    """Return the warning that properties which hold for one sample are violated with two."""
-    fields, status = "verdicts of the result", "its status (holds, bool)"
-    if IN_COMMAND.get():
-        fields, status = 'verdicts in the JSON\'s "verdict" and "results"', "the exit status"
-    return (
-        f"with {spell_argument('samples', 2)}, {joined(names)} {'are' if names[1:] else 'is'} "
-        f"violated. Without it, the {fields} are about one sample"
-        + ("" if is_plain else f", and so is {status}")
-    )
+def warn_of_second_sample(report: CheckReport, *, fields: str | None, status: str) -> list[str]:
+    """Return a warning if properties that hold for one sample are violated with two.
+
+    It names the ``fields`` that the caller returns beside the table, if any, and its ``status``.
+    """
+    if not isinstance(report, QuestionReport) or not (names := report.overturned):
+        return []
+    # The status of a plain check includes the four properties, with two samples.
+    misleading = [*filter(None, [fields, None if isinstance(report, PlainReport) else status])]
+    verb = "are" if names[1:] else "is"
+    warning = f"with {spell_argument('samples', 2)}, {joined(names)} {verb} violated"
+    if misleading:
+        warning += f". Without it, only one sample counts for {' and for '.join(misleading)}"
+    return [warning]
 
 
-def _warn_of_termination(question: Question, names_properties: bool) -> Iterator[str]:
-    checks_termination = any(entry.when_stuck for entry in question.properties)
+def _warn_of_termination(question: Question) -> str:
     timely = spell_argument("network", "partially-synchronous")
-    if question.network == "asynchronous" and (checks_termination or not names_properties):
-        result = "cannot hold" if checks_termination else "is left out"
-        yield (
-            f"termination {result}, as no protocol can promise it in an asynchronous network; to "
-            f"check it, add {timely}"
+    if question.losses or question.partition:
+        timely += f", without {spell_argument('losses')} and {spell_argument('partition')}"
+    method = "random runs test it" if obstacle_to_termination(question) else "a proof answers"
+    problem = "the search for termination in rounds can take hours with a Byzantine node"
+    if question.network == "asynchronous":
+        problem = (
+            "termination cannot hold, as no protocol can promise it in an asynchronous network"
         )
-    elif not checks_termination and not names_properties:
-        if question.losses or question.partition:
-            yield (
-                "termination is left out; the network partially-synchronous checks it, but takes "
-                f"neither {spell_argument('losses')} nor {spell_argument('partition')}"
-            )
-        elif question.fault.crashes:
-            yield (
-                "termination is left out; the network partially-synchronous checks it, with "
-                "Byzantine nodes, which can imitate every crash"
-            )
-        else:
-            yield f"termination is left out; to check it, use {timely}"
+    return f"{problem}; {method} with {timely}"

@@ -12,7 +12,12 @@ from poqi_checker.poqi_protocol.conformance.explanation import (
     only_tested_of_the_code,
     proved_of_the_code,
 )
-from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import (
+    SINGLE_RUNS,
+    CheckMethod,
+    PropertyResult,
+    QuestionResult,
+)
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.words import counted, joined
@@ -73,7 +78,7 @@ def _describe_extent(answer: QuestionResult) -> str:
         return "some runs of"
     if answer.exhausted is not None:
         return f"{_describe_progress(answer, answer.exhausted)}, of"
-    return "some runs of" if answer.methods == {CheckMethod.RANDOM_RUN} else "every run of"
+    return "some runs of" if answer.results and answer.methods <= SINGLE_RUNS else "every run of"
 
 
 # The lines of a check
@@ -231,7 +236,7 @@ def _describe_tested_code(scope: Scope) -> str:
 def describe_tests(scope: Scope) -> str:
     """Say what was only tried on the code: beyond the conformance check, and in random runs."""
     answer = scope.answer
-    is_left = answer.relies_on_ci or answer.premises_left_to_ci
+    is_left = answer.premises_left_to_ci
     if not (scope.has_holds and (answer.random_runs or is_left)):
         return ""
     parts = (

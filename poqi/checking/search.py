@@ -5,20 +5,18 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import replace
 
-from poqi.checking.gaps import find_gaps
 from poqi.checking.paper_question import (
-    find_splitting_predictions,
     network_of_the_paper,
-    prefer_split_runs,
 )
 from poqi.checking.plain_check import check_four_properties
 from poqi.checking.question_report import QuestionReport, build_report
-from poqi.checking.question_warnings import find_warnings, warn_of_second_sample
+from poqi.checking.question_warnings import find_warnings
 from poqi.checking.report import TableReport
 from poqi.checking.requests import CheckRequest
 from poqi.checking.scope import Scope
 from poqi_checker.answer import answer
 from poqi_checker.instance import QuestionError
+from poqi_checker.poqi_protocol.planner.omitted import judge_omitted
 from poqi_checker.poqi_protocol.planner.second_sample import try_second_sample
 from poqi_checker.progress import SearchProgress
 from poqi_checker.question import Question
@@ -37,7 +35,7 @@ def search(
 
     Args:
         request: what to check.
-        warn: called with each warning about the question, and about a pass that misleads.
+        warn: called with each warning about the question.
         keeps_runs: True if the caller wants short counterexamples even without a trace file.
 
     Raises:
@@ -49,12 +47,9 @@ def search(
 
         return check_members(request)
     try:
-        report = _answer_question(request, warn, keeps_runs)
+        return _answer_question(request, warn, keeps_runs)
     except QuestionError as error:
         raise CommandError(str(error)) from error
-    if report.overturned:
-        warn(warn_of_second_sample(report.overturned, is_plain=request.is_plain))
-    return report
 
 
 def _answer_question(
@@ -63,15 +58,11 @@ def _answer_question(
     started = time.monotonic()
     question = request.build_question()
     profile = request.question.profile
-    names_properties = bool(request.properties)
     shows_runs = keeps_runs or request.trace is not None or len(question.properties) == 1
     limits = replace(request.search.build_limits(question.nodes), shows_runs=shows_runs)
     limits = replace(limits, stops_without_proof=request.stops_without_proof)
-    has_split = find_splitting_predictions(question) is not None
-    if has_split:  # That run is shown even if another is shorter.
-        limits = replace(limits, shortest_work=0)
     check_writable(request.trace, FileKind.TRACE)
-    for warning in find_warnings(question, names_properties=names_properties):
+    for warning in find_warnings(question):
         warn(warning)
     with ExitStack() as stack:
         if request.ray is not None:
@@ -83,14 +74,12 @@ def _answer_question(
         stack.enter_context(ctrl_c_of_a_command())
         progress = stack.enter_context(SearchProgress())
         answered = answer(question, limits.since(started), progress.report)
-        if has_split:
-            answered = prefer_split_runs(question, answered, limits.since(started), progress.report)
         second_sample = None
         left = limits.since(started)
         if _leaves_second_sample_open(request, question):
             second_sample = try_second_sample(question, answered, left, progress.report)
-        gaps = () if names_properties else find_gaps(profile, question)
-        report = build_report(Scope(profile, question, answered), gaps, second_sample)
+        omitted = () if request.properties else judge_omitted(question)
+        report = build_report(Scope(profile, question, answered), omitted, second_sample)
         report = replace(report, limits=left)
         if not request.is_plain:
             return report

@@ -6,7 +6,7 @@ from functools import cached_property
 from pathlib import Path
 
 import poqi_traces
-from poqi.checking.gaps import find_place_in_paper
+from poqi.checking.follow_ups import find_place_in_paper
 from poqi.checking.loading import this_command
 from poqi.checking.report import TableReport
 from poqi.checking.requests import SimulationRequest

@@ -1,28 +1,82 @@
-"""A request as a command, which a trace names so that anybody can ask the same again."""
+"""A request as a command: the one that a trace names, and every check that PoQI suggests."""
 
 import shlex
+from dataclasses import replace
 
 from poqi.arguments.values import plain_value
-from poqi.checking.requests import CheckRequest, SimulationRequest, select_given
+from poqi.checking.requests import CheckRequest, QuestionRequest, SimulationRequest, select_given
+from poqi_checker.instance import pattern_text
+from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
+from poqi_checker.question import Question
 from poqi_common.arguments import spell_flag
 from poqi_core.properties import Property
+from poqi_core.readings import PROFILES
+
+_SHORT_FLAGS = {"nodes": "-n", "faults": "-f"}
+
+_FIRST = (
+    *("nodes", "faults", "profile", "readings", "views", "ballots"),
+    *("samples", "labels", "network", "losses", "partition"),
+)
+"""The options with which a command begins; the properties end the question."""
+
+
+def spell_check(question: QuestionRequest, command: str = "check", **settings: object) -> str:
+    """Return ``poqi check``, or another ``command``, with the options that are not defaults."""
+    values = dict.fromkeys(_FIRST) | select_given(question)
+    values["properties"] = values.pop("properties", None)
+    words = ["poqi", command]
+    for name, value in (values | settings).items():
+        words += _spell_option(name, value)
+    return shlex.join(words)
 
 
 def spell_command(request: CheckRequest | SimulationRequest) -> str:
     """Return the command that asks the same; empty if it would need a user's own property."""
     if any(isinstance(entry, Property) for entry in request.question.properties):
         return ""
-    values = select_given(request.question)
-    if isinstance(request, CheckRequest):
-        words = ["poqi", "check"]
-        values |= {"members": request.members, "stolen": request.stolen}
-        values |= select_given(request.search)
-    else:
-        words = ["poqi", "simulate"]
-        values |= select_given(request.series)
-    for name, value in values.items():
-        words += _spell_option(name, value)
-    return shlex.join(words)
+    if isinstance(request, SimulationRequest):
+        return spell_check(request.question, "simulate", **select_given(request.series))
+    change = {"members": request.members, "stolen": request.stolen}
+    return spell_check(request.question, "check", **change, **select_given(request.search))
+
+
+def spell_violation(profile: str, question: Question, result: PropertyResult) -> str | None:
+    """Return the command that shows a run with the predictions of a violation; else None."""
+    if result.predictions is None:
+        return None
+    request = build_request(profile, question, result.name)
+    request = replace(request, samples=None, labels=None, faulty_nodes=None)
+    return spell_check(replace(request, predictions=",".join(result.predictions)), first=True)
+
+
+def build_request(profile: str, question: Question, *properties: str) -> QuestionRequest:
+    """Return the request for these ``properties`` in the runs of ``question``."""
+    usual = PROFILES[profile]
+    readings = question.readings.items()
+    request = QuestionRequest(
+        question.nodes,
+        question.faults,
+        properties,
+        profile,
+        tuple(f"{name}={value}" for name, value in readings if value != usual.value(name)),
+        network=None if question.network == Question.network else question.network,
+        fault=question.fault.name,
+        losses=question.losses,
+        partition=None if question.partition is None else question.partition.text(),
+        views=question.views,
+        ballots=question.ballots,
+        adversary_labels=question.adversary_labels,
+        adversary_evidence=question.adversary_evidence,
+    )
+    if question.predictions is not None:
+        return replace(request, predictions=",".join(map(pattern_text, question.predictions)))
+    return replace(
+        request,
+        samples=None if question.samples == Question.samples else question.samples,
+        labels=None if question.labels == Question.labels else question.labels,
+        faulty_nodes=question.byzantine,
+    )
 
 
 def spell_nodes(nodes: tuple[int | None, ...]) -> str:
@@ -31,7 +85,7 @@ def spell_nodes(nodes: tuple[int | None, ...]) -> str:
 
 
 def _spell_option(name: str, value: object) -> list[str]:
-    flag = "--faulty" if name == "faults" else spell_flag(name)
+    flag = _SHORT_FLAGS.get(name) or spell_flag(name)
     if value is None:
         return []
     if value is True:
@@ -39,7 +93,7 @@ def _spell_option(name: str, value: object) -> list[str]:
     if name == "max_seconds" and value == 0:
         return []  # Only Python takes a limit of no time.
     if not isinstance(value, tuple):
-        return [f"{flag}={plain_value(value)}"]
-    if name in ("properties", "readings"):
-        return [f"{flag}={item}" for item in value]
-    return [f"{flag}={spell_nodes(value)}"]
+        return [flag, str(plain_value(value))]
+    if name == "readings":
+        return [word for reading in value for word in (flag, reading)]
+    return [flag, ",".join(value) if name == "properties" else spell_nodes(value)]

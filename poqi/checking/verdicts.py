@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from poqi.checking.gaps import RELIABLE_LINKS, FollowUp
+from poqi.checking.follow_ups import FollowUp
 from poqi.checking.verdict_table import Row
 from poqi_checker.budget import STOP_REASONS, Resource
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
@@ -43,7 +43,7 @@ class SearchVerdict(PropertyVerdict):
         fault: what the faulty nodes of that run do.
         obstacle: why the verdict is undetermined; None if it is not.
         stopped_by: the limit that alone has left it undetermined; None if there is none.
-        is_unchecked: True if its question is too large, and so it counts for no exit status.
+        is_unchecked: True if no method has tried it, and so it counts for no exit status.
         tells_steps: False if the command that shows the run would show a shorter one.
         trace: the run, once it is recorded.
         follow_ups: the checks with more samples or labels, if these limit the verdict.
@@ -86,7 +86,9 @@ class SearchVerdict(PropertyVerdict):
     def _describe_run(self) -> str:
         result = self.result
         detail = ""
-        if self._steps is not None and not result.shortest:
+        if result.method is CheckMethod.KNOWN_ATTACK:
+            detail = f" ({result.method_name})"
+        elif self._steps is not None and not result.shortest:
             detail = " (not necessarily a shortest run)"
         if result.predictions is None:
             return detail
@@ -116,7 +118,7 @@ class SearchVerdict(PropertyVerdict):
         if self.is_unchecked:
             return Row(self.name, self.summary, reason=self.obstacle or "")
         if result.method is CheckMethod.ASSUMED:
-            return Row(self.name, word, [RELIABLE_LINKS])
+            return Row(self.name, word, ["assumed: reliable links"])
         method = ", ".join([result.method_name, *states])
         # Why a property is vacuous says more than the name of a method that has searched nothing.
         details = [method] if result.method_name and (states or not self.is_vacuous) else []

@@ -14,7 +14,7 @@ Exit status: 0 holds, 1 violated, 2 wrong options, 3 undetermined.
 import argparse
 import os
 
-from poqi.checking.question_warnings import ALREADY_WARNED
+from poqi.checking.question_warnings import ALREADY_WARNED, IN_COMPARISON, warn_of_second_sample
 from poqi.checking.report import AUDIT, CheckReport, print_report
 from poqi.checking.requests import CheckRequest
 from poqi.checking.search import search
@@ -36,6 +36,10 @@ def run(arguments: argparse.Namespace) -> int:
     report: CheckReport
     if isinstance(request, CheckRequest):
         report = search(request, _warn)
+        fields = 'the JSON\'s "verdict" and "results"' if arguments.json else None
+        if IN_COMPARISON not in os.environ:  # A comparison says the same below its table.
+            for warning in warn_of_second_sample(report, fields=fields, status="the exit status"):
+                _warn(warning)
     else:
         from poqi.checking.custom import check_protocol  # Lazy, so that other checks start faster.
 

@@ -230,7 +230,7 @@ def test_no_command_has_a_users_property_or_a_limit_of_no_time() -> None:
     mine = property_named("agreement")._replace(name="mine")
     assert spell_command(call("check", 4, 1, mine)) == ""
     command = spell_command(call("check", 4, 1, max_seconds=0))
-    assert command == "poqi check --nodes=4 --faulty=1 --workers=1"
+    assert command == "poqi check -n 4 -f 1 --workers 1"
 
 
 @pytest.mark.parametrize(

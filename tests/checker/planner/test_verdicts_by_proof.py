@@ -7,7 +7,7 @@ import pytest
 
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
-from poqi_checker.poqi_protocol.planner import proof, termination
+from poqi_checker.poqi_protocol.planner import directed, proof, termination
 from poqi_core.readings import HARDENED
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
 from tests.checker.helpers.partial_answers import STEP, asked, begun, holding, still_open, verdicts
@@ -37,6 +37,7 @@ def code(monkeypatch) -> SimpleNamespace:
         monkeypatch.setattr(module, "holding_by_counts", by_counts)
     monkeypatch.setattr(termination, "missed_duty", lambda *_: code.duty)
     monkeypatch.setattr(proof, "is_edited", lambda _: code.is_edited)
+    monkeypatch.setattr(directed, "edited_rules", lambda: code.is_edited)
     monkeypatch.setattr(proof, "sweep", lambda _, left, method: code.swept.extend(left.properties))
     return code
 
@@ -60,8 +61,8 @@ def test_the_obstacles_are_those_of_the_options_and_of_the_property() -> None:
 @pytest.mark.parametrize(
     ("nodes", "script", "limits", "expected", "played"),
     [
-        (4, {}, {}, "holds holds", 375),
-        (4, {}, {"retests_proof": False}, "holds holds", 126),
+        (4, {}, {}, "holds holds", 20),
+        (4, {"is_edited": True}, {"retests_proof": False}, "holds holds", 126),
         (4, {"is_edited": True}, {}, "holds holds", 375),
         (4, {"step": STEP}, {}, "undetermined undetermined", 5 * 375),
         (5, {"most": 4}, {}, "holds holds", 257),
@@ -90,7 +91,7 @@ def test_the_less_is_proved_the_more_runs_follow(
 def test_a_comparison_plays_no_more_runs_if_the_proof_cannot_follow(
     stops, is_confirmed, played, code, runs
 ):
-    code.step = STEP._replace(is_confirmed=is_confirmed)
+    vars(code).update(is_edited=True, step=STEP._replace(is_confirmed=is_confirmed))
     answer, obstacle = by_proof(stops_without_proof=stops)
     assert (obstacle, answer.found.forbidden_step) == (proof.NOT_COVERED, code.step)
     termination.by_duties(begun(ENDING, stops_without_proof=stops), ENDING)
@@ -112,10 +113,16 @@ def test_only_what_counting_leaves_open_is_searched(code) -> None:
 
 @pytest.mark.parametrize("name", ["agreement", "evidence-agreement"])
 def test_a_run_that_contradicts_the_proof_lets_nothing_hold(name: str, runs) -> None:
-    runs.violate = {name: 375}
+    runs.violate = {name: 20}
     answer, obstacle = by_proof()
     assert (obstacle, any(answer.found.results)) == (proof.NOT_COVERED, False)
     assert answer.found.forbidden_step.reason.startswith(f"violates {name} in a random run")
+
+
+def test_without_the_proof_a_violation_leaves_the_others_their_usual_runs(code, runs) -> None:
+    vars(code).update(is_edited=True, step=STEP)
+    runs.violate = {"agreement": 1, "integrity": 375}
+    assert verdicts(by_proof()[0].found) == "violated violated"
 
 
 def test_nothing_holds_if_a_rule_raises_in_a_run(runs) -> None:
@@ -153,13 +160,13 @@ def test_termination_needs_each_of_its_premises(script, reason, code) -> None:
 @pytest.mark.parametrize(
     ("method", "script", "expected"),
     [
-        (termination.by_duties, {}, ("holds", 26, None)),
-        (termination.by_duties, {"violate": {"termination": 26}}, ("violated", 26, None)),
+        (termination.by_duties, {}, ("holds", 20, None)),
+        (termination.by_duties, {"violate": {"termination": 20}}, ("violated", 20, None)),
         (termination.by_duties, {"is_interrupted": True}, ("undetermined", 0, Resource.CTRL_C)),
         (termination.by_random_runs, {}, ("undetermined", 375, None)),
     ],
 )
-def test_a_fifteenth_of_the_runs_precede_the_proof_of_termination(method, script, expected, runs):
+def test_few_runs_precede_the_proof_of_termination(method, script, expected, runs):
     vars(runs).update(script)
     reports = []
     answer = begun(ENDING, reports.append)

@@ -17,7 +17,7 @@ BATCH = "the outcome of a batch of up to 2 inputs at N=4"
         (
             (7, 7, 7),
             f"every step and outcome at N=7, {ALL}; {BATCH}",
-            "the outcome of other batches at N=7",
+            "the labels of a batch of inputs at N=7",
         ),
         (
             (7, 4, 5),

@@ -212,7 +212,6 @@ def test_a_long_search_takes_no_verdict_from_a_quicker_engine() -> None:
 
 @has_endless_search
 def test_the_obstacles_are_the_notes_of_an_undetermined_verdict(monkeypatch) -> None:
-    monkeypatch.setattr("poqi_checker.poqi_protocol.results.tested_in_ci.RUNS", ())
     question = asked("agreement", "blame-soundness")
     found = answer(question, LIMITS)
     assert [result.covers_all_ballots for result in found.results] == [True, False]
@@ -325,7 +324,6 @@ def test_runs_that_have_followed_a_refuted_duty_are_not_played_again(monkeypatch
         return ForbiddenStep(config, initial(config, 0), (), "waits", is_confirmed=False)
 
     monkeypatch.setattr(termination, "missed_duty", step)
-    monkeypatch.setattr("poqi_checker.poqi_protocol.results.tested_in_ci.RUNS", ())
     (result,) = answer(asked("termination"), LIMITS).results
     assert (result.verdict, result.obstacles) == (Verdict.UNDETERMINED, ())
     assert result.reason == f"{proof.NOT_COVERED}; no violation in 1 random run"

@@ -11,9 +11,7 @@ from poqi_checker.instance import parse_patterns, pattern_text
 from poqi_checker.poqi_protocol.adversary.split_run import SplitRun
 from poqi_checker.poqi_protocol.adversary.splitting import Split, splitting_primaries
 from poqi_checker.poqi_protocol.analyses.attacks import AttackPlan, play
-from poqi_checker.poqi_protocol.planner import timely_liars
-from poqi_checker.poqi_protocol.planner.timely_liars import predictions_that_split
-from poqi_checker.poqi_protocol.results.verdicts import unanswered, violated
+from poqi_checker.poqi_protocol.planner.known_attack import predictions_that_split
 from poqi_checker.question import Question, properties_named
 from poqi_core import Config
 from poqi_core.messages.events import Received, TimeOut
@@ -21,7 +19,6 @@ from poqi_core.messages.message_types import Prepare
 from poqi_core.node.step_outputs import IgnoredEvent, Send
 from poqi_core.readings import EXPERIMENTS, PAPER
 from poqi_core.runs.possible_events import Execution
-from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.timely_lies import mistimed_lies
 from tests.core.helpers.core_runs import execute
 from tests.soaking import seed_range
@@ -162,29 +159,3 @@ def test_the_first_run_of_a_check_has_timely_liars(rules) -> None:
     for result in answer(question, Limits(shortest_work=0)).results:
         assert result.run.deliveries[-1].round > 10
         assert [*mistimed_lies(result.run)] == []
-
-
-@pytest.mark.parametrize(
-    ("options", "is_shortest", "is_shipped", "is_replaced"),
-    [
-        ({}, False, True, True),
-        ({}, True, True, False),
-        ({}, False, False, False),
-        ({"start_view": 1}, False, True, False),
-        ({"network": "asynchronous"}, False, True, False),
-        ({"adversary_labels": 2}, False, True, False),
-    ],
-)
-def test_where_timely_liars_replace_a_run(
-    options, is_shortest, is_shipped, is_replaced, monkeypatch
-) -> None:
-    monkeypatch.setattr(timely_liars, "is_edited", lambda _: not is_shipped)
-    question = asked(case="AAB?,BBB?", **{"network": "rounds"} | options)
-    (case,) = question.instances()
-    known = violated(
-        question, "agreement", case, case.run("rounds", ()), None, shortest=is_shortest
-    )
-    found = replace(unanswered(question, None), results=(known,))
-    (result,) = timely_liars.with_timely_liars(question, found).results
-    assert bool(result.steps) == is_replaced
-    assert [*mistimed_lies(result.run)] == []

@@ -10,20 +10,18 @@ from poqi.checking.scope import Scope
 from poqi.checking.scope_text import LEFT_TO_CI, tabulate_scope
 from poqi.main import main
 from poqi_checker.answer import answer
-from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.assumptions import authors, symmetry
 from poqi_checker.poqi_protocol.compositional import alone, independence, premises
 from poqi_checker.poqi_protocol.planner import directed
-from poqi_checker.poqi_protocol.planner.directed import RandomRuns
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns, limit_retests
 from poqi_checker.poqi_protocol.results import cache, tested_in_ci
 from poqi_checker.poqi_protocol.results.cache import cached_on_disk, notice_edits
-from poqi_checker.poqi_protocol.results.tested_in_ci import PREMISES, RUNS, count_tested_runs
+from poqi_checker.poqi_protocol.results.tested_in_ci import PREMISES
 from poqi_checker.question import Question, properties_named
 from poqi_core import Config
 from poqi_core.properties import property_named
 from poqi_core.protocols import rules
 from poqi_core.readings import HARDENED, PAPER
-from poqi_core.runs.faults_and_networks import SILENCE
 
 AGREEMENT = property_named("agreement")
 LISTED = Question(4, 1, properties=(AGREEMENT,))
@@ -56,25 +54,10 @@ def judged(monkeypatch) -> Counter:
     return counts
 
 
-def play(question: Question, count: int, aim: Aim | None = None) -> RandomRuns:
+def play(question: Question, count: int) -> RandomRuns:
     runs = RandomRuns(question, question.properties)
-    runs.aim = aim
     runs.play(count, lambda: False)
     return runs
-
-
-def name_runs(played) -> str:
-    question = played.question
-    return f"{question.readings.agree_on}-{question.network}-{question.samples}"
-
-
-@pytest.mark.slow  # Runs a search.
-@pytest.mark.parametrize("played", RUNS, ids=name_runs)
-def test_each_listed_run_is_played_and_survived(played, monkeypatch) -> None:
-    monkeypatch.setattr(tested_in_ci, "RUNS", ())
-    runs = play(played.question, played.runs)
-    assert (runs.runs, runs.relies_on_ci) == (played.runs, False)
-    assert (runs.violations, runs.error) == ({}, None)
 
 
 @pytest.mark.slow  # Runs a search.
@@ -86,20 +69,12 @@ def test_each_listed_premise_is_tested_and_met(name: str, index: int, monkeypatc
     assert unwrap(TESTS_OF_PREMISES[name])(PREMISES[name][index])
 
 
-def test_only_the_listed_runs_of_listed_properties_are_left_out(judged) -> None:
-    question = replace(LISTED, properties=properties_named(["agreement", "termination"]))
-    runs = play(question, 130)
-    assert (runs.runs, runs.played, runs.relies_on_ci) == (130, 4, True)
-    assert judged == {"agreement": 4, "termination": 130}
-
-
 @pytest.mark.parametrize(("name", "labels"), [("agreement", 2), ("agreement", 1), ("unanimity", 3)])
 def test_an_answer_counts_the_runs_that_it_has_played_also_from_its_cache(name, labels, judged):
     question = replace(LISTED, labels=labels, properties=properties_named([name]))
     first, again = answer(question), answer(question)
     assert first
     assert first.random_runs == again.random_runs == judged[name]
-    assert first.relies_on_ci == (judged[name] == 0)
 
 
 def test_an_answer_says_whether_its_premises_were_left_to_the_test_suite(judged) -> None:
@@ -108,42 +83,26 @@ def test_an_answer_says_whether_its_premises_were_left_to_the_test_suite(judged)
 
 
 @pytest.mark.parametrize(
-    "change",
+    ("question", "runs"),
     [
-        {"readings": replace(PAPER, quorum="majority")},
-        {"nodes": 5},
-        {"faults": 2},
-        {"samples": 2},
-        {"labels": 3},
-        {"network": "rounds"},
-        {"fault": SILENCE},
-        {"byzantine": (1,)},
-        {"properties": (AGREEMENT._replace(violation=lambda records, predicted: None),)},
+        (LISTED, 20),
+        (Question(10, 3, network="rounds", samples=2), 20),
+        (Question(11, 3), 100),
+        (Question(7, 2, HARDENED), 20),
+        (Question(8, 2, HARDENED), 100),
+        (Question(4, 1, replace(HARDENED, outcome="vote")), 100),
+        (Question(4, 1, properties=(AGREEMENT, AGREEMENT._replace(name="mine"))), 100),
     ],
-    ids=lambda change: next(iter(change)),
 )
-def test_another_question_has_its_runs(change, judged) -> None:
-    assert not play(replace(LISTED, **change), 3).relies_on_ci
-    assert judged == {"agreement": 3}
-
-
-def test_a_named_engine_has_the_same_runs() -> None:
-    assert count_tested_runs(replace(LISTED, engine="composed"), AGREEMENT) == 126
-
-
-def test_steered_runs_are_played(judged) -> None:
-    class NeverSteers:
-        def steers(self, run: int, nodes: int) -> bool:
-            return False
-
-    play(Question(4, 1, HARDENED, drawn=True, properties=(AGREEMENT,)), 3, NeverSteers())
-    assert judged == {"agreement": 3}
-
-
-def test_edited_rules_have_their_runs(judged, monkeypatch) -> None:
+def test_few_runs_test_a_holds_only_of_what_is_shipped_and_proved(question, runs, monkeypatch):
+    assert (limit_retests(question, 100), limit_retests(question, 5)) == (runs, 5)
     monkeypatch.setattr(rules, "EARNED", 2)
-    assert not play(LISTED, 3).relies_on_ci
-    assert judged == {"agreement": 3}
+    assert limit_retests(question, 100) == 100
+
+
+def test_a_check_of_the_shipped_rules_plays_twenty_runs(judged) -> None:
+    assert answer(LISTED)
+    assert judged == {"agreement": 20}
 
 
 def test_a_premise_is_tested_for_other_readings_sizes_and_rules(monkeypatch) -> None:
@@ -160,12 +119,12 @@ def test_a_premise_is_tested_for_other_readings_sizes_and_rules(monkeypatch) -> 
 
 
 @pytest.mark.slow  # Runs a search.
-def test_the_scope_says_that_runs_were_left_out(judged) -> None:
+def test_the_scope_says_that_premises_were_left_out(judged) -> None:
     for nodes, is_left_out in (4, True), (3, False):
         question = replace(LISTED, nodes=nodes, byzantine=None if is_left_out else ())
         table = " ".join(tabulate_scope(Scope("paper", question, answer(question))).split())
-        assert (LEFT_TO_CI in table, not judged) == (is_left_out, is_left_out)
-        assert ("random runs found" in table) != is_left_out
+        assert (LEFT_TO_CI in table) == is_left_out
+        assert "20 random runs found" in table
 
 
 @pytest.mark.slow  # Computes certificates.
@@ -184,12 +143,6 @@ def test_the_premises_of_a_certificate_for_the_stored_models_are_listed(monkeypa
     assert main(["certify", "-f", "2", "--profile", "paper", "--samples", "5", "--json"]) == 0
     assert answers["meets_premises"]
     assert all(answers.values())
-
-
-@pytest.mark.parametrize(("count", "played"), [(126, 0), (127, 1)])
-def test_a_check_plays_on_from_the_first_run_that_is_not_listed(count, played, judged) -> None:
-    runs = play(LISTED, count)
-    assert (runs.played, judged["agreement"]) == (played, played)
 
 
 def test_a_run_counts_if_one_of_the_properties_applies_to_it(judged) -> None:

@@ -130,7 +130,7 @@ def test_what_drawn_questions_suggest_runs_and_keeps_the_rest_of_the_question(ca
 
 
 def test_the_command_for_validity_keeps_a_lossy_network(capsys) -> None:
-    question = "check -n 2 -f 0 --predictions AA --network lossy --losses 1"
+    question = "check -n 2 -f 0 --network lossy --losses 1 --predictions AA"
     main([*question.split(), "--workers", "1"])
     assert f"\n  poqi {question} --property validity\n" in capsys.readouterr().out
 
@@ -169,3 +169,9 @@ def test_a_long_search_says_how_to_get_the_compiled_one(
         monkeypatch.setitem(sys.modules, "numba", None)
     assert main(["check", str(tmp_path / "idle.py")]) == 0
     assert ("numba>=" in capsys.readouterr().out) != has_numba
+
+
+def test_certify_advises_no_option_of_check(capsys) -> None:
+    main(["certify", "-f", "0", "--witness", "17", "--profile", "paper", "--samples", "20"])
+    printed = " ".join(capsys.readouterr().out.split())
+    assert ("needs a quorum of at least two" in printed, "--engine" in printed) == (True, False)

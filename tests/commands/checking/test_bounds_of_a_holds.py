@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from poqi.checking import question_report, search
-from poqi.checking.gaps import find_follow_ups
+from poqi.checking.follow_ups import find_follow_ups
 from poqi.main import main
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.instance import MOST_LABELS, parse_patterns

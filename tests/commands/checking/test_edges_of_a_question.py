@@ -5,14 +5,10 @@ from argparse import ArgumentTypeError
 import pytest
 
 from poqi.arguments.values import check_integer
-from poqi.checking.question_warnings import find_warnings
 from poqi.options.common import whole_number_from
 from poqi_checker.instance import QuestionError
 from poqi_checker.question import Question
 from poqi_common.errors import CommandError
-from poqi_core.readings import HARDENED
-from poqi_core.runs.faults_and_networks import CRASH
-from tests.checker.helpers.partial_answers import asked
 
 
 def test_the_largest_number_is_taken_and_the_next_is_refused() -> None:
@@ -27,18 +23,3 @@ def test_liars_in_a_search_have_at_most_100_000_labels() -> None:
     assert Question(4, 1, adversary_labels=100_000).adversary_labels == 100_000
     with pytest.raises(QuestionError, match="at most 100,000 in a search"):
         Question(4, 1, adversary_labels=100_001)
-
-
-@pytest.mark.parametrize(
-    ("options", "advice"),
-    [
-        ({"network": "lossy", "losses": 1}, "takes neither losses nor partition"),
-        ({"network": "rounds", "fault": CRASH}, "which can imitate every crash"),
-        ({"network": "rounds"}, "to check it, use network='partially-synchronous'"),
-    ],
-)
-def test_a_warning_says_how_termination_can_be_checked(options, advice: str) -> None:
-    question = asked(readings=HARDENED, **options)
-    (warning,) = find_warnings(question, names_properties=False)
-    assert (warning.startswith("termination is left out"), warning.endswith(advice)) == (True, True)
-    assert [*find_warnings(question, names_properties=True)] == []

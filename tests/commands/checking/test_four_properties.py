@@ -198,7 +198,6 @@ def side_by_side(capsys, monkeypatch):
             return replace(unanswered(question, None), results=tuple(results))
 
         monkeypatch.setattr(four_properties, "answer", answer)
-        monkeypatch.setattr(four_properties, "find_split_run", lambda *_: None)
         monkeypatch.setattr(four_properties, "parse_patterns", lambda text: None)
         assert main(["compare", "--paper", "--workers", "1", *options.split()]) == 0
         return capsys.readouterr().out.partition("\ntotal order  ")[2].splitlines()[2:]

@@ -19,7 +19,7 @@ from poqi.options.search import read_check
 from poqi_checker.answer import answer
 from poqi_checker.budget import Resource
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.planner import directed, proof
+from poqi_checker.poqi_protocol.planner import proof
 from poqi_checker.poqi_protocol.results.verdicts import unanswered
 from poqi_checker.question import Question, properties_named
 from poqi_core.properties import OF_THE_PAPER
@@ -204,7 +204,6 @@ def test_a_verdict_has_the_same_words_everywhere(capsys) -> None:
 @pytest.mark.slow  # Runs a search.
 def test_hardened_has_four_verdicts_after_a_third_of_the_random_runs(monkeypatch, capsys) -> None:
     monkeypatch.setattr(proof, "runs_for", lambda question: 9)
-    monkeypatch.setattr(directed, "count_tested_runs", lambda *_: 0)  # So the check plays them.
     options = "-n 4 -f 1 --profile hardened --workers 1 --verbose"
     status, text = checked(options, capsys)
     assert status == 0
@@ -214,17 +213,12 @@ def test_hardened_has_four_verdicts_after_a_third_of_the_random_runs(monkeypatch
     assert re.findall(r"(\d+) random runs", text) == ["4", "9"]
 
 
-@pytest.mark.parametrize(("profile", "parts"), [("paper", 2), ("hardened", 1)])
-def test_ctrl_c_in_one_part_of_the_four_outranks_a_limit_in_another(profile, parts, monkeypatch):
-    asked = []
-
+def test_ctrl_c_during_the_four_reaches_the_caller(monkeypatch):
     def stopped(question, *_):
-        asked.append(names := [entry.name for entry in question.properties])
-        return unanswered(question, Resource.CTRL_C if "agreement" in names else Resource.SECONDS)
+        return unanswered(question, Resource.CTRL_C)
 
     monkeypatch.setattr(plain_check, "answer", stopped)
     monkeypatch.setattr(search, "answer", lambda question, *_: unanswered(question, None))
     monkeypatch.setattr("poqi.checking.question_report.failure_notes", lambda *_: ())
     with pytest.raises(KeyboardInterrupt):
-        poqi.check(4, 1, profile=profile)
-    assert len(asked) == parts
+        poqi.check(4, 1)

@@ -9,6 +9,7 @@ import re
 import shlex
 import sys
 from dataclasses import replace
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -192,15 +193,15 @@ def test_another_property_is_judged_only_if_it_is_named() -> None:
 
 
 @pytest.mark.parametrize(
-    ("labels", "option"), [((0, 0, 1), []), ((0, 1, 2), ["--labels=3"])], ids=["two", "three"]
+    ("labels", "option"), [((0, 0, 1), []), ((0, 1, 2), [("--labels", "3")])], ids=["two", "three"]
 )
 def test_the_suggested_search_has_the_profile_and_the_labels_of_the_run(labels, option) -> None:
     run = poqi_traces.read(LYING).run
     run = replace(run, predicted=(dict(zip(run.honest, labels, strict=True)),), deliveries=())
     trace = poqi_traces.record(run, None, profile="experiments")
     (command,) = suggested("\n".join(find_fate(trace, "integrity").describe()))
-    named = [word for word in command if word.startswith(("--profile", "--labels"))]
-    assert named == ["--profile=experiments", *option]
+    named = [pair for pair in pairwise(command) if pair[0] in ("--profile", "--labels")]
+    assert named == [("--profile", "experiments"), *option]
 
 
 @pytest.mark.parametrize(

@@ -11,12 +11,12 @@ import poqi_traces
 from poqi.checking import question_report
 from poqi.checking.custom_report import CustomSimulationReport
 from poqi.checking.four_properties import PaperComparison
-from poqi.checking.gaps import find_gaps
 from poqi.checking.plain_check import PlainReport
 from poqi.checking.question_report import QuestionReport, build_report
 from poqi.checking.report import print_report
 from poqi.checking.scope import Scope
 from poqi_checker.budget import Resource
+from poqi_checker.poqi_protocol.planner.omitted import judge_omitted
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, unanswered
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
@@ -40,7 +40,7 @@ def made_up(verdicts: str, samples: int = 1, stop: Resource | None = None) -> Qu
         for name, verdict in by_name.items()
     )
     answer = replace(unanswered(question, stop), results=results)
-    return build_report(Scope("paper", question, answer), find_gaps("paper", question))
+    return build_report(Scope("paper", question, answer), judge_omitted(question))
 
 
 def plain(four: QuestionReport, usual: QuestionReport) -> PlainReport:

@@ -12,12 +12,8 @@ import pytest
 import poqi
 import poqi_traces
 from poqi.checking import report, search
-from poqi.checking.paper_question import find_splitting_predictions
 from poqi.checking.verdict_table import Row, VerdictTable, format_table
-from poqi.help import arguments_of
 from poqi.main import main
-from poqi.options.search import read_check
-from poqi_checker.instance import pattern_text
 from poqi_core.properties import OF_THE_PAPER
 from tests.commands.command_line.test_width import too_wide
 
@@ -89,27 +85,6 @@ def test_the_screen_has_room_and_the_trace_survives_obeying(options, capsys) -> 
     assert "still violates agreement" in " ".join(capsys.readouterr().out.split())
 
 
-@pytest.mark.parametrize(
-    ("options", "predictions"),
-    [
-        ("", "AAB?,BBB?"),
-        ("--property agreement --first --labels 3 --views 2", "AAB?,BBB?"),
-        ("--samples 3 --faulty-nodes 3", "AAB?,BBB?,BBB?"),
-        *(
-            (options, "")
-            for options in (
-                *("--faulty-nodes 0", "--faulty-nodes none", "--labels 1", "--samples 1"),
-                *("--fault crash", "--adversary-labels 1", "--predictions ?AAB,?AAB"),
-                *("--network asynchronous", "--property termination", "--engine full"),
-            )
-        ),
-    ],
-)
-def test_the_run_that_leaves_a_node_behind_is_sought_only_within_the_question(options, predictions):
-    question = read_check(arguments_of("check", f"{TAUGHT} {options}".split())).build_question()
-    assert ",".join(map(pattern_text, find_splitting_predictions(question) or ())) == predictions
-
-
 def test_python_prints_the_table_of_the_command_and_json_has_its_states(check) -> None:
     _, out, _ = check(SMALL)
     printed = str(poqi.check(4, 1, predictions="?AAB", views=1))
@@ -131,12 +106,12 @@ def test_a_pass_that_a_second_sample_overturns_leads_with_the_violation(name, ch
     status, out, err = check(f"{question} --trace run.json")
     assert (status, rows_of(out)[0][:2]) == (0, [name, "violated"])
     assert f"with --samples 2, {name} is violated" in err
-    assert ('"results"' in err, "exit status" in err) == (True, True)
+    assert ("JSON" in err, "exit status" in err) == (False, True)
     trace = poqi_traces.read("run.json")
     assert (trace.violation.property, trace.run.config.samples) == (name, 2)
     assert len(poqi_traces.replay(trace)) == trace.steps
     _, out, again = check(f"{question} --json")
-    assert (again, json.loads(out)["verdict"]) == (err, "holds")
+    assert ('"results"' in again, json.loads(out)["verdict"]) == (True, "holds")
     assert check(f"{question} --samples 2 --first")[0] == 1
     status, out, err = check(f"{question} --samples 1 --trace other.json")
     assert (status, "violated" in out) == (0, False)
@@ -150,7 +125,7 @@ def test_python_warns_of_a_second_sample_and_keeps_its_fields() -> None:
     assert ("status" in str(caught[0].message), caught[0].filename) == (False, __file__)
     assert result.verdicts["agreement"] == "holds"
     assert result.counterexample.trace.violation.property == "view-consistency"
-    with pytest.warns(UserWarning, match="so is its status"):
+    with pytest.warns(UserWarning, match="and for its status"):
         assert poqi.check(4, 1, "agreement").counterexample is None
     with warnings.catch_warnings(action="error"):
         assert poqi.check(4, 1, "agreement", samples=1)
@@ -235,9 +210,3 @@ def test_each_part_joins_its_line_if_that_has_at_most_80_columns(width: int, fit
     assert lines(row, pointer=pointer)[5:] == (
         [f"1 holds. {pointer}"] if fits else [pointer, "1 holds."]
     )
-
-
-def test_the_split_run_is_sought_if_any_of_the_properties_needs_it() -> None:
-    options = f"{TAUGHT} --property integrity,agreement"
-    question = read_check(arguments_of("check", options.split())).build_question()
-    assert find_splitting_predictions(question) is not None

@@ -297,10 +297,9 @@ def searched_scope(result: PropertyResult = HOLDS, **fields) -> Scope:
     [
         ({}, ""),
         ({"random_runs": 5}, "5 random runs found no violation"),
-        ({"relies_on_ci": True}, f"no random run in this check; {LEFT_TO_CI}"),
         ({"premises_left_to_ci": True}, f"no random run in this check; {LEFT_TO_CI}"),
         (
-            {"random_runs": 1, "relies_on_ci": True},
+            {"random_runs": 1, "premises_left_to_ci": True},
             f"1 random run found no violation; {LEFT_TO_CI}",
         ),
     ],

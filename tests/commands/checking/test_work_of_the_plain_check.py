@@ -1,7 +1,6 @@
-"""How far ``plain_check`` takes the paper's four properties, and to which run it points.
+"""How far ``plain_check`` takes the paper's four properties.
 
-The checker's answers are made up, except those of ``paper_question.find_split_run``.  The check
-begins in :mod:`poqi.checking.search`.
+The checker's answers are made up.  The check begins in :mod:`poqi.checking.search`.
 """
 
 import json
@@ -11,8 +10,7 @@ import pytest
 
 import poqi
 from poqi.checking import plain_check, question_report, search
-from poqi.checking.paper_question import find_split_run, prefer_split_runs, question_of_the_paper
-from poqi.checking.scope_text import LEFT_TO_CI
+from poqi.checking.paper_question import question_of_the_paper
 from poqi.checking.verdicts import build_verdict
 from poqi.main import main
 from poqi_checker.budget import Limits, Resource
@@ -149,40 +147,13 @@ def test_ctrl_c_in_the_second_try_keeps_the_verdicts_of_the_first(make_up, monke
     assert (status, verdicts) == (3, ["holds", "holds", "holds", "undetermined"])
 
 
-def test_the_run_to_see_is_the_one_that_leaves_a_node_behind(make_up, monkeypatch, capsys) -> None:
-    question = question_of_the_paper(4, 1, PROFILES["paper"])
-    drawn = PropertyResult("agreement", Verdict.VIOLATED, predictions=("B?BA", "A?AB"))
-    limits = Limits(shortest_work=0, shrinks=False)
-    assert find_split_run(question, replace(drawn, name="participation"), limits, None) is None
-    make_up()
-    holding = plain_check.answer
-
-    def answer(asked, *others):
-        answered = holding(asked, *others)
-        results = [drawn if result.name == drawn.name else result for result in answered.results]
-        return replace(answered, results=tuple(results))
-
-    monkeypatch.setattr(plain_check, "answer", answer)
-    _, text = check("--verbose", capsys)
-    assert "violated, predictions AAB?, BBB?, node 3 Byzantine\n" in text
-    assert "--network rounds --predictions 'AAB?,BBB?' --property agreement --first\n" in text
-
-
 def test_only_the_limit_on_states_is_put_down_to_another_violation(make_up, capsys) -> None:
     make_up("termination", Resource.SECONDS)
     assert "cut short" not in check("", capsys)[1]
 
 
-def test_ctrl_c_in_one_part_starts_no_second_try_of_the_other(make_up, monkeypatch, capsys):
-    given = make_up()
-    brief = plain_check.answer
-
-    def answer(question, limits, tell):
-        if question.properties[-1].name == "integrity":
-            return unanswered(question, Resource.CTRL_C)
-        return brief(question, limits, tell)
-
-    monkeypatch.setattr(plain_check, "answer", answer)
+def test_ctrl_c_starts_no_second_try(make_up, capsys) -> None:
+    given = make_up(stop=Resource.CTRL_C)
     assert (check("", capsys)[0], [limits.states for limits in given]) == (3, [BRIEF])
 
 
@@ -199,26 +170,6 @@ def test_the_second_try_gives_the_reason_for_what_stays_undetermined(make_up, mo
 
     monkeypatch.setattr(plain_check, "answer", answer)
     assert check("", capsys)[1].splitlines()[7].endswith("undetermined  no proof")
-
-
-@pytest.mark.parametrize("left", ["relies_on_ci", "premises_left_to_ci"])
-def test_the_four_rely_on_the_test_suite_if_one_part_does(left, make_up, monkeypatch, capsys):
-    def answer(question, *_):
-        is_left = question.properties[-1].name == "integrity"
-        return replace(answer_with(question, {}), **{left: is_left})
-
-    make_up()
-    assert LEFT_TO_CI not in check("--verbose", capsys)[1]
-    monkeypatch.setattr(plain_check, "answer", answer)
-    assert LEFT_TO_CI in check("--verbose", capsys)[1]
-
-
-def test_after_ctrl_c_no_other_run_is_sought() -> None:
-    question = question_of_the_paper(4, 1, PROFILES["paper"], ["agreement"])
-    drawn = PropertyResult("agreement", Verdict.VIOLATED, predictions=("B?BA", "A?AB"))
-    answered = replace(unanswered(question, Resource.CTRL_C), results=(drawn,))
-    limits = Limits(shortest_work=0, shrinks=False)
-    assert prefer_split_runs(question, answered, limits, None) == answered
 
 
 def test_a_trace_that_cannot_be_written_is_refused_before_the_search(tmp_path, monkeypatch, capsys):

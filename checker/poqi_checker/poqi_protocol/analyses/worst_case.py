@@ -23,6 +23,7 @@ from dataclasses import dataclass, replace
 from functools import lru_cache, partial
 from itertools import combinations, product
 
+from poqi_checker.composable import obstacle_in_options
 from poqi_checker.instance import Instance, Pattern, QuestionError, faulty_in
 from poqi_checker.poqi_protocol.analyses.outcomes import counts_answers, possible_outcomes
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
@@ -132,11 +133,9 @@ class PublishedProtocol:
                 readings; the message says why.
         """
         notice_edits()
-        question = Question(nodes, faults, readings, engine="composed", byzantine=())
-        if edit := obstacle_in_rules(question.config):
-            raise QuestionError(
-                f"{edit}, so the engine composed cannot be used; leave out --engine"
-            )
+        question = Question(nodes, faults, readings, byzantine=())
+        if obstacle := obstacle_in_options(question) or obstacle_in_rules(question.config):
+            raise QuestionError(f"the worst case cannot be computed: {obstacle}")
         if readings.reward_when != "decided":
             raise QuestionError(
                 f"samples cannot be certified with reward_when={readings.reward_when}, as rewards "

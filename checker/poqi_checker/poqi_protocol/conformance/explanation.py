@@ -87,6 +87,8 @@ def only_tested_of_the_code(config: Config) -> str:
         parts.append("the retries")
     if outcome is None or outcome.nodes < config.nodes:
         parts.append("the outcome")
+    elif parts or smallest_config(config).nodes < config.nodes:
+        parts.append("the labels of a batch of inputs")
     else:
-        parts.append("the outcome of other batches")
+        return f"the labels of a batch of more than {LONGEST_BATCH} inputs"
     return f"{joined(parts)} at N={config.nodes}"

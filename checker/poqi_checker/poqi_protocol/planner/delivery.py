@@ -35,13 +35,18 @@ def obstacle(question: Question, entry: Property) -> str | None:
 
 def by_assumption(answer: PartialAnswer, question: Question) -> None:
     """Say that the properties hold, as the network loses nothing."""
-    assumption = delivery_assumption(question)
-    results = tuple(
-        PropertyResult(entry.name, Verdict.HOLDS, method=CheckMethod.ASSUMED, reason=assumption)
-        for entry in question.properties
-    )
+    assumed = (assume_delivery(question, entry) for entry in question.properties)
+    results = tuple(result for result in assumed if result is not None)
     found = replace(unanswered(question, None), results=results, finished=question.instances_count)
     answer.take_unsearched(question, found)
+
+
+def assume_delivery(question: Question, entry: Property) -> PropertyResult | None:
+    """Return the ``holds`` that the network's assumption gives; None if it can lose a message."""
+    assumption = delivery_assumption(question)
+    if assumption is None:
+        return None
+    return PropertyResult(entry.name, Verdict.HOLDS, method=CheckMethod.ASSUMED, reason=assumption)
 
 
 def by_random_runs(answer: PartialAnswer, question: Question) -> None:

@@ -7,6 +7,7 @@ and in which order, depends only on the question.
 
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from random import Random
 
 from poqi_checker.budget import check_budget
@@ -15,15 +16,20 @@ from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.adversary.inputs import draw_instance
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError, up_to_violation
 from poqi_checker.poqi_protocol.adversary.simulation import draw_divided_instance, run_of
+from poqi_checker.poqi_protocol.conformance.check import MOST_NODES, outcome_config
 from poqi_checker.poqi_protocol.results.cache import has_passed, note_passes
 from poqi_checker.poqi_protocol.results.counterexamples import confirm
-from poqi_checker.poqi_protocol.results.tested_in_ci import count_tested_runs, identify_runs
 from poqi_checker.question import Question
+from poqi_common.core_edits import edited_rules
+from poqi_core.config import Config
 from poqi_core.properties import EVERY_PROPERTY, Property
 from poqi_core.runs.run import Run
 
 EXTRA_RUNS_FACTOR = 5
 """How many times more runs are played if no search could answer in their place."""
+
+MOST_RETESTS = 20
+"""The most runs that test a ``holds`` of the shipped rules."""
 
 _RUNS_OF_A_CASE = 10
 """The runs that test a ``holds`` for each case, if there are few."""
@@ -33,14 +39,37 @@ _BITS = range(12)
 
 
 def runs_for(question: Question) -> int:
-    """Return how many runs test a proof's ``holds``; they take some seconds at any size."""
+    """Return the usual number of runs; they take some seconds at any size."""
     nodes = max(question.nodes, 4)
     return max(2, 9_000 // (nodes * (nodes + 2) * max(1, question.samples // 2)))
 
 
+def few_runs_for(question: Question) -> int:
+    """Return a third of the usual runs, or less if there are few cases."""
+    return min(_RUNS_OF_A_CASE * question.instances_count, 1 + runs_for(question) // 3)
+
+
 def runs_of_a_holds(question: Question) -> int:
     """Return how many runs a property must survive before a search may say that it holds."""
-    return min(_RUNS_OF_A_CASE * question.instances_count, 1 + runs_for(question) // 3)
+    return limit_retests(question, few_runs_for(question))
+
+
+def limit_retests(question: Question, runs: int) -> int:
+    """Return how many of so many ``runs`` test the ``holds`` of a search or a proof.
+
+    The test suite attacks such verdicts with many runs, so a check plays few.  That does not cover
+    an edited core, a user's property, or a size at which part of the code is only tested.
+    """
+    config = question.config
+    is_proved = (
+        outcome_config(config) == config if config.uses_evidence else config.nodes <= MOST_NODES
+    )
+    is_shipped = not edited_rules() and _shipped_properties(config) >= set(question.properties)
+    return min(runs, MOST_RETESTS) if is_proved and is_shipped else runs
+
+
+def _shipped_properties(config: Config) -> set[Property]:
+    return {entry.for_protocol(config) for entry in EVERY_PROPERTY}
 
 
 class RandomRuns:
@@ -51,7 +80,6 @@ class RandomRuns:
         runs: the number of runs so far, with those that were skipped.
         played: those of the runs that an answer may report: this check has played them for all
             its properties, or an earlier one that the cache remembers.
-        relies_on_ci: True if a property was not judged in some run, since CI does that.
         error: the first exception of an edited rule; its run was given up.
         aim: the step to which some of the further runs are steered; None for no steering.
     """
@@ -60,7 +88,6 @@ class RandomRuns:
         self.violations: dict[str, tuple[Instance, Run]] = {}
         self.properties, self.runs = properties, 0
         self.played = 0
-        self.relies_on_ci = False
         self.error: RuleRaisesError | None = None
         self.aim: Aim | None = None
         self._question = question
@@ -70,30 +97,23 @@ class RandomRuns:
         """Go on up to that many ``runs`` in all, or until ``is_enough`` returns True.
 
         A property is not judged again in the runs that it has survived with the same code, in an
-        earlier check or in CI.
+        earlier check.
 
         Raises:
             ExhaustedError: the budget of the running search is used up.
             RuleError: a rule is not deterministic.
         """
-        subject = identify_runs(self._question)
+        subject = replace(self._question, properties=(), engine="auto")
         # The code of a user's property is not part of what the cache knows.
-        known = {entry.for_protocol(self._question.config) for entry in EVERY_PROPERTY}
+        known = _shipped_properties(self._question.config)
         keys = {one: (subject, one.name, repr(self.aim)) for one in self.properties if one in known}
         before = {one: _runs_survived(keys[one]) if one in keys else 0 for one in self.properties}
-        left_to_ci = 0
-        for entry in keys:
-            tested = count_tested_runs(self._question, entry) if self.aim is None else 0
-            before[entry] = max(before[entry], tested)
-            left_to_ci = max(left_to_ci, tested)
         survived = dict(before)
         while self.runs < runs and not is_enough():
             left = [entry for entry in self.properties if entry.name not in self.violations]
             asked = [entry for entry in left if before[entry] <= self.runs]
             predicted = self._play_next(asked).predicted_by_honest
-            if self.runs <= left_to_ci:
-                self.relies_on_ci = True
-            elif any(entry.premise(predicted) for entry in left):
+            if any(entry.premise(predicted) for entry in left):
                 self.played += 1
             survived |= {one: self.runs for one in asked if one.name not in self.violations}
         if self.error is None:

@@ -9,8 +9,8 @@ The properties do share the effort.  So one can stay undetermined because of ano
 
 - the other uses up the time or the states;
 - a random run violates ``evidence-agreement``: no search of unbounded lies begins then;
-- edited rules have left the proof and violate the other: ``termination`` then gets only its first
-  random runs;
+- edited rules have left the proof and violate the other: it then gets the usual random runs, and
+  not five times as many; ``termination`` gets only its first ones;
 - the other is ``termination``: edited rules of ``hardened`` must then also conform for nodes that
   keep decision proofs.
 """
@@ -19,7 +19,14 @@ from collections.abc import Callable
 from functools import partial
 from typing import NamedTuple
 
-from poqi_checker.poqi_protocol.planner import delivery, first_runs, proof, termination, vacuous
+from poqi_checker.poqi_protocol.planner import (
+    delivery,
+    first_runs,
+    known_attack,
+    proof,
+    termination,
+    vacuous,
+)
 from poqi_checker.poqi_protocol.planner.all_cases import (
     INTEGRITY,
     by_one_node,
@@ -28,9 +35,14 @@ from poqi_checker.poqi_protocol.planner.all_cases import (
     obstacle_to_views,
 )
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
+from poqi_checker.poqi_protocol.planner.quick_searches import (
+    is_quick_by_views,
+    is_quick_with_all_nodes,
+)
 from poqi_checker.poqi_protocol.planner.searches import (
     by_all_nodes,
     by_composed,
+    by_composed_alone,
     by_evidence,
     obstacle_to_composed,
     obstacle_to_evidence,
@@ -39,6 +51,7 @@ from poqi_checker.poqi_protocol.results.verdicts import Obstacle
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_core.properties import Property
+from poqi_core.runs.faults_and_networks import has_rounds
 
 
 class MethodRow(NamedTuple):
@@ -83,6 +96,18 @@ def _has_views(question: Question, entry: Property) -> bool:
     return question.is_searchable(entry) and not question.config.uses_evidence
 
 
+def _has_quick_views(question: Question, entry: Property) -> bool:
+    # In the asynchronous network, the engine composed leaves no case to a slower search.
+    is_in_rounds = _has_views(question, entry) and has_rounds(question.network)
+    return is_in_rounds and is_quick_by_views(question, entry)
+
+
+def _gains_from_views(question: Question, entry: Property) -> bool:
+    # Views are searched with late messages, whose violations it takes long to rule out in rounds.
+    is_slower = question.samples > 1 and is_quick_with_all_nodes(question)
+    return _has_views(question, entry) and not is_slower
+
+
 def _needs_one_node(question: Question, entry: Property) -> bool:
     return _has_views(question, entry) and entry == INTEGRITY and question.samples > 1
 
@@ -95,10 +120,11 @@ def _none(question: Question, entry: Property) -> None:
     return None
 
 
-COMPOSED = MethodRow("the engine composed", _has_views, obstacle_to_composed, by_composed)
+COMPOSED = MethodRow("the engine composed", _gains_from_views, obstacle_to_composed, by_composed)
 """The quick search.  The first random runs, and the search for shorter runs, depend on it."""
 
 _by_first_runs = partial(first_runs.by_random_runs, is_composed=COMPOSED.applies)
+_by_further_runs = partial(first_runs.by_further_runs, is_composed=COMPOSED.applies)
 
 METHODS = (
     MethodRow("vacuity", vacuous.is_vacuous, _none, vacuous.by_vacuity),
@@ -114,9 +140,12 @@ METHODS = (
         termination.by_duties,
     ),
     MethodRow("random timely runs", _needs_timely_network, _none, termination.by_random_runs),
+    MethodRow("the known attack", known_attack.is_target, _none, known_attack.by_known_attack),
     MethodRow("one node alone", _needs_one_node, obstacle_to_one_node, by_one_node),
     MethodRow("single views", _has_views, obstacle_to_views, by_single_views),
     MethodRow("random runs", _is_searchable, first_runs.obstacle, _by_first_runs),
+    MethodRow("the engine composed alone", _has_quick_views, _none, by_composed_alone),
+    MethodRow("further random runs", _has_quick_views, _none, _by_further_runs),
     MethodRow("the engine evidence", _has_ballots, obstacle_to_evidence, by_evidence),
     COMPOSED,
     MethodRow("a search of all nodes", _is_searchable, _none, by_all_nodes),

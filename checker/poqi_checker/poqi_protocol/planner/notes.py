@@ -19,7 +19,12 @@ from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_n
 from poqi_checker.poqi_protocol.planner.all_cases import INTEGRITY
 from poqi_checker.poqi_protocol.planner.proof import NOT_COVERED
 from poqi_checker.poqi_protocol.planner.shortest import FEW_NODES
-from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Obstacle, QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import (
+    SINGLE_RUNS,
+    CheckMethod,
+    Obstacle,
+    QuestionResult,
+)
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.errors import install_hint
@@ -111,7 +116,7 @@ def _notes_on_rules(question: Question, answer: QuestionResult) -> Iterator[_Not
             "including those that differ only in the names of the labels"
         )
     # With many nodes these tests take seconds, and are of no use if no search was needed.
-    is_needless = question.nodes > FEW_NODES and answer.methods == {CheckMethod.RANDOM_RUN}
+    is_needless = question.nodes > FEW_NODES and answer.methods <= SINGLE_RUNS
     if not is_needless and _would_go_by_views(question) and (obstacle := obstacle_in_rules(config)):
         yield _Note(
             f"{obstacle}, so all nodes were explored at once (engine reduced), which takes longer "

@@ -224,9 +224,7 @@ class PartialAnswer:
                 for name, (instance, run) in violations.items()
             )
             if self.reported_runs in (None, runs):
-                self._found = replace(
-                    self._found, random_runs=runs.played, relies_on_ci=runs.relies_on_ci
-                )
+                self._found = replace(self._found, random_runs=runs.played)
 
     def whole(self) -> QuestionResult:
         """Return the answer on all properties, each with its obstacles."""

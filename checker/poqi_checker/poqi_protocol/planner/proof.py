@@ -23,7 +23,12 @@ from poqi_checker.poqi_protocol.evidence.broadcast_search import (
 )
 from poqi_checker.poqi_protocol.evidence.counts import holding_by_counts
 from poqi_checker.poqi_protocol.evidence.engine import obstacle_to_outcomes
-from poqi_checker.poqi_protocol.planner.directed import EXTRA_RUNS_FACTOR, RandomRuns, runs_for
+from poqi_checker.poqi_protocol.planner.directed import (
+    EXTRA_RUNS_FACTOR,
+    RandomRuns,
+    limit_retests,
+    runs_for,
+)
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.searches import (
     MOST_WITH_ABSTENTIONS,
@@ -87,7 +92,7 @@ def _step_outside_the_proof(
     if is_edited(question.config):
         _tell_of_unproved_python(answer, question)
     # Most runs come after the check, since a step that it refutes can steer them.
-    answer.play(question, runs, 1 + runs_for(question) // 3)
+    answer.play(question, runs, limit_retests(question, 1 + runs_for(question) // 3))
     config = question.config
     if not answer.open(question.properties):
         config = smallest_config(config)  # The check only explains why, and a small one will do.
@@ -98,7 +103,9 @@ def _step_outside_the_proof(
     if step is not None:
         return step
     if answer.limits.retests_proof:
-        answer.play(question, runs, runs_for(question))
+        count = runs_for(question)
+        is_at_its_size = proved_config(config).nodes >= question.nodes
+        answer.play(question, runs, limit_retests(question, count) if is_at_its_size else count)
     return _contradiction(question, runs)
 
 
@@ -144,7 +151,8 @@ def _without_proof(
     answer.give_up_proof(question.properties, step)
     if not should_stop(answer.limits, step):
         runs.aim = Aim.of(step)
-        # Nothing can hold now, and one counterexample is enough to show why.
+        answer.play(question, runs, runs_for(question))
+        # Nothing can hold now.  The further runs only look for a counterexample that shows why.
         answer.play(question, runs, EXTRA_RUNS_FACTOR * runs_for(question), any)
     return NOT_COVERED
 

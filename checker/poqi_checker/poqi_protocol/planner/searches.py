@@ -16,6 +16,7 @@ from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult
 from poqi_checker.question import MOST_INSTANCES, Question, TooManyInstancesError
+from poqi_checker.verdict import Verdict
 from poqi_common.arguments import spell_argument
 from poqi_core.properties import Property
 
@@ -41,6 +42,24 @@ def obstacle_to_composed(question: Question, entry: Property) -> str | None:
 def by_composed(answer: PartialAnswer, question: Question) -> None:
     """Search one view at a time."""
     sweep(answer, question, CheckMethod.COMPOSED)
+
+
+def by_composed_alone(answer: PartialAnswer, question: Question) -> None:
+    """Search one view at a time, and leave a property open at the first case that needs more."""
+    if answer.limits.states is not None:  # All random runs have come first.
+        return
+    question = replace(question, engine="composed")
+    methods = {entry.name: CheckMethod.COMPOSED for entry in question.properties}
+    instances = tuple(question.instances())
+    limits = answer.limits_left()
+    search = InstanceSweep(question, instances, limits, answer.teller, methods, gives_up=True)
+    swept = search.answer()
+    settled = tuple(one for one in swept.results if one.verdict is not Verdict.UNDETERMINED)
+    if swept.exhausted is None:  # Only the properties that stay open have unfinished cases.
+        swept = replace(swept, finished=swept.instances)
+    if settled or swept.exhausted not in (None, Resource.PROPERTIES):
+        answer.count_shared(search.measure_views(question.properties))
+        answer.take_sweep(replace(swept, results=settled))
 
 
 def by_all_nodes(answer: PartialAnswer, question: Question) -> str | None:

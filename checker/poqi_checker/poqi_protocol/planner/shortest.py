@@ -18,7 +18,6 @@ from poqi_checker.poqi_protocol.compositional.replay import in_rounds
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.planner.partial_answer import Applies
 from poqi_checker.poqi_protocol.planner.small_bounds import within_small_bounds
-from poqi_checker.poqi_protocol.planner.timely_liars import with_timely_liars
 from poqi_checker.poqi_protocol.results.counterexamples import (
     confirm,
     first_steps,
@@ -60,6 +59,8 @@ def shorten_runs(
 
     ``is_composed`` tells whether the engine ``composed`` searches a property.
     """
+    if CheckMethod.KNOWN_ATTACK in found.methods:  # That run is the one to see, and stays as it is.
+        limits = replace(limits, shortest_work=0)
     budget = _allow_shrinking(found, limits)
     found = _shrink_within(question, found, limits, budget)
     if budget.exhausted is not None or not _is_worth_a_search(question, found, limits):
@@ -88,8 +89,6 @@ def _shrink_within(
         return found
     started = time.monotonic() - found.seconds
     found = shrunk(question, found, budget)
-    if limits.shortest_work == 0:  # Nobody has asked for a shortest run.
-        found = with_timely_liars(question, found)
     if limits.shows_runs and limits.shortest_work and budget.exhausted is None:
         found = within_small_bounds(question, found, budget)
     return replace(found, seconds=time.monotonic() - started)

@@ -18,7 +18,7 @@ from poqi_checker.poqi_protocol.conformance.check import (
     proved_config,
 )
 from poqi_checker.poqi_protocol.evidence.counts import holding_by_counts
-from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_for
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns, limit_retests, runs_for
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.proof import NOT_COVERED, should_stop
 from poqi_checker.poqi_protocol.results.verdicts import (
@@ -112,7 +112,6 @@ class _Termination:
             results=results,
             seconds=time.monotonic() - started,
             random_runs=self._runs.played,
-            relies_on_ci=self._runs.relies_on_ci,
             missed_duty=self._missed,
         )
 
@@ -125,7 +124,7 @@ class _Termination:
 
     def _settle(self) -> None:
         question, usual = self._question, runs_for(self._question)
-        if self._play(1 + usual // _FEWER_RUNS):
+        if self._play(limit_retests(question, 1 + usual // _FEWER_RUNS)):
             return
         if self._is_brief:
             self._lack = f"{NOT_COVERED}, and more runs are played if it is checked alone"

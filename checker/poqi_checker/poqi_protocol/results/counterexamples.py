@@ -9,7 +9,7 @@ from typing import NamedTuple
 from poqi_checker.budget import Budget, ExhaustedError, Resource, bounded_by, check_budget
 from poqi_checker.instance import Instance, QuestionError, pattern_text
 from poqi_checker.poqi_protocol.results.relays import with_late_relays
-from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, QuestionResult
 from poqi_checker.question import Question
 from poqi_core.messages.events import Received
 from poqi_core.properties import Property
@@ -104,12 +104,17 @@ def shrunk(question: Question, found: QuestionResult, budget: Budget) -> Questio
     """Shrink the counterexamples in ``found`` for a fixed amount of work, or until ``budget`` ends.
 
     Each stays a run of ``question``.  The shorter ones come first, and pass on the work they leave.
+    The known attack keeps its schedule.
     """
     has_all_lies = (question.adversary_labels, question.adversary_evidence) == (None, None)
     is_open = has_all_lies and question.predictions is None
     freedom = Freedom(is_open, is_open and question.byzantine is None, has_all_lies)
     results = dict(zip(question.properties, found.results, strict=True))
-    runs = [(entry, one.run) for entry, one in results.items() if one.run is not None]
+    runs = [
+        (entry, one.run)
+        for entry, one in results.items()
+        if one.run is not None and one.method is not CheckMethod.KNOWN_ATTACK
+    ]
     runs.sort(key=lambda pair: len(pair[1].deliveries))
     tried = most = 0
 

@@ -38,6 +38,7 @@ class CheckMethod(Enum):
 
     ASSUMED = "the network is assumed to deliver every message"
     VACUOUS = "the protocol leaves it nothing to break, so nothing was proved or searched"
+    KNOWN_ATTACK = "a known attack violates it: a fixed schedule, played on the code"
     RANDOM_RUN = "a random run violates it"
     RUN_AFTER_SEARCH = "a random run violates it, though a search or an argument said that it holds"
     PROOF = "agreement on evidence is proved, and the outcome of all evidence was computed"
@@ -52,9 +53,12 @@ class CheckMethod(Enum):
     FAST = "every interleaving of each case was searched, in compiled code"
 
 
+SINGLE_RUNS = frozenset({CheckMethod.KNOWN_ATTACK, CheckMethod.RANDOM_RUN})
+"""The methods that play some runs, and search nothing."""
+
 _ENGINES = {
     CheckMethod.ASSUMED: "assumed",
-    CheckMethod.RANDOM_RUN: "directed",
+    **dict.fromkeys(SINGLE_RUNS, "directed"),
     CheckMethod.RUN_AFTER_SEARCH: "random",
     CheckMethod.VACUOUS: "proof",  # As released, when such a property waited for the proof.
     CheckMethod.PROOF: "proof",
@@ -71,6 +75,7 @@ _ENGINES = {
 _METHOD_NAMES = {
     CheckMethod.ASSUMED: "assumed",
     CheckMethod.VACUOUS: "by construction",
+    CheckMethod.KNOWN_ATTACK: "known attack",
     **dict.fromkeys((CheckMethod.RANDOM_RUN, CheckMethod.RUN_AFTER_SEARCH), "random run"),
     **dict.fromkeys((CheckMethod.PROOF, CheckMethod.DUTIES), "proof (z3)"),
     CheckMethod.BROADCAST: "proof and search",
@@ -203,7 +208,7 @@ class QuestionResult:
         random_runs: the number of whole random runs that looked for a violation, in this check or
             in an earlier one that its cache remembers.
         missed_duty: a step of the code that kept the proof of termination from being used.
-        relies_on_ci: True if further random runs were left to PoQI's test suite.
+        relies_on_ci: True only in a result of an earlier release, which left random runs to CI.
         premises_left_to_ci: True if a ``holds`` rests on tests of the shipped rules that were left
             to PoQI's test suite.
         shared_states: those of the ``states`` that all instances share: the states within single

@@ -1,0 +1,98 @@
+"""The further checks that a report suggests for what its answer leaves open."""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from typing import NamedTuple, TypedDict
+
+from poqi.checking.requests import QuestionRequest
+from poqi.checking.spelling import build_request, spell_check
+from poqi_checker.instance import MOST_LABELS
+from poqi_checker.poqi_protocol.results.deciding_bounds import (
+    is_bound_by_labels,
+    is_bound_by_samples,
+)
+from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
+from poqi_checker.provable import obstacle_to_termination
+from poqi_checker.question import Question
+from poqi_common.words import joined
+from poqi_core.properties import OF_THE_PAPER
+from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
+
+_UNPROVED = "in random runs under partial synchrony"
+
+
+class FollowUp(NamedTuple):
+    """A further check of one property.
+
+    Attributes:
+        runs: the request, without the property.
+        change: how it differs from the question, such as "with two samples"; may be empty.
+    """
+
+    name: str
+    runs: QuestionRequest
+    change: str = ""
+
+    @property
+    def command(self) -> str:
+        """The whole command."""
+        return spell_check(replace(self.runs, properties=(self.name,)))
+
+
+class JsonFollowUp(TypedDict):
+    """An entry of ``follow_ups``: one command for all properties that need the same options."""
+
+    properties: list[str]
+    change: str
+    command: str
+
+
+def suggest_check(profile: str, question: Question, name: str, change: str = "") -> FollowUp:
+    """Return the check of a property in the runs of ``question``, or one that can end."""
+    runs = build_request(profile, question)
+    if name == "termination" and question.needs_partial_synchrony:
+        timely = replace(runs, network=PARTIALLY_SYNCHRONOUS, losses=0, partition=None)
+        change = _UNPROVED if obstacle_to_termination(question) else "under partial synchrony"
+        return FollowUp(name, timely, change)
+    return FollowUp(name, runs, change)
+
+
+def find_follow_ups(profile: str, question: Question, result: PropertyResult) -> list[FollowUp]:
+    """Return the checks that go one step beyond the samples and labels that limit ``result``."""
+    follow_ups = []
+    runs = suggest_check(profile, question, result.name).runs
+    is_limited = not result.vacuous
+    if result.needs_samples or (is_limited and is_bound_by_samples(question, result)):
+        longer = replace(runs, samples=2)
+        if runs.predictions is not None:
+            longer = replace(runs, predictions=f"{runs.predictions},{runs.predictions}")
+        follow_ups.append(FollowUp(result.name, longer, "with two samples"))
+    if is_limited and is_bound_by_labels(question, result) and question.labels < MOST_LABELS:
+        wider = replace(runs, labels=question.labels + 1)
+        follow_ups.append(FollowUp(result.name, wider, f"with {wider.labels} labels"))
+    return follow_ups
+
+
+def group_follow_ups(follow_ups: Iterable[FollowUp]) -> list[JsonFollowUp]:
+    """Return one command for the properties with the same options; the paper's come first."""
+    together: dict[tuple[QuestionRequest, str], list[str]] = {}
+    for follow_up in sorted(follow_ups, key=lambda check: find_place_in_paper(check.name)):
+        together.setdefault((follow_up.runs, follow_up.change), []).append(follow_up.name)
+    groups: list[JsonFollowUp] = []
+    for (runs, change), names in together.items():
+        command = spell_check(replace(runs, properties=tuple(names)))
+        groups.append({"properties": names, "change": change, "command": command})
+    return groups
+
+
+def spell_follow_ups(groups: Iterable[JsonFollowUp]) -> Iterator[str]:
+    """Yield a line that says what each command is for, and the command."""
+    for group in groups:
+        subject = f"{joined(group['properties'])} {group['change']}".rstrip()
+        yield f"{'to try' if group['change'] == _UNPROVED else 'for a verdict on'} {subject}:"
+        yield f"  {group['command']}"
+
+
+def find_place_in_paper(name: str) -> int:
+    """Return a sort key that puts the paper's four properties first, in its order."""
+    return OF_THE_PAPER.index(name) if name in OF_THE_PAPER else len(OF_THE_PAPER)

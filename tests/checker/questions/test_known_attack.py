@@ -1,0 +1,86 @@
+"""The known attack is called so, is a run of the question, and has liars who delay nothing."""
+
+from dataclasses import replace
+
+import pytest
+
+from poqi_checker.answer import answer
+from poqi_checker.budget import Limits
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns
+from poqi_checker.poqi_protocol.planner.known_attack import by_known_attack, is_target
+from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.poqi_protocol.results.counterexamples import violates
+from poqi_core.protocols import published, rules
+from poqi_core.readings import EXPERIMENTS, HARDENED, PAPER
+from poqi_core.runs.faults_and_networks import CRASH
+from tests.checker.helpers.check_command import report
+from tests.checker.helpers.partial_answers import asked, begun
+from tests.checker.helpers.timely_lies import mistimed_lies
+
+IN_ROUNDS = {"network": "rounds", "samples": 2}
+
+
+def attacked_case(work=1, **options) -> str:
+    question = asked(**IN_ROUNDS | options)
+    found = begun(question, shortest_work=work)
+    if is_target(question, question.properties[0]):
+        by_known_attack(found, question)
+    return ",".join(found.whole().results[0].predictions or ())
+
+
+@pytest.mark.parametrize("readings", [PAPER, EXPERIMENTS, replace(PAPER, timeout="vote")])
+def test_it_needs_no_random_run_and_no_search_and_is_not_shortened(readings, monkeypatch) -> None:
+    monkeypatch.delattr(RandomRuns, "play")
+    question = asked("agreement,total-order", readings, **IN_ROUNDS)
+    found = answer(question, Limits(shortest_work=600_000))
+    assert found.states == 0
+    for entry, result in zip(question.properties, found.results, strict=True):
+        assert (result.method_name, result.shortest) == ("known attack", False)
+        assert violates(result.run, entry)
+        assert [*mistimed_lies(result.run)] == []
+
+
+@pytest.mark.parametrize(
+    ("options", "case"),
+    [
+        ({"labels": 3, "views": 2}, "AAB?,BBB?"),
+        ({"samples": 3, "byzantine": (3,)}, "AAB?,BBB?,BBB?"),
+        ({"case": "BBA?,AAA?", "work": 0}, "BBA?,AAA?"),
+        *(
+            (options, "")
+            for options in (
+                *({"byzantine": (0,)}, {"byzantine": ()}, {"labels": 1}, {"samples": 1}),
+                *({"fault": CRASH}, {"adversary_labels": 2}, {"network": "asynchronous"}),
+                *({"names": "total-order-strict"}, {"engine": "composed"}, {"start_view": 1}),
+                *({"readings": HARDENED}, {"views": 1}, {"case": "AAB?,AAA?", "work": 0}),
+                *({"case": "AAB?,BBB?"}, {"work": None}),  # These ask for a shortest run.
+            )
+        ),
+    ],
+    ids=str,
+)
+def test_it_is_played_only_within_the_question(options, case) -> None:
+    assert attacked_case(**options) == case
+
+
+@pytest.mark.parametrize(
+    ("module", "name", "value", "case"),
+    [
+        (rules, "EARNED", 2, "AAB?,BBB?"),
+        (published, "on_view_change", lambda *_: None, ""),
+        (published, "on_view_change", lambda *_: 1 / 0, ""),
+    ],
+)
+def test_edited_rules_decide_whether_it_succeeds(module, name, value, case, monkeypatch) -> None:
+    with monkeypatch.context() as edit:
+        edit.setattr(module, name, value)
+        assert attacked_case() == case
+    notice_edits()
+
+
+def test_the_json_names_it_and_claims_no_search() -> None:
+    found = report("-n 4 -f 1 --samples 2 --network rounds --property agreement")
+    (result,) = found["results"]
+    assert (result["method"], result["engine"]) == ("known attack", "directed")
+    assert "(known attack)" in result["description"]
+    assert found["scope"].startswith("Scope: some runs of")

@@ -1,0 +1,110 @@
+"""Validity and termination keep their lines, and the advice about them leads to a verdict.
+
+See ``planner.omitted``, ``follow_ups`` and ``question_warnings``.
+"""
+
+import re
+
+import pytest
+
+import poqi
+from poqi.checking.comparison import Comparison
+from poqi.checking.fate import find_fate
+from poqi.main import main
+from tests.checker.helpers.check_command import refusal, report
+
+HARDENED = "-n 4 -f 1 --profile hardened"
+PROOF = f"  poqi check {HARDENED} --network partially-synchronous --property termination\n"
+
+
+@pytest.fixture
+def check(capsys, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "1000")
+
+    def run(options: str, seconds: float = 1e-9):
+        main(["check", *options.split(), "--workers", "1", "--max-seconds", str(seconds)])
+        return capsys.readouterr()
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("options", "word"),
+    [
+        ({"network": "rounds"}, "holds"),
+        ({"network": "lossy", "losses": 1}, "not checked"),
+        ({"profile": "hardened", "network": "rounds"}, "vacuous"),
+        ({"profile": "synchronous", "network": "lossy", "losses": 1}, "not checked"),
+    ],
+)
+def test_table_python_and_compare_say_the_same_of_validity(options, word) -> None:
+    result = poqi.check(4, 1, predictions="AAAA", max_seconds=0, **options)
+    assert re.search(rf"^validity +{word}  ", str(result), re.M)
+    assert result.descriptions["validity"].startswith(word)
+    assert "validity" not in result.verdicts
+    flags = " ".join(f"--{name} {value}" for name, value in options.items())
+    fields = report(f"-n 4 -f 1 --predictions AAAA --max-seconds 1e-9 {flags}")
+    row = Comparison(fields, fields).as_text(is_verbose=False).splitlines()[1]
+    assert re.split("  +", row) == ["validity", word, word]
+
+
+@pytest.mark.parametrize("network", ["rounds", "lossy --losses 1", "lossy --partition 0,1/2,3"])
+def test_termination_in_rounds_with_a_liar_is_left_to_the_proof(network, check) -> None:
+    out, err = check(f"{HARDENED} --network {network}")
+    assert re.search(r"^termination +not checked +too many lies", out, re.M)
+    assert (f"for a verdict on termination under partial synchrony:\n{PROOF}" in out, err) == (
+        True,
+        "",
+    )
+    out, err = check(f"{HARDENED} --network {network} --property termination")
+    assert re.findall(r"  poqi .*\n", out) == [PROOF]
+    assert "hours with a Byzantine node; a proof answers with --network partially-synchr" in err
+    assert ("without --losses and --partition" in err) == (network != "rounds")
+
+
+@pytest.mark.parametrize(
+    "options", ["--fault crash", "--faulty-nodes none", "--adversary-evidence 1"]
+)
+def test_termination_with_few_lies_is_searched_without_a_warning(options, check) -> None:
+    out, err = check(f"{HARDENED} --network rounds {options}")
+    assert re.search(r"^termination +undetermined", out, re.M)
+    assert "partially-synchronous" not in out + err
+
+
+@pytest.mark.parametrize(
+    ("views", "rules", "options"),
+    [
+        (4, {"profile": "hardened"}, "--profile hardened --network partially-synchronous"),
+        (1, {"readings": {"timeout": "vote"}}, "--reading timeout=vote --network rounds"),
+    ],
+)
+def test_a_replay_suggests_a_check_that_can_have_a_verdict(views, rules, options) -> None:
+    found = poqi.check(4, 1, "termination", predictions="?AAA", network="rounds", views=views)
+    *_, advice = find_fate(found.counterexample.trace, None, **rules).describe()
+    assert advice.endswith(f"  poqi check -n 4 -f 1 {options} --property termination")
+
+
+def test_no_verdict_is_promised_where_termination_has_no_proof(check) -> None:
+    out, _ = check("-n 3 -f 1 --profile hardened")
+    assert re.search(r"^termination +not checked", out, re.M)
+    assert "no protocol can promise it in an asynchronous network" in out
+    assert "to try termination in random runs under partial synchrony:" in out
+    _, err = check("-n 3 -f 1 --profile hardened --property termination")
+    assert "asynchronous network; random runs test it with" in err
+
+
+def test_the_advice_for_an_asynchronous_crash_keeps_the_violation_of_a_crash(monkeypatch) -> None:
+    monkeypatch.setenv("COLUMNS", "1000")
+    question = "-n 4 -f 1 --samples 2 --property decided-validity --first"
+    advice = refusal(f"{question} --network asynchronous --fault crash")
+    assert "use --network rounds, or leave out --fault crash" in advice
+    assert "--fault none" not in advice
+    for options in "--network rounds --fault crash", "--network asynchronous":
+        assert report(f"{question} {options}")["verdict"] == "violated"
+
+
+@pytest.mark.slow
+def test_one_lost_message_breaks_agreement_of_synchronous_beside_another_violation() -> None:
+    question = "-n 4 -f 1 --samples 2 --profile synchronous --network lossy --losses 1"
+    results = report(f"{question} --property evidence-agreement,agreement --first")["results"]
+    assert [result["verdict"] for result in results] == ["violated", "violated"]
