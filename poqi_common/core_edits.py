@@ -72,8 +72,12 @@ def edited_rules(agree_on: str | None = None) -> tuple[str, ...]:
     """
     if not _compare_core().is_current():
         _compare_core.cache_clear()
-    not_run = _FILES_NOT_RUN.get(agree_on, ())
-    return tuple(edit for edit in _compare_core().edits if edit.partition(":")[0] not in not_run)
+    return tuple(edit for edit in _compare_core().edits if is_run_by(edit, agree_on))
+
+
+def is_run_by(edit: str, agree_on: str | None) -> bool:
+    """Return False if ``edit`` is in a file that only protocols with another ``agree_on`` run."""
+    return edit.partition(":")[0] not in _FILES_NOT_RUN.get(agree_on, ())
 
 
 def describe_edits(edits: Sequence[str]) -> str:
@@ -83,19 +87,26 @@ def describe_edits(edits: Sequence[str]) -> str:
 
 def have_same_rules(core: Path, other: Path) -> bool:
     """Return whether the modules in two folders differ in nothing that counts as an edit."""
+    return find_differences(core, other) == set()
 
-    def read_rules(folder: Path) -> dict[Path, dict[str, str]]:
+
+def find_differences(core: Path, other: Path) -> set[str] | None:
+    """Return the places at which the modules in two folders differ; None if one is unreadable."""
+
+    def read_rules(folder: Path) -> set[tuple[str, str, str]]:
         # An editor's copies, such as "hardened (old).py", are not modules.
         modules = (file for file in folder.rglob("*.py") if file.stem.isidentifier())
         return {
-            file.relative_to(folder): _digest_syntax(file.read_text(encoding="utf-8"))
+            (file.relative_to(folder).as_posix(), part, digest)
             for file in modules
+            for part, digest in _digest_syntax(file.read_text(encoding="utf-8")).items()
         }
 
     try:
-        return read_rules(core) == read_rules(other)
+        differing = read_rules(core) ^ read_rules(other)
     except (OSError, SyntaxError, ValueError):  # Whoever imports the module gets the error.
-        return False
+        return None
+    return {f"{file}:{part}" if part else file for file, part, _ in differing}
 
 
 def find_outdated_imports() -> set[str]:

@@ -20,9 +20,9 @@ from tempfile import TemporaryDirectory
 
 import poqi_core
 from poqi.checking.comparison import JsonReport
-from poqi.checking.question_warnings import ALREADY_WARNED
+from poqi.checking.question_warnings import ALREADY_WARNED, IN_COMPARISON
 from poqi.checking.requests import RuleComparisonRequest
-from poqi_common.core_edits import have_same_rules
+from poqi_common.core_edits import find_differences, have_same_rules
 from poqi_common.errors import CommandError, Exit
 from poqi_common.progress import environment_of_part
 from poqi_common.terminal import columns
@@ -52,6 +52,12 @@ class ComparedRules:
     core: Sequence[Path] = ()
     warns: bool = False
 
+    def find_edits(self) -> set[str]:
+        """Return the places at which the user's rules are known to differ from these."""
+        if not self.core:
+            return set()
+        return find_differences(self.core[0] / _CORE.name, _CORE) or set()
+
     def fetch_text(self, *options: str) -> str:
         """Return what ``poqi check`` prints with these rules, and with further ``options``."""
         printed = self._run_check(*options).stdout.decode(errors="replace")
@@ -77,6 +83,7 @@ class ComparedRules:
     def _run_check(self, *options: str) -> subprocess.CompletedProcess[bytes]:
         path = [*map(str, self.core), *filter(None, sys.path)]
         environment = {**environment_of_part(), "PYTHONPATH": os.pathsep.join(path)}
+        environment[IN_COMPARISON] = "1"
         if not self.warns:
             environment[ALREADY_WARNED] = "1"
         if "--json" not in options:  # The text comes through a pipe, but is for this terminal.

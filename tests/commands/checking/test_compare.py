@@ -64,6 +64,17 @@ def test_an_edited_rule_beside_the_unchanged_one(tmp_path: Path) -> None:
     assert "--trace" not in found.stdout, "compare refuses that option"
 
 
+@pytest.mark.slow
+def test_an_edit_that_only_another_profile_runs_gets_a_note(tmp_path: Path) -> None:
+    shutil.copytree(CORE, tmp_path / CORE.name)
+    file = tmp_path / CORE.name / "protocols" / "hardened.py"
+    text = file.read_text(encoding="utf-8")
+    file.write_text(text.replace(">= node.config.quorum", "> node.config.faults"), encoding="utf-8")
+    found = compare(tmp_path, "--unchanged", str(CORE))
+    note = "note: the profile paper runs none of the edited rules; use --profile hardened"
+    assert (found.returncode, note in found.stdout) == (0, True)
+
+
 @pytest.mark.slow  # Starts other programs.
 def test_a_core_with_a_new_message_beside_the_last_commit(tmp_path: Path) -> None:
     """``poqi compare`` must run the old ``poqi_core`` with the old ``traces`` package.
