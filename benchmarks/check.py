@@ -2,13 +2,18 @@
 
     python benchmarks/check.py
     python benchmarks/check.py --beside OLD/.venv/bin/python
+    python benchmarks/check.py --nearby --beside OLD/.venv/bin/python
 
 The first table includes Python's start-up time.  The second compares the ``full`` and ``reduced``
 engines, excluding start-up.  With ``--beside``, one table has the CPU time of each command in both
 installations, and whether it loads numba.  ``--only WORDS`` selects the commands with these words.
+
+``--nearby`` asks questions that are an option or two away from README's check, and counts those
+that end with all verdicts within 3.5 times its CPU time; with ``--beside``, its time there.
 """
 
 import argparse
+import json
 import os
 import subprocess
 import sys
@@ -44,8 +49,51 @@ COMMANDS = (
     "compare --paper -n 10 -f 3",
     "certify -f 1 --profile paper",
     "certify -f 2",
+    "evaluate",
 )
 """The commands to measure."""
+
+README = "check -n 4 -f 1 --samples 2 --network rounds"
+
+LOSSY = "--network lossy --losses 1"
+ASYNCHRONOUS = "--network asynchronous"
+CRASH, SILENCE, NONE = (f"--fault {fault}" for fault in ("crash", "silence", "none"))
+
+CHANGES = {
+    "paper": (
+        *("", CRASH, SILENCE, NONE, "-n 3", "-n 5", "-n 7 -f 2", f"-n 7 -f 2 {SILENCE}"),
+        *(
+            f"{network} {fault}"
+            for network in (ASYNCHRONOUS, LOSSY)
+            for fault in ("", SILENCE, NONE)
+        ),
+        *("--samples 3", "--labels 3", "--views 2"),
+        "--reading name_sample=yes",
+        "--reading timeout=vote",
+        "--reading name_sample=yes --reading timeout=vote",
+        "-n 5 --reading quorum=intersecting",
+    ),
+    "literal": ("", NONE, ASYNCHRONOUS),
+    "experiments": ("", CRASH, NONE, ASYNCHRONOUS),
+    "synchronous": ("", CRASH, SILENCE, LOSSY, "-n 7 -f 2", "--property termination"),
+    "hardened": (
+        *("", CRASH, SILENCE, NONE, ASYNCHRONOUS, LOSSY),
+        *("--network partially-synchronous", "--property termination"),
+    ),
+}
+"""Profile -> the options that are added to README's check; a later option replaces an earlier."""
+
+NEARBY = (
+    *(f"{README} --profile {name} {change}" for name in CHANGES for change in CHANGES[name]),
+    f"check -n 4 -f 1 {LOSSY}",
+    f"check -n 4 -f 1 --profile synchronous {LOSSY}",
+    "check -n 4 -f 1 --profile literal",
+    "check -n 5 -f 1 --reading quorum=intersecting",
+    "check -n 3 -f 1 --profile hardened",
+)
+
+MOST_TIMES = 3.5
+"""A nearby question counts as quick within so many times the CPU time of README's check."""
 
 COMPARED = (("AAA?", 1),)
 """Test cases for the ``full`` and ``reduced`` engines: ``(pattern, number of views)``."""
@@ -55,10 +103,11 @@ NUMBA_SPY = "import pathlib\npathlib.Path(__file__).with_name('loaded').touch()\
 
 
 class Timing(NamedTuple):
-    """The wall seconds of a command, and the CPU seconds of all its processes."""
+    """The wall seconds of a command, the CPU seconds of all its processes, and its output."""
 
     wall: float
     cpu: float
+    printed: bytes
 
 
 def time_command(python: str, arguments: str, folder: str) -> Timing:
@@ -70,7 +119,7 @@ def time_command(python: str, arguments: str, folder: str) -> Timing:
     ran = subprocess.run(words, env=environment, cwd=folder, capture_output=True, check=False)
     if ran.returncode not in (0, 1, 3) or not ran.stdout:
         sys.exit(f"poqi {arguments} has failed:\n{ran.stderr.decode()}")
-    return Timing(perf_counter() - started, sum(os.times()[2:4]) - spent)
+    return Timing(perf_counter() - started, sum(os.times()[2:4]) - spent, ran.stdout)
 
 
 def compile_bytecode(python: str, arguments: str, folder: str) -> None:
@@ -86,7 +135,9 @@ def time_commands(commands: Sequence[str]) -> None:
             compile_bytecode(sys.executable, arguments, folder)
             first = time_command(sys.executable, arguments, folder)
             again = time_command(sys.executable, arguments, folder)
-        cells = "".join(f"{seconds:7.1f}" for seconds in (*first, *again))
+        cells = "".join(
+            f"{seconds:7.1f}" for seconds in (first.wall, first.cpu, again.wall, again.cpu)
+        )
         print(f"{cells}  poqi {arguments}", flush=True)
 
 
@@ -118,6 +169,26 @@ def compare_with_release(old_python: str, commands: Sequence[str], repeats: int)
         )
 
 
+def count_quick_questions(unit_python: str, questions: Sequence[str]) -> None:
+    """Ask each question once, in one process; the cache begins with the proof of hardened."""
+    with TemporaryDirectory() as folder:
+        unit = min(time_command(unit_python, f"{README} --workers 1", folder).cpu for _ in range(3))
+    print(f"README's check takes {unit:.1f} CPU seconds\n{'ratio':>7}{'open':>6}  command")
+    quick = 0
+    with TemporaryDirectory() as folder:
+        time_command(sys.executable, "check -n 4 -f 1 --samples 2 --profile hardened", folder)
+        for arguments in questions:
+            # That limit is in wall time, so it leaves room for a busy machine.
+            limits = f"--workers 1 --max-seconds {2 * MOST_TIMES * unit}"
+            timing = time_command(sys.executable, f"{arguments} {limits} --json", folder)
+            report = json.loads(timing.printed)
+            results = report["results"] + report.get("four_properties", {}).get("results", [])
+            undetermined = sum(result["verdict"] == "undetermined" for result in results)
+            quick += not undetermined and timing.cpu <= MOST_TIMES * unit
+            print(f"{timing.cpu / unit:7.1f}{undetermined:6}  poqi {arguments}", flush=True)
+    print(f"{quick} of {len(questions)} have all verdicts within {MOST_TIMES} times that")
+
+
 def compare_engines() -> None:
     """Print how fast the engines ``full`` and ``reduced`` explore the same questions."""
     print(
@@ -146,8 +217,13 @@ def main() -> None:
     parser.add_argument("--beside", metavar="PYTHON", help="the Python of another installation")
     parser.add_argument("--repeats", type=int, default=1, help="runs of each command with --beside")
     parser.add_argument("--only", metavar="WORDS", default="", help="time only these commands")
+    parser.add_argument("--nearby", action="store_true", help="ask questions near README's check")
     options = parser.parse_args()
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+    if options.nearby:
+        questions = [arguments for arguments in NEARBY if options.only in arguments]
+        count_quick_questions(str(Path(options.beside or sys.executable).absolute()), questions)
+        return
     commands = [arguments for arguments in COMMANDS if options.only in arguments]
     if options.beside is not None:
         compare_with_release(str(Path(options.beside).absolute()), commands, options.repeats)
