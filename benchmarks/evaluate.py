@@ -174,10 +174,10 @@ def explaining(trace: Path) -> None:
 
 
 def comparing(other: str) -> None:
-    """Print the best of three alternating runs of this PoQI, and of that in another Python."""
+    """Print the best of five alternating runs of this PoQI, and of that in another Python."""
     print(f"{'seconds':>8}{'other':>8}{'ratio':>7}{'MiB':>7}{'other':>7}{'ratio':>7}")
     for command in COMPARED:
-        runs = [running(command, python=python) for python in (sys.executable, other) * 3]
+        runs = [running(command, python=python) for python in (sys.executable, other) * 5]
         (seconds, memory), (other_seconds, other_memory) = min(runs[::2]), min(runs[1::2])
         print(
             f"{seconds:>8.2f}{other_seconds:>8.2f}{seconds / other_seconds:>7.2f}"
