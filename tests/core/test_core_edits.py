@@ -156,7 +156,9 @@ def is_shipped_in(place: Path, *options: str) -> bool:
         f"assert poqi_core.__file__.startswith({str(place)!r})\n"
         "print(not poqi_common.core_edits.edited_rules())"
     )
-    given = {"PYTHONPATH": str(place), "XDG_CACHE_HOME": str(place.parent / "cache")}
+    # While an edit is being shipped, only the copy on this process's path has the new digests.
+    path = os.pathsep.join([str(place), *filter(None, sys.path)])
+    given = {"PYTHONPATH": path, "XDG_CACHE_HOME": str(place.parent / "cache")}
     command = [sys.executable, "-B", *options, "-c", program]
     return subprocess.check_output(command, env=os.environ | given, cwd=place.parent) == b"True\n"
 
