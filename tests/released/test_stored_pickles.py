@@ -9,6 +9,8 @@ from zipfile import ZipFile
 import pytest
 
 import poqi_traces
+from poqi_checker.question import Question
+from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED, LITERAL
 
 ARCHIVES = {path.parent.name: path for path in Path(__file__).parent.glob("*/pickles.zip")}
@@ -48,11 +50,25 @@ def test_a_pickled_result_has_what_it_had(release: str, name: str, tmp_path: Pat
         assert result.counterexample.trace.run.config.readings == LITERAL
         assert poqi_traces.replay(result.counterexample.trace)
         result.counterexample.save(tmp_path / "run.json")
-    if release in ("2c0ba706", "32c361e1", "838adc8a", "8ac3017c", "0dd53e5f") and name not in (
+    if release in (
+        "2c0ba706",
+        "32c361e1",
+        "838adc8a",
+        "8ac3017c",
+        "0dd53e5f",
+        "1a086b6e",
+    ) and name not in (
         "numbers",
         "check",
     ):
         result.save(tmp_path / "report.html")
+
+
+def test_a_pickled_question_keeps_a_reworded_property_as_one_of_poqi() -> None:
+    agreement = property_named("agreement")
+    mine = agreement._replace(name="mine", meaning="my words")
+    stored = Question(4, 1, properties=(agreement._replace(meaning="earlier words"), mine))
+    assert pickle.loads(pickle.dumps(stored)).properties == (agreement, mine)
 
 
 @pytest.mark.slow  # Starts other programs.

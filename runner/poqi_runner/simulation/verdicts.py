@@ -21,8 +21,8 @@ class RunVerdicts(NamedTuple):
     """Where a run violates the properties; each tuple has samples in ascending order.
 
     Attributes:
-        disagreements: two honest nodes hold different labels, or one a label and one none.  This
-            violates agreement.
+        disagreements: two honest nodes finish the sample with different labels, or only one with
+            a label.  This violates agreement.
         decided_twice: the sample occurs twice in an honest history, which violates integrity.
         out_of_order: two honest histories differ at the sample, which violates total order.
         unfinished: an honest node neither decides the sample nor agrees that it has no label.  This
