@@ -18,6 +18,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
@@ -171,22 +172,27 @@ def compare_with_release(old_python: str, commands: Sequence[str], repeats: int)
 
 def count_quick_questions(unit_python: str, questions: Sequence[str]) -> None:
     """Ask each question once, in one process; the cache begins with the proof of hardened."""
-    with TemporaryDirectory() as folder:
-        unit = min(time_command(unit_python, f"{README} --workers 1", folder).cpu for _ in range(3))
-    print(f"README's check takes {unit:.1f} CPU seconds\n{'ratio':>7}{'open':>6}  command")
+    print(f"{'unit, s':>8}{'ratio':>7}{'open':>6}  command")
     quick = 0
-    with TemporaryDirectory() as folder:
+    with TemporaryDirectory() as folder, TemporaryDirectory() as other:
         time_command(sys.executable, "check -n 4 -f 1 --samples 2 --profile hardened", folder)
+        time_unit = partial(time_command, unit_python, f"{README} --workers 1", other)
+        time_unit()  # This fills its cache.
+        before = time_unit().cpu
         for arguments in questions:
             # That limit is in wall time, so it leaves room for a busy machine.
-            limits = f"--workers 1 --max-seconds {2 * MOST_TIMES * unit}"
+            limits = f"--workers 1 --max-seconds {2 * MOST_TIMES * before}"
             timing = time_command(sys.executable, f"{arguments} {limits} --json", folder)
+            # A machine's speed can drift, so the unit is measured before and after each question.
+            after = time_unit().cpu
+            unit, before = (before + after) / 2, after
             report = json.loads(timing.printed)
             results = report["results"] + report.get("four_properties", {}).get("results", [])
             undetermined = sum(result["verdict"] == "undetermined" for result in results)
             quick += not undetermined and timing.cpu <= MOST_TIMES * unit
-            print(f"{timing.cpu / unit:7.1f}{undetermined:6}  poqi {arguments}", flush=True)
-    print(f"{quick} of {len(questions)} have all verdicts within {MOST_TIMES} times that")
+            cells = f"{unit:8.1f}{timing.cpu / unit:7.1f}{undetermined:6}"
+            print(f"{cells}  poqi {arguments}", flush=True)
+    print(f"{quick} of {len(questions)} have all verdicts within {MOST_TIMES} units")
 
 
 def compare_engines() -> None:

@@ -22,6 +22,7 @@ from poqi_checker.poqi_protocol.compositional.any_order import (
     holding_in_any_order,
 )
 from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
+from poqi_checker.poqi_protocol.compositional.engine import engine_for
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
 from poqi_checker.poqi_protocol.results.vacuity import by_bounds, holds
@@ -65,12 +66,21 @@ def by_one_node(answer: PartialAnswer, question: Question) -> None:
         unanimous.labels if question.predictions else max(unanimous.labels, question.labels + 1)
     )
     with answer.working_on("testing the rules"):
-        visited = finishes_samples_once((replace(unanimous, adversary_labels=labels), nodes))
+        visited = finishes_samples_once((_only_bounds(unanimous, labels), nodes))
         if visited is not None:
             answer.count_shared(visited)
             result = _holding(INTEGRITY, CheckMethod.ONE_NODE, visited)
             occurs = _liars_can_follow(question) and _occurs(question, [unanimous], INTEGRITY)
             _take(answer, result, occurs or _occurs_in_a_random_run(question, INTEGRITY))
+
+
+def _only_bounds(instance: Instance, labels: int) -> Instance:
+    """Return what one node alone sees of ``instance``, so that all faults share its result."""
+    config = instance.config
+    # Honest nodes can predict labels that liars may not use.
+    labels = max(labels, engine_for(instance).labels)
+    predicted = ((0,) * config.nodes,) * len(instance.predicted)
+    return Instance(config, predicted, instance.views, instance.start_view, adversary_labels=labels)
 
 
 def obstacle_to_views(question: Question, entry: Property) -> str | None:
@@ -139,7 +149,7 @@ def _settle_order(answer: PartialAnswer, question: Question) -> None:
         searches.append(of_views)
     unanimous = question.instance((rows[0],) * question.samples)
     labels = max(unanimous.labels, question.labels + 1)
-    bounds = replace(_with_liars(unanimous), adversary_labels=labels)
+    bounds = _only_bounds(unanimous, labels)
     if (of_nodes := decides_in_order((bounds, tuple(range(question.nodes))))) is not None:
         visited = SearchSize.total([*searches, of_nodes])
         answer.count_shared(visited)

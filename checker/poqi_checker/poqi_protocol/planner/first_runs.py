@@ -8,6 +8,7 @@ from poqi_checker.poqi_protocol.planner.directed import (
     RandomRuns,
     few_runs_for,
     runs_for,
+    runs_of_a_holds,
 )
 from poqi_checker.poqi_protocol.planner.partial_answer import Applies, PartialAnswer
 from poqi_checker.poqi_protocol.planner.quick_searches import (
@@ -60,6 +61,11 @@ def _play(answer: PartialAnswer, question: Question, counts: Mapping[Property, i
         most = max(answer.limits.states // _STATES_OF_A_RUN, few_runs_for(question))
         counts = {entry: min(count, most) for entry, count in counts.items()}
     runs = RandomRuns(question, [])
+    untested = [entry for entry in answer.question.properties if entry.name in answer.untested]
+    if untested and min(counts.values()) >= runs_of_a_holds(question):
+        # These are also the runs that will test what holds already, and the cache remembers them.
+        runs.properties = [*question.properties, *untested]
+        answer.play(question, runs, runs_of_a_holds(question))
     # All properties share the first runs; those with a longer search go on.
     for count in sorted(set(counts.values()) - {0}):
         left = answer.open(question.properties)

@@ -7,7 +7,7 @@ of the table.
 
 from collections.abc import Hashable, Mapping, Sequence
 
-from poqi_checker.question import Question
+from poqi_checker.instance import Instance
 from poqi_common.core_edits import edited_rules
 from poqi_core.config import Config
 from poqi_core.readings import PAPER
@@ -16,7 +16,7 @@ _PUBLISHED = Config(4, 1, PAPER, 1), Config(4, 1, PAPER, 2), Config(7, 2, PAPER,
 """The plain check's two questions, and the certificate for the seven stored models."""
 
 _EACH_NODE_ALONE = (
-    Question(4, 1, samples=2, adversary_labels=3).instance(((None, 0, 0, 0),) * 2),
+    Instance(Config(4, 1, PAPER, 2), ((0, 0, 0, 0),) * 2, views=4, adversary_labels=3),
     (0, 1, 2, 3),
 )
 
