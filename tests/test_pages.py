@@ -83,6 +83,15 @@ def test_the_readme_shows_a_counterexample(run_as_shown) -> None:
     assert_is_drawn_as("counterexample.svg")
 
 
+@pytest.mark.slow
+def test_the_readme_lets_the_search_break_the_conflict_rule(capsys) -> None:
+    (command,) = (words for words in commands_on("README.md") if "--engine" in words)
+    assert main(command) == 1
+    printed = " ".join(capsys.readouterr().out.split())
+    assert "agreement violated compositional search" in printed
+    assert "conflict sample" in printed.partition(" property ")[0]
+
+
 @pytest.mark.slow  # Simulates 10,000 samples.
 def test_the_readme_shows_an_evaluation(run_as_shown) -> None:
     assert run_as_shown("poqi evaluate") == [0]
