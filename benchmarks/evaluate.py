@@ -214,7 +214,7 @@ def main() -> None:
         with tempfile.TemporaryDirectory() as folder:
             explaining(Path(folder, "last.itf.json"))
         return
-    print(f"{'':<58}{'seconds':>8}{'MiB':>7}{'a vote':>9}{'x a vote':>9}")
+    print(f"{'':<58}{'seconds':>8}{'MiB':>7}{'numpy, s':>9}{'ratio':>9}")
     outputs = read_outputs(shipped_outputs("cifar10")).vectors.astype(np.float64)
     if arguments.attacks:
         for command in ATTACKED:
