@@ -279,7 +279,7 @@ def _changed(node: int, row: int, value: float) -> NDArray[np.float64]:
         (
             lambda: poqi.check(4, 1, profile="synchronous", network="asynchronous"),
             "agree_on=broadcast needs lock-step rounds, which an asynchronous network does not "
-            "have; add network='rounds'",
+            "have; use network='rounds'",
         ),
     ],
 )

@@ -41,6 +41,6 @@ def test_few_models_are_no_reason_for_a_warning():
 
 
 def test_a_warning_names_arguments_and_the_line_of_the_call():
-    with pytest.warns(UserWarning, match="add network='partially-synchronous'$") as caught:
-        poqi.check(4, 1, profile="hardened", ballots=1, max_seconds=0)
+    with pytest.warns(UserWarning, match="with network='partially-synchronous'$") as caught:
+        poqi.check(4, 1, ["termination"], profile="hardened", ballots=1, max_seconds=0)
     assert caught[0].filename == __file__
