@@ -16,6 +16,11 @@ TRUTH = np.random.default_rng(0).integers(3, size=400)
 KNOWN = dict(enumerate(CLASSES[TRUTH[:20]]))
 GANG = "liar0", "liar1", "liar2"
 
+# The liars answer alike on purpose, and their names set them apart.
+has_a_gang = pytest.mark.filterwarnings(
+    "ignore:liar.. it has the same outputs as liar0", "ignore:two series vote together"
+)
+
 
 def panel(honest: int = 7, liars: int = 3, *, tame: bool = False) -> dict[str, np.ndarray]:
     """Return weak honest models, and liars who agree on a wrong label, unless tame and watched."""
@@ -34,7 +39,7 @@ def accuracy(result: poqi.Agreement) -> float:
     return float((result.answers == CLASSES[TRUTH])[20:].mean())
 
 
-@pytest.mark.filterwarnings("ignore:liar.. it has the same outputs as liar0")
+@has_a_gang
 @pytest.mark.parametrize("tame", [False, True], ids=["secret", "given away"])
 def test_a_gang_that_captures_learned_weights_is_left_out(tame: bool) -> None:
     votes = panel(tame=tame)
@@ -85,6 +90,7 @@ def test_known_answers_are_matched_to_the_names_of_samples_and_classes() -> None
 
 
 @pytest.mark.slow  # Tries many forms of input.
+@has_a_gang
 def test_true_labels_only_measure_and_not_on_the_known_samples(tmp_path: Path, capsys) -> None:
     table = pd.DataFrame(panel() | {"truth": CLASSES[TRUTH]})
     assert poqi.agree(table, truth="truth").known is None
@@ -127,6 +133,7 @@ def test_known_answers_that_do_not_fit_are_refused(options: dict, message: str) 
 
 @pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize("names", [[f"q{400 - n}" for n in range(400)], range(1000, 1400)])
+@has_a_gang
 def test_named_samples_can_be_known_by_their_position(names, tmp_path: Path, capsys) -> None:
     table = pd.DataFrame({"id": names, **panel()})
     known = poqi.agree(table, known=KNOWN).known

@@ -9,6 +9,7 @@ GUIDE = Path(__file__).parents[2] / "docs" / "guide"
 
 
 @pytest.mark.slow  # Runs a page's examples.
+@pytest.mark.filterwarnings("error::UserWarning")  # The page shows no warning.
 @pytest.mark.parametrize(("page", "examples"), [("voting.md", 8), ("answers.md", 4)])
 def test_the_examples_of_the_page_print_what_it_shows(
     page: str, examples: int, capsys: pytest.CaptureFixture[str]

@@ -166,7 +166,8 @@ NASTY = st.lists(
 def test_no_name_or_text_changes_the_structure_of_the_page(text: str) -> None:
     def page(name: str) -> str:
         true = np.arange(120) % 4
-        result = poqi.agree([true, true, true, np.where(true == 0, 1, true)], faulty=[3])
+        honest = [np.where(np.arange(120) == wrong, 0, true) for wrong in (1, 2, 3)]
+        result = poqi.agree([*honest, np.where(true == 0, 1, true)], faulty=[3])
         models, classes, samples = (tuple(f"{name}-{n}" for n in range(k)) for k in (4, 4, 120))
         named = replace(result, nodes=models, classes=classes, samples=samples)
         return replace(named, previews=dict.fromkeys(samples, name))._repr_html_()

@@ -212,6 +212,7 @@ def test_a_node_that_uses_two_spellings_is_taken_at_its_word() -> None:
 
 
 @pytest.mark.slow  # Simulates nodes.
+@pytest.mark.filterwarnings("ignore:.*the same outputs")  # The honest models are always right.
 def test_open_questions_can_have_any_number_of_answers() -> None:
     """Here 20,000 questions get 40,000 different answers.
 
@@ -265,8 +266,10 @@ def test_many_classes_get_a_warning_if_messages_can_count_for_another_sample(
 
 @pytest.mark.slow  # Reads a large input.
 def test_votes_whose_scores_would_not_fit_into_memory_are_refused_at_once() -> None:
+    votes = np.tile(np.arange(100), (5, 5400))
+    np.fill_diagonal(votes, 99)  # No model is a copy of another.
     with pytest.raises(ValueError, match="pass fewer samples at a time"):
-        poqi.agree(np.tile(np.arange(100), (5, 5400)), faulty=[0], attack="random")
+        poqi.agree(votes, faulty=[0], attack="random")
 
 
 def test_texts_beside_numbers_name_the_samples_in_the_shortest_tables() -> None:

@@ -9,6 +9,7 @@ import poqi
 
 @pytest.mark.slow  # Runs whole votes.
 @pytest.mark.filterwarnings("ignore:.*only by chance")
+@pytest.mark.filterwarnings("ignore:.*the same outputs")  # Colluding liars answer alike.
 def test_an_honest_model_gave_each_answer_if_at_most_f_of_the_remaining_lie(trials) -> None:
     checked = 0
     for random in trials(25):
