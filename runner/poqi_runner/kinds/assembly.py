@@ -216,9 +216,9 @@ def _with_origin(
 
 
 def _fields_of_other_lengths(selected: Found) -> Iterator[str]:
-    """Yield the fields that a guess skips for their length, unless they name classes or models."""
+    """Yield the fields that are skipped for their length, unless they name classes or models."""
     tables = [table for table in selected.files.tables if table.other_arrays]
-    if not (tables and selected.is_guess):
+    if not tables:
         return
     models = selected.models
     names = {text_of(name) for one in models for name in (one.name, one.alias, *one.classes)}

@@ -174,3 +174,10 @@ def test_so_does_one_with_masks_or_boxes(kind, ending, tmp_path):
         (tmp_path / f"{name}.json").write_text(json.dumps([box]))
     _, said = vote_and_warnings(sorted(tmp_path.glob(f"*.{ending}")), kind=kind)
     assert any(one.startswith("no vote for crossval") for one in said)
+
+
+@FORMS
+def test_a_field_of_another_length_is_named_with_and_without_a_schema(form, tmp_path):
+    write(tmp_path, form, lambda own: {"logits": own, "loss": np.linspace(1, 0.1, 9)})
+    assert report_on(tmp_path)["input"]["fields_not_used"] == ["loss"]
+    assert report_on(tmp_path, "--schema", "scores=logits")["input"]["fields_not_used"] == ["loss"]
