@@ -6,6 +6,7 @@ The function is in :mod:`poqi.evaluating.evaluation`.
 import json
 import pickle
 import re
+from contextlib import nullcontext
 from pathlib import Path
 
 import numpy as np
@@ -121,3 +122,17 @@ def test_what_cannot_be_explained_is_a_value_error() -> None:
         poqi.evaluate(VOTES).explain(3)
     with pytest.raises(ValueError, match=r"but weights counts votes without one; vote\.to_frame"):
         poqi.evaluate(VOTES, weights=[1, 1, 1, 2]).explain(0)
+
+
+@pytest.mark.parametrize("sample", range(3))
+def test_the_progress_of_an_explanation_ends_with_its_sample(sample, monkeypatch) -> None:
+    result = poqi.evaluate(VOTES, **SPLIT)
+    totals, done = [], [0]
+
+    def progress(total, unit):
+        totals.append(total)
+        return nullcontext(done.append)
+
+    monkeypatch.setattr("poqi.evaluating.evaluator.StepProgress", progress)
+    result.explain(sample)
+    assert (totals, done[-1]) == ([sample + 1], sample)

@@ -20,7 +20,7 @@ from poqi_checker.poqi_protocol.results.tested_in_ci import PREMISES
 from poqi_checker.poqi_protocol.results.verdicts import SearchSize
 from poqi_checker.question import Question, properties_named
 from poqi_core import Config
-from poqi_core.properties import property_named
+from poqi_core.properties import EVERY_PROPERTY, property_named
 from poqi_core.protocols import rules
 from poqi_core.readings import HARDENED, PAPER
 from poqi_core.runs.faults_and_networks import FAULTS
@@ -89,6 +89,7 @@ def test_an_answer_says_whether_its_premises_were_left_to_the_test_suite(judged)
     ("question", "runs"),
     [
         (LISTED, 20),
+        (Question(4, 1, replace(HARDENED, outcome="median"), properties=EVERY_PROPERTY), 20),
         (Question(10, 3, network="rounds", samples=2), 20),
         (Question(11, 3), 100),
         (Question(7, 2, HARDENED), 20),
