@@ -136,3 +136,10 @@ def test_the_progress_of_an_explanation_ends_with_its_sample(sample, monkeypatch
     monkeypatch.setattr("poqi.evaluating.evaluator.StepProgress", progress)
     result.explain(sample)
     assert (totals, done[-1]) == ([sample + 1], sample)
+
+
+def test_gold_labels_do_not_also_vote(tmp_path) -> None:
+    for name, votes in VOTES.items():
+        (tmp_path / f"{name}.txt").write_text("\n".join(votes))
+    with pytest.raises(ValueError, match="was also read as a model"):
+        poqi.evaluate(tmp_path, known=tmp_path / "eve.txt")

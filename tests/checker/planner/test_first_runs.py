@@ -12,7 +12,7 @@ from poqi_checker.poqi_protocol.planner.methods import METHODS, ask_in_order
 from poqi_checker.poqi_protocol.results.verdicts import InstanceResult, Status
 from poqi_core.readings import EXPERIMENTS, HARDENED
 from poqi_core.runs.faults_and_networks import CRASH, NONE, SILENCE
-from tests.checker.helpers.partial_answers import asked, begun, still_open, verdicts
+from tests.checker.helpers.partial_answers import asked, begun, holding, still_open, verdicts
 
 (by_random_runs,) = (method.settle for method in METHODS if method.name == "random runs")
 
@@ -104,3 +104,12 @@ def test_different_evidence_ends_only_an_unbounded_check(ballots, end, left, run
     by_random_runs(answer, question)
     assert (answer.found.exhausted, still_open(answer)) == (end, left)
     assert runs.played["agreement"] == (375 if ballots else 1875)
+
+
+@pytest.mark.parametrize(("composed", "shared"), [("", 10), ("agreement", 0)])
+def test_a_holds_is_tested_by_the_first_runs_only_if_all_get_them(composed, shared, runs) -> None:
+    answer = begun(asked("integrity,agreement,termination", case="?AAB"))
+    answer.take_untested([holding("integrity")])
+    others = asked("agreement,termination", case="?AAB")
+    by_random_runs(answer, others, is_composed=lambda _, entry: entry.name == composed)
+    assert (runs.played["integrity"], runs.played[composed]) == (shared, 0)

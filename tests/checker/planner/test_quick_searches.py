@@ -13,7 +13,7 @@ from poqi_checker.poqi_protocol.planner.quick_searches import (
     is_quick_by_views,
     is_quick_with_all_nodes,
 )
-from poqi_checker.poqi_protocol.planner.searches import by_all_nodes, by_composed_alone
+from poqi_checker.poqi_protocol.planner.searches import by_all_nodes, by_composed, by_composed_alone
 from poqi_checker.poqi_protocol.results.verdicts import InstanceResult, Status
 from poqi_core.protocols import rules as core_rules
 from poqi_core.runs.faults_and_networks import CRASH, FAULTS
@@ -53,7 +53,7 @@ def test_only_small_open_questions_on_shipped_rules_are_quick(options, search, m
 def search_views(monkeypatch):
     """Return a search in which each case has the ``findings``; it also lists what was searched."""
 
-    def search(findings, exhausted=None, **limits):
+    def search(findings, exhausted=None, method=by_composed_alone, **limits):
         searched = []
 
         def answer_case(case, *_):
@@ -66,7 +66,7 @@ def search_views(monkeypatch):
 
         monkeypatch.setattr(parallel, "answer_instance", answer_case)
         answer = begun(asked(",".join(findings), network="rounds"), **limits)
-        by_composed_alone(answer, answer.question)
+        method(answer, answer.question)
         return answer, searched
 
     return search
@@ -78,6 +78,11 @@ def test_views_settle_what_they_can_and_leave_the_rest_after_one_case(search_vie
     assert (searched.count("agreement"), searched.count("integrity")) == (1, cases)
     assert still_open(answer) == "agreement"
     assert (answer.whole().finished, answer.whole().exhausted) == (cases, None)
+
+
+def test_the_last_search_goes_on_after_an_unfinished_case(search_views):
+    answer, searched = search_views({"agreement": Status.UNFINISHED}, method=by_composed)
+    assert len(searched) == answer.question.instances_count
 
 
 def test_views_that_settle_nothing_leave_no_counts(search_views):

@@ -63,11 +63,12 @@ def draw_question(profile: str, network: str, random: Random) -> Question:
 @pytest.mark.parametrize(("profile", "network"), [*list_settings()])
 def test_no_random_run_violates_what_holds(profile: str, network: str, seed: int) -> None:
     random = Random(f"{profile} {network} {seed}")
-    for _ in range(200):
+    for attempt in range(200):
         question = draw_question(profile, network, random)
         # With crashes or liars, a search of all nodes would only use up the states.
         is_small = not (question.has_liars or question.fault.crashes)
-        results = answer(question, Limits(states=600, shrinks=False, searches=is_small)).results
+        states = 600 if attempt < 30 else 30_000  # Some settings have hardly any small question.
+        results = answer(question, Limits(states=states, shrinks=False, searches=is_small)).results
         if holding := [*compress(question.properties, results)]:
             break
     assert holding

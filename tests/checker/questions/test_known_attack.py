@@ -6,6 +6,7 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
+from poqi_checker.poqi_protocol.adversary.split_run import SplitRun
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.planner.known_attack import by_known_attack, is_target
 from poqi_checker.poqi_protocol.results.cache import notice_edits
@@ -84,3 +85,10 @@ def test_the_json_names_it_and_claims_no_search() -> None:
     assert (result["method"], result["engine"]) == ("known attack", "directed")
     assert "(known attack)" in result["description"]
     assert found["scope"].startswith("Scope: some runs of")
+
+
+def test_the_plain_check_plays_it_once(monkeypatch) -> None:
+    played, steps = [], SplitRun.steps
+    monkeypatch.setattr(SplitRun, "steps", lambda run: played.append(run) or steps(run))
+    report("-n 4 -f 1")
+    assert len(played) == 1

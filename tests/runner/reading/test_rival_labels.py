@@ -164,6 +164,13 @@ def test_a_weak_model_is_not_called_chance(samples, right, is_named):
     assert ("by chance" in verdict(given, true, 2)) == is_named
 
 
+@pytest.mark.parametrize(("right", "is_named"), [(108, True), (110, False)])
+def test_a_lead_is_no_luck_if_it_mends_a_tenth_of_the_mistakes(right, is_named):
+    true = np.arange(200) % 2
+    given = np.where(np.arange(200) < right, true, 1 - true)
+    assert ("by chance" in verdict(given, true, 2)) == is_named
+
+
 def test_one_answer_to_all_is_chance_unless_the_labels_hardly_vary():
     for rare, is_named in (0, False), (9, False), (10, True):
         true = (np.arange(200) < rare).astype(int)
