@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from poqi.main import main
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.adversary.split_run import SplitRun
@@ -17,6 +18,7 @@ from poqi_core.runs.faults_and_networks import CRASH
 from tests.checker.helpers.check_command import report
 from tests.checker.helpers.partial_answers import asked, begun
 from tests.checker.helpers.timely_lies import mistimed_lies
+from tests.selection import as_slow
 
 IN_ROUNDS = {"network": "rounds", "samples": 2}
 
@@ -87,8 +89,14 @@ def test_the_json_names_it_and_claims_no_search() -> None:
     assert found["scope"].startswith("Scope: some runs of")
 
 
-def test_the_plain_check_plays_it_once(monkeypatch) -> None:
-    played, steps = [], SplitRun.steps
-    monkeypatch.setattr(SplitRun, "steps", lambda run: played.append(run) or steps(run))
-    report("-n 4 -f 1")
-    assert len(played) == 1
+@pytest.mark.parametrize("command", ["check -n 4 -f 1", *as_slow("compare --paper")])
+def test_a_command_plays_it_once_for_the_paper(command, monkeypatch) -> None:
+    played = []
+
+    def script(config, *others):
+        played.append(config)
+        return SplitRun(config, *others)
+
+    monkeypatch.setattr("poqi_checker.poqi_protocol.planner.known_attack.SplitRun", script)
+    main([*command.split(), "--workers", "1"])
+    assert [config.readings for config in played].count(PAPER) == 1
