@@ -56,6 +56,7 @@ class _Handler(BaseHTTPRequestHandler):
         elif text.startswith("wait") and self.server.asked.count(text) == 1:
             self._say(429, {"error": {"message": "slow down"}}, "0.01")
         elif text == "wait forever":
+            self._await_other_questions()
             self._say(429, {}, "3600")
         elif text == "filter" or (text.startswith("costly") and not self.server.has_credit):
             self._say(400, {"error": {"message": "filtered"}})
@@ -71,6 +72,14 @@ class _Handler(BaseHTTPRequestHandler):
             message = {"content": None if text == "refuse" else content}
             choices = [{"message": message, "finish_reason": end or "stop"}]
             self._say(200, {"model": f"{body['model']}-0613", "choices": choices})
+
+    def _await_other_questions(self) -> None:
+        """Let all ``QUESTIONS`` and their retry arrive, since a long pause stops every request."""
+        asked = self.server.asked
+        for _ in range(500):
+            if set(asked) >= set(QUESTIONS) and asked.count("wait, positive") > 1:
+                return
+            self.server.is_over.wait(0.01)
 
     def _say(self, status: int, document: object, pause: str = "") -> None:
         self.send_response(status)
