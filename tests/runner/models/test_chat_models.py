@@ -76,6 +76,8 @@ class _Handler(BaseHTTPRequestHandler):
     def _await_other_questions(self) -> None:
         """Let all ``QUESTIONS`` and their retry arrive, since a long pause stops every request."""
         asked = self.server.asked
+        if "positive" not in asked:  # Only the failed questions are being repeated.
+            return
         for _ in range(500):
             if set(asked) >= set(QUESTIONS) and asked.count("wait, positive") > 1:
                 return
