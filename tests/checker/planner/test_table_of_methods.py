@@ -14,7 +14,9 @@ from poqi_core.readings import HARDENED, LITERAL, SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import SILENCE
 from tests.checker.helpers.partial_answers import asked, begun, found, holding, still_open, verdicts
 
-BY_VIEWS = "single views, random runs, the engine composed, a search of all nodes"
+BY_VIEWS = (
+    "single views, random runs, further random runs, the engine composed, a search of all nodes"
+)
 
 
 @pytest.mark.parametrize(
@@ -26,11 +28,12 @@ BY_VIEWS = "single views, random runs, the engine composed, a search of all node
         (asked("integrity", samples=2), f"one node alone, {BY_VIEWS}"),
         (
             asked("agreement", HARDENED),
-            "the proof of agreement, random runs, the engine evidence, a search of all nodes",
+            "the proof of agreement, random runs, further random runs, "
+            "the engine evidence, a search of all nodes",
         ),
         (
             asked("agreement", SYNCHRONOUS, network="rounds"),
-            "the proof of agreement, random runs, a search of all nodes",
+            "the proof of agreement, random runs, further random runs, a search of all nodes",
         ),
     ],
 )

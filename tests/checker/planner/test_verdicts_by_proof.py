@@ -7,7 +7,7 @@ import pytest
 
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
-from poqi_checker.poqi_protocol.planner import directed, proof, termination
+from poqi_checker.poqi_protocol.planner import effort, proof, termination
 from poqi_core.readings import HARDENED
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
 from tests.checker.helpers.partial_answers import STEP, asked, begun, holding, still_open, verdicts
@@ -37,7 +37,7 @@ def code(monkeypatch) -> SimpleNamespace:
         monkeypatch.setattr(module, "holding_by_counts", by_counts)
     monkeypatch.setattr(termination, "missed_duty", lambda *_: code.duty)
     monkeypatch.setattr(proof, "is_edited", lambda _: code.is_edited)
-    monkeypatch.setattr(directed, "edited_rules", lambda: code.is_edited)
+    monkeypatch.setattr(effort, "edited_rules", lambda: code.is_edited)
     monkeypatch.setattr(proof, "sweep", lambda _, left, method: code.swept.extend(left.properties))
     return code
 

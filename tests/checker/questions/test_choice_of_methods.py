@@ -17,11 +17,11 @@ from poqi_checker.poqi_protocol.monolithic import engine as monolithic
 from poqi_checker.poqi_protocol.planner import (
     all_cases,
     directed,
-    first_runs,
     proof,
     searches,
     termination,
 )
+from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.notes import failure_notes
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.verdicts import (
@@ -63,8 +63,7 @@ def conforming_rules(monkeypatch) -> None:
     monkeypatch.setattr(termination, "missed_duty", lambda *_: None)
     monkeypatch.setattr(counts, "wrong_outcome", lambda config: None)
     monkeypatch.setattr(engine, "treats_samples_alone", lambda config: True)
-    for module in directed, first_runs, proof, termination:
-        monkeypatch.setattr(module, "runs_for", lambda question: 1)
+    monkeypatch.setattr(Effort, "usual_runs", 1)
     monkeypatch.setattr(all_cases, "_RANDOM_RUNS", 20)
     # Each of these takes a digest of the whole core.
     monkeypatch.setattr("poqi_checker.answer.notice_edits", lambda: None)
@@ -75,7 +74,7 @@ def conforming_rules(monkeypatch) -> None:
 def endless_search(monkeypatch) -> None:
     """Let each search of all nodes end at its limit of states, without the time that this takes."""
 
-    def explore(question, instance, groups, budget, limits):
+    def explore(question, instance, groups, budget, limits, shared=None):
         budget.stop(Resource.STATES)
         unfinished = {entry.name: Status.UNFINISHED for group in groups for entry in group}
         yield SearchResult(unfinished, states=1)

@@ -13,7 +13,7 @@ from poqi_checker.answer import answer
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.adversary import timely
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
-from poqi_checker.poqi_protocol.planner import termination
+from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.notes import failure_notes
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.counterexamples import violates
@@ -242,7 +242,7 @@ def test_an_edit_that_stalls_has_a_loop_with_higher_ballots(tmp_path):
 def test_an_edit_that_stalls_beyond_all_runs_names_its_duty():
     with pytest.MonkeyPatch.context() as patch:
         edit(patch, hardened, "on_time_out", "if begun:", "if begun and event.ballot < 1_000_000:")
-        patch.setattr(termination, "runs_for", lambda question: scaled(ci=10, soak=400))
+        patch.setattr(Effort, "usual_runs", scaled(ci=10, soak=400))
         found = answer(QUESTION)
         note = next(failure_notes(QUESTION, found))
     notice_edits()

@@ -6,7 +6,8 @@ from dataclasses import replace
 import pytest
 
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
-from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_for
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns
+from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.question import Question, properties_named
@@ -102,7 +103,7 @@ def test_the_runs_before_a_holds_violate_an_unsafe_edit(name: str, monkeypatch, 
     edit(monkeypatch, *change)
     notice_edits()
     runs = RandomRuns(question, question.properties)
-    runs.play(runs_for(question), lambda: bool(runs.violations))
+    runs.play(Effort(question).usual_runs, lambda: bool(runs.violations))
     (entry,) = question.properties
     _, run = runs.violations[entry.name]
     file = tmp_path / "run.itf.json"

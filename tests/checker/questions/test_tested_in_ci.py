@@ -13,7 +13,8 @@ from poqi_checker.answer import answer
 from poqi_checker.poqi_protocol.assumptions import authors, symmetry
 from poqi_checker.poqi_protocol.compositional import alone, independence, premises
 from poqi_checker.poqi_protocol.planner import all_cases, directed
-from poqi_checker.poqi_protocol.planner.directed import RandomRuns, limit_retests
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns
+from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.results import cache, tested_in_ci
 from poqi_checker.poqi_protocol.results.cache import cached_on_disk, notice_edits
 from poqi_checker.poqi_protocol.results.tested_in_ci import PREMISES
@@ -99,9 +100,10 @@ def test_an_answer_says_whether_its_premises_were_left_to_the_test_suite(judged)
     ],
 )
 def test_few_runs_test_a_holds_only_of_what_is_shipped_and_proved(question, runs, monkeypatch):
-    assert (limit_retests(question, 100), limit_retests(question, 5)) == (runs, 5)
+    monkeypatch.setattr(Effort, "usual_runs", 100)
+    assert (Effort(question).runs_after_proof, Effort(question).runs_before_duties) == (runs, 7)
     monkeypatch.setattr(rules, "EARNED", 2)
-    assert limit_retests(question, 100) == 100
+    assert Effort(question).runs_after_proof == 100
 
 
 def test_a_check_of_the_shipped_rules_plays_twenty_runs(judged) -> None:

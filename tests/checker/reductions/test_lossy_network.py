@@ -9,7 +9,7 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
-from poqi_checker.poqi_protocol.planner import first_runs
+from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.question import Question
@@ -32,7 +32,7 @@ SAFETY = "agreement,decided-validity,unanimity"
 @pytest.fixture(autouse=True)
 def _without_first_runs(monkeypatch) -> None:
     """Leave the violations to the searches, too."""
-    monkeypatch.setattr(first_runs, "_count_runs", lambda *_: 0)
+    monkeypatch.setattr(Effort, "count_runs_before_search", lambda *_: 0)
 
 
 def compare(question: Question, states: int | None = None) -> Counter:

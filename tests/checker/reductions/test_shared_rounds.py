@@ -9,7 +9,7 @@ from poqi_checker.poqi_protocol.monolithic import shared_rounds
 from poqi_checker.poqi_protocol.monolithic.engine import explore
 from poqi_checker.poqi_protocol.monolithic.rounds import SharedRules
 from poqi_checker.poqi_protocol.monolithic.shared_rounds import SharedRounds
-from poqi_checker.poqi_protocol.planner.engines import searched_together, shares_rounds
+from poqi_checker.poqi_protocol.planner.engines import searched_together
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.results.counterexamples import confirm
 from poqi_checker.question import Question
@@ -66,16 +66,16 @@ def sweep(question, instances=None, **limits):
     return InstanceSweep(question, instances, Limits(**limits), None, {}).answer()
 
 
-def test_sharing_saves_steps_unless_states_or_memory_are_limited(steps, monkeypatch) -> None:
+def test_sharing_saves_steps_unless_the_memory_is_full(steps, monkeypatch) -> None:
     def count_steps(**limits) -> int:
         steps.clear()
         assert sweep(asked(nodes=3, network="rounds", fault=NONE, samples=2), **limits)
         return len(steps)
 
-    alone = count_steps(states=10**6)
-    assert 2 * count_steps() < alone
+    shared = count_steps()
+    assert count_steps(states=10**6) == shared
     monkeypatch.setattr(shared_rounds, "MOST_STATES", 1)
-    assert count_steps() == alone
+    assert count_steps() > 2 * shared
 
 
 def test_a_counterexample_does_not_depend_on_the_cases_before_it() -> None:
@@ -86,18 +86,3 @@ def test_a_counterexample_does_not_depend_on_the_cases_before_it() -> None:
     assert holding
     for case in violating[:6]:
         assert sweep(question, [*holding, case]).results[0].run == alone[case].run is not None
-
-
-@pytest.mark.parametrize(
-    "change",
-    [
-        {"network": "asynchronous"},
-        {"engine": "reduced"},
-        {"fault": Question.fault},
-        {"case": "AAAB"},
-    ],
-)
-def test_only_open_questions_in_rounds_without_liars_share(change) -> None:
-    usual = {"network": "rounds", "fault": NONE}
-    assert shares_rounds(asked(**usual))
-    assert not shares_rounds(asked(**usual | change))

@@ -11,7 +11,7 @@ from poqi.checking.follow_ups import find_follow_ups
 from poqi.main import main
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.instance import MOST_LABELS, parse_patterns
-from poqi_checker.poqi_protocol.planner import second_sample
+from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.second_sample import try_second_sample
 from poqi_checker.poqi_protocol.results.deciding_bounds import deciding_bounds
 from poqi_checker.poqi_protocol.results.verdicts import (
@@ -95,7 +95,7 @@ def test_a_second_sample_breaks_the_published_agreement() -> None:
     runs = try_second_sample(AGREEMENT, answer_all(AGREEMENT), Limits())
     (result,) = runs.results
     assert (result.verdict, len(result.predictions)) == (Verdict.VIOLATED, 2)
-    assert runs.random_runs < second_sample.MOST_RUNS
+    assert runs.random_runs < Effort(AGREEMENT).runs_with_second_sample
 
 
 @pytest.mark.parametrize("name", ["decided-validity", "unanimity"])
@@ -105,7 +105,7 @@ def test_a_second_sample_is_tried_for_other_properties_too(name) -> None:
 
 
 def test_the_runs_are_counted_and_end_at_the_users_limit(monkeypatch) -> None:
-    monkeypatch.setattr(second_sample, "MOST_RUNS", 3)
+    monkeypatch.setattr(Effort, "usual_runs", 3)
     safe = replace(AGREEMENT, nodes=2, faults=0, readings=Readings(quorum="majority"))
     runs = try_second_sample(safe, answer_all(safe), Limits())
     assert (runs.verdict, runs.random_runs) == (Verdict.UNDETERMINED, 3)

@@ -19,7 +19,7 @@ from poqi.options.search import read_check
 from poqi_checker.answer import answer
 from poqi_checker.budget import Resource
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.planner import proof
+from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.results.verdicts import unanswered
 from poqi_checker.question import Question, properties_named
 from poqi_core.properties import OF_THE_PAPER
@@ -203,7 +203,7 @@ def test_a_verdict_has_the_same_words_everywhere(capsys) -> None:
 
 @pytest.mark.slow  # Runs a search.
 def test_hardened_has_four_verdicts_after_a_third_of_the_random_runs(monkeypatch, capsys) -> None:
-    monkeypatch.setattr(proof, "runs_for", lambda question: 9)
+    monkeypatch.setattr(Effort, "usual_runs", 9)
     options = "-n 4 -f 1 --profile hardened --workers 1 --verbose"
     status, text = checked(options, capsys)
     assert status == 0

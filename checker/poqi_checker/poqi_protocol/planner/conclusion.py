@@ -7,7 +7,8 @@ from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.adversary.simulation import run_without_faults
 from poqi_checker.poqi_protocol.conformance.check import MOST_NODES
 from poqi_checker.poqi_protocol.conformance.shipped import is_edited
-from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_of_a_holds
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns
+from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.methods import COMPOSED
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.searches import with_true_symmetry
@@ -67,7 +68,7 @@ def _test_what_holds(answer: PartialAnswer, question: Question) -> None:
         asked = [entry for entry in question.properties if entry.name in answer.untested]
         runs = RandomRuns(question, asked)
         with answer.up_to_a_limit():
-            answer.play(question, runs, runs_of_a_holds(question), is_last=True)
+            answer.play(question, runs, Effort(question).runs_after_search, is_last=True)
             if runs.error is not None:
                 raise runs.error
             answer.untested.clear()

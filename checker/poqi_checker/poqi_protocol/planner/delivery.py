@@ -9,7 +9,8 @@ from dataclasses import replace
 from itertools import combinations
 
 from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
-from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_for
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns
+from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.shortest import shrink_runs
 from poqi_checker.poqi_protocol.results.verdicts import (
@@ -79,7 +80,10 @@ def _played(question: Question, limits: Limits) -> QuestionResult:
     runs = RandomRuns(question, question.properties)
     try:
         with bounded_by(budget):
-            runs.play(runs_for(question), lambda: len(runs.violations) == len(question.properties))
+            runs.play(
+                Effort(question).usual_runs,
+                lambda: len(runs.violations) == len(question.properties),
+            )
     except ExhaustedError:
         pass
     except KeyboardInterrupt:

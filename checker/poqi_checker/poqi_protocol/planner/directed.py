@@ -16,66 +16,21 @@ from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.adversary.inputs import draw_instance
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError, up_to_violation
 from poqi_checker.poqi_protocol.adversary.simulation import draw_divided_instance, run_of
-from poqi_checker.poqi_protocol.conformance.check import MOST_NODES, outcome_config
 from poqi_checker.poqi_protocol.results.cache import has_passed, note_passes
 from poqi_checker.poqi_protocol.results.counterexamples import confirm
 from poqi_checker.question import Question
-from poqi_common.core_edits import edited_rules
-from poqi_core.config import Config
 from poqi_core.properties import EVERY_PROPERTY, Property
 from poqi_core.runs.run import Run
 
-EXTRA_RUNS_FACTOR = 5
-"""How many times more runs are played if no search could answer in their place."""
-
-MOST_RETESTS = 20
-"""The most runs that test a ``holds`` of the shipped rules."""
-
-_RUNS_OF_A_CASE = 10
-"""The runs that test a ``holds`` for each case, if there are few."""
-
 _BITS = range(12)
 """The binary digits of a number of runs."""
-
-
-def runs_for(question: Question) -> int:
-    """Return the usual number of runs; they take some seconds at any size."""
-    nodes = max(question.nodes, 4)
-    return max(2, 9_000 // (nodes * (nodes + 2) * max(1, question.samples // 2)))
-
-
-def few_runs_for(question: Question) -> int:
-    """Return a third of the usual runs, or less if there are few cases."""
-    return min(_RUNS_OF_A_CASE * question.instances_count, 1 + runs_for(question) // 3)
-
-
-def runs_of_a_holds(question: Question) -> int:
-    """Return how many runs a property must survive before a search may say that it holds."""
-    return limit_retests(question, few_runs_for(question))
-
-
-def limit_retests(question: Question, runs: int) -> int:
-    """Return how many of so many ``runs`` test the ``holds`` of a search or a proof.
-
-    The test suite attacks such verdicts with many runs, so a check plays few.  That does not cover
-    an edited core, a user's property, or a size at which part of the code is only tested.
-    """
-    config = question.config
-    is_proved = (
-        outcome_config(config) == config if config.uses_evidence else config.nodes <= MOST_NODES
-    )
-    is_shipped = not edited_rules() and _shipped_properties(config) >= set(question.properties)
-    return min(runs, MOST_RETESTS) if is_proved and is_shipped else runs
-
-
-def _shipped_properties(config: Config) -> set[Property]:
-    return {entry.for_protocol(config) for entry in EVERY_PROPERTY}
 
 
 class RandomRuns:
     """A resumable series of random runs.
 
     Attributes:
+        question: the question whose runs are drawn.
         violations: the name of each violated property -> ``(instance, counterexample)``.
         runs: the number of runs so far, with those that were skipped.
         played: those of the runs that an answer may report: this check has played them for all
@@ -90,7 +45,7 @@ class RandomRuns:
         self.played = 0
         self.error: RuleRaisesError | None = None
         self.aim: Aim | None = None
-        self._question = question
+        self.question = question
         self._draws = _draws(question)
 
     def play(self, runs: int, is_enough: Callable[[], bool]) -> None:
@@ -103,9 +58,9 @@ class RandomRuns:
             ExhaustedError: the budget of the running search is used up.
             RuleError: a rule is not deterministic.
         """
-        subject = replace(self._question, properties=(), engine="auto")
+        subject = replace(self.question, properties=(), engine="auto")
         # The code of a user's property is not part of what the cache knows.
-        known = _shipped_properties(self._question.config)
+        known = {entry.for_protocol(self.question.config) for entry in EVERY_PROPERTY}
         keys = {one: (subject, one.name, repr(self.aim)) for one in self.properties if one in known}
         before = {one: _runs_survived(keys[one]) if one in keys else 0 for one in self.properties}
         survived = dict(before)
@@ -124,14 +79,14 @@ class RandomRuns:
     def _play_next(self, properties: Sequence[Property]) -> Instance:
         """Draw the next instance, and play its run if one of ``properties`` applies to it."""
         check_budget()
-        if self.aim is not None and self.aim.steers(self.runs, self._question.nodes):
+        if self.aim is not None and self.aim.steers(self.runs, self.question.nodes):
             aim, seed = self.aim, f"steered {self.runs}"
-            instance = draw_divided_instance(self._question, Random(self.runs))
+            instance = draw_divided_instance(self.question, Random(self.runs))
         else:
             aim, (instance, seed) = None, next(self._draws)
         asked = [entry for entry in properties if entry.premise(instance.predicted_by_honest)]
         try:
-            drawn = run_of(self._question, instance, asked, Random(seed), aim) if asked else None
+            drawn = run_of(self.question, instance, asked, Random(seed), aim) if asked else None
         except RuleRaisesError as error:
             self.error, drawn = self.error or error, None
         self.runs += 1

@@ -26,7 +26,6 @@ from poqi_checker.question import Question
 from poqi_common.garbage import collector_paused
 from poqi_core.history import FACETS_OF_VIEWS
 from poqi_core.properties import Property
-from poqi_core.runs.faults_and_networks import has_rounds
 
 _LEAST_WORK, _WORK_OF_AN_ALLOWED_STATE, _WORK_OF_A_FOUND_STATE = 1_000_000, 1_000, 50_000
 """Liars can have millions of messages for one state, so a limit on states also limits the work."""
@@ -58,11 +57,12 @@ class InstanceQuestion(NamedTuple):
 
 @collector_paused()
 def answer_instance(
-    asked: InstanceQuestion, evidence_engine: EvidenceEngine, shared: SharedRounds
+    asked: InstanceQuestion, evidence_engine: EvidenceEngine, shared: SharedRounds | None
 ) -> InstanceResult:
     """Check the properties of a task.
 
     ``evidence_engine`` and ``shared`` have the work of instances with the same faulty nodes.
+    ``shared`` is None if the instances share no rounds.
     """
     question, instance, budget = asked.question, asked.instance, asked.budget
     predicted = instance.predicted_by_honest
@@ -81,7 +81,8 @@ def answer_instance(
         findings.update(part.findings)
         parts.append(part)
 
-    budget.is_turn_over = partial(_has_had_its_work, asked)
+    if shared is None:  # Shared work depends on the number of processes, so it cannot be a limit.
+        budget.is_turn_over = partial(_has_had_its_work, asked)
     if proved := left_to(CheckMethod.PROOF, CheckMethod.BROADCAST):
         take(evidence_engine.answer(question, instance, proved, budget, is_proved=True))
     if split := left_to(CheckMethod.EVIDENCE):
@@ -125,7 +126,7 @@ def _has_had_its_work(asked: InstanceQuestion) -> bool:
 
 
 def _all_nodes_together(
-    asked: InstanceQuestion, properties: Sequence[Property], shared: SharedRounds
+    asked: InstanceQuestion, properties: Sequence[Property], shared: SharedRounds | None
 ) -> Iterable[SearchResult]:
     """Check ``properties`` by a search over the states of all nodes."""
     # Lazy import: most questions need no such search.
@@ -133,24 +134,19 @@ def _all_nodes_together(
 
     question, budget = asked.question, asked.budget
     search = partial(explore, question, asked.instance, budget=budget, limits=asked.limits)
-    # Sharing changes the counted work, which must not depend on the number of processes.
-    if asked.shortest or budget.states is not None or not shares_rounds(question):
+    if shared is None:
         return search(searched_together(question, properties))
     # Without lies, a longer history adds few states, so one search is quicker than three.
     groups = searched_together(question, properties, merges=True)
+    used_before = budget.used
     parts = list(search(groups, shared=shared))
     findings = (finding for part in parts for finding in part.findings.values())
     if budget.exhausted or all(one in (Status.HOLDS, Status.VACUOUS) for one in findings):
         return parts
     # Earlier cases decide which of two equally short runs is found, and may have added a cycle.
+    budget.used = used_before
     alone = list(search(groups))
     return parts if budget.exhausted else alone
-
-
-def shares_rounds(question: Question) -> bool:
-    """Return whether the searches of all nodes share their work between cases."""
-    is_default = question.engine == "auto" and question.predictions is None
-    return is_default and has_rounds(question.network) and not question.has_liars
 
 
 def _by_views(asked: InstanceQuestion, properties: Sequence[Property]) -> SearchResult:

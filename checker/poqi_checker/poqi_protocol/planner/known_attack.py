@@ -7,11 +7,11 @@ run is shown as it is, even if another is shorter.
 
 from contextlib import suppress
 
-from poqi_checker.budget import Limits
 from poqi_checker.instance import Instance, Pattern, faulty_in
 from poqi_checker.poqi_protocol.adversary.player import Player, RandomRun, up_to_violation
 from poqi_checker.poqi_protocol.adversary.split_run import SplitRun
 from poqi_checker.poqi_protocol.adversary.splitting import Split, splitting_primaries
+from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.counterexamples import confirm
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, violated
@@ -45,7 +45,7 @@ def is_target(question: Question, entry: Property) -> bool:
 def by_known_attack(answer: PartialAnswer, question: Question) -> None:
     """Play the attack once, and take the violations that it shows."""
     instance = _find_instance(question)
-    if instance is None or _wants_shortest_run(question, answer.limits):
+    if instance is None or not Effort(question, answer.limits).plays_known_attack:
         return
     with answer.working_on("playing the known attack"):
         played = _play(instance, question)
@@ -55,13 +55,6 @@ def by_known_attack(answer: PartialAnswer, question: Question) -> None:
             confirm(run, entry)
             method = CheckMethod.KNOWN_ATTACK
             answer.take([violated(question, entry.name, instance, run, method, shortest=False)])
-
-
-def _wants_shortest_run(question: Question, limits: Limits) -> bool:
-    """Return whether a search for a shorter run is unlimited, or has only one case to cover."""
-    if limits.shortest_work is None:
-        return True
-    return limits.shortest_work > 0 and question.predictions is not None
 
 
 def _find_instance(question: Question) -> Instance | None:

@@ -3,7 +3,7 @@
 The methods are asked in order, for each property by itself.  A method either says what keeps it
 from the property, or tries to settle it.  What it leaves open goes on to the next.  So the choice
 for a property does not depend on the properties beside it.  ``docs/design/reductions.md`` has the
-premises of each method.
+premises of each method, and :mod:`.effort` says how much work each gets.
 
 The properties do share the effort.  So one can stay undetermined because of another, if
 
@@ -16,9 +16,9 @@ The properties do share the effort.  So one can stay undetermined because of ano
 """
 
 from collections.abc import Callable
-from functools import partial
 from typing import NamedTuple
 
+from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.planner import (
     delivery,
     first_runs,
@@ -34,11 +34,8 @@ from poqi_checker.poqi_protocol.planner.all_cases import (
     obstacle_to_one_node,
     obstacle_to_views,
 )
+from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
-from poqi_checker.poqi_protocol.planner.quick_searches import (
-    is_quick_by_views,
-    is_quick_with_all_nodes,
-)
 from poqi_checker.poqi_protocol.planner.searches import (
     by_all_nodes,
     by_composed,
@@ -99,12 +96,16 @@ def _has_views(question: Question, entry: Property) -> bool:
 def _has_quick_views(question: Question, entry: Property) -> bool:
     # In the asynchronous network, the engine composed leaves no case to a slower search.
     is_in_rounds = _has_views(question, entry) and has_rounds(question.network)
-    return is_in_rounds and is_quick_by_views(question, entry)
+    return is_in_rounds and Effort(question).is_quick_by_views(entry)
+
+
+def _has_long_search(question: Question, entry: Property) -> bool:
+    return question.is_searchable(entry) and not Effort(question).is_quick_with_all_nodes
 
 
 def _gains_from_views(question: Question, entry: Property) -> bool:
     # Views are searched with late messages, whose violations it takes long to rule out in rounds.
-    is_slower = question.samples > 1 and is_quick_with_all_nodes(question)
+    is_slower = question.samples > 1 and Effort(question).is_quick_with_all_nodes
     return _has_views(question, entry) and not is_slower
 
 
@@ -121,10 +122,7 @@ def _none(question: Question, entry: Property) -> None:
 
 
 COMPOSED = MethodRow("the engine composed", _gains_from_views, obstacle_to_composed, by_composed)
-"""The quick search.  The first random runs, and the search for shorter runs, depend on it."""
-
-_by_first_runs = partial(first_runs.by_random_runs, is_composed=COMPOSED.applies)
-_by_further_runs = partial(first_runs.by_further_runs, is_composed=COMPOSED.applies)
+"""The quick search.  The search for shorter runs depends on it."""
 
 METHODS = (
     MethodRow("vacuity", vacuous.is_vacuous, _none, vacuous.by_vacuity),
@@ -143,9 +141,9 @@ METHODS = (
     MethodRow("the known attack", known_attack.is_target, _none, known_attack.by_known_attack),
     MethodRow("one node alone", _needs_one_node, obstacle_to_one_node, by_one_node),
     MethodRow("single views", _has_views, obstacle_to_views, by_single_views),
-    MethodRow("random runs", _is_searchable, first_runs.obstacle, _by_first_runs),
+    MethodRow("random runs", _is_searchable, first_runs.obstacle, first_runs.by_first_runs),
     MethodRow("the engine composed alone", _has_quick_views, _none, by_composed_alone),
-    MethodRow("further random runs", _has_quick_views, _none, _by_further_runs),
+    MethodRow("further random runs", _has_long_search, _none, first_runs.by_further_runs),
     MethodRow("the engine evidence", _has_ballots, obstacle_to_evidence, by_evidence),
     COMPOSED,
     MethodRow("a search of all nodes", _is_searchable, _none, by_all_nodes),
@@ -158,6 +156,9 @@ def ask_in_order(answer: PartialAnswer) -> None:
     for method in METHODS:
         with answer.up_to_a_limit():
             ask(method, answer)
+    if answer.found.exhausted is Resource.STATES:  # A quick search was to spare these runs.
+        with answer.up_to_a_limit():
+            first_runs.by_further_runs(answer, answer.question)
 
 
 def ask(method: MethodRow, answer: PartialAnswer) -> None:

@@ -22,6 +22,7 @@ from poqi_checker.budget import Budget, Limits, Resource
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.evidence.engine import EvidenceEngine
 from poqi_checker.poqi_protocol.monolithic.shared_rounds import SharedRounds
+from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.engines import InstanceQuestion, answer_instance
 from poqi_checker.poqi_protocol.planner.workers import Chunk, results_in_order
 from poqi_checker.poqi_protocol.results.counterexamples import Rank, confirm, rank_of
@@ -90,7 +91,8 @@ class InstanceSweep:
         """Violated property -> exclusive upper bound on the length of the runs to look for."""
         self._exhausted: Resource | None = None
         self._evidence_engine = EvidenceEngine()
-        self._shared_rounds = SharedRounds()
+        shares = not self._shortens and Effort(question, limits).shares_rounds
+        self._shared_rounds = SharedRounds() if shares else None
         self._methods = methods
         self._composed = {name for name in methods if methods[name] is CheckMethod.COMPOSED}
         is_limited = self._shortens and limits.shortest_work is not None
@@ -118,11 +120,21 @@ class InstanceSweep:
         results = results_in_order(chunks, self._search_chunk, self._budget, workers, self._tell)
         with closing(results):
             for result in results:
-                self._take(result)
+                self._take(self._within_states(result))
                 taken += 1
                 if task != self._task() or self._exhausted:
                     break
         return taken
+
+    def _within_states(self, result: InstanceResult) -> InstanceResult:
+        """Return ``result``, or a new one if its search has had more states than were left.
+
+        A worker searches ahead, and so does not know the states of the instances before its own.
+        """
+        left = self._budget(1).states
+        if left is None or result.states <= left or result.allowed_states == left:
+            return result
+        return next(self._search_chunk([result.instance], lambda: self._budget(1)))
 
     def _task(self) -> Hashable:
         """Return all that can change, and on which the search of an instance depends."""
@@ -161,7 +173,7 @@ class InstanceSweep:
                 self._shortens,
             )
             result = answer_instance(asked, engine, self._shared_rounds)
-            yield result
+            yield replace(result, allowed_states=asked.budget.states)
             work += result.work
             runs = {name for name, found in result.findings.items() if isinstance(found, Run)}
             if result.exhausted is not None or work >= self._most_work or runs - bounds.keys():

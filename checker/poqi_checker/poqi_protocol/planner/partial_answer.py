@@ -5,13 +5,14 @@ A property is *open* until it has a verdict, or a method *closes* it as undeterm
 """
 
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
 from typing import TypeAlias
 
 from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
-from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_of_a_holds
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns
+from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.results.verdicts import (
     CheckMethod,
     ForbiddenStep,
@@ -47,6 +48,7 @@ class PartialAnswer:
         untested: the names of the properties that hold, but have not yet had their random runs.
         fallbacks: a ``holds`` that may be vacuous; it counts if no search finds a better verdict.
         reported_runs: the random runs whose number the answer gives; None for the last ones.
+        postponed_runs: the runs before a search, with the number that each property is to get.
     """
 
     def __init__(
@@ -62,6 +64,7 @@ class PartialAnswer:
         self.untested: set[str] = set()
         self.fallbacks: list[PropertyResult] = []
         self.reported_runs: RandomRuns | None = None
+        self.postponed_runs: tuple[RandomRuns, Mapping[Property, int]] | None = None
         self._is_swept = False
         """Whether some search has gone through the cases."""
         self.limits = limits
@@ -214,7 +217,7 @@ class PartialAnswer:
         try:
             with self.working_on("random runs", _GRACE if is_last else 0.0):
                 runs.play(count, lambda: enough(name in runs.violations for name in names))
-            if runs.error is None and runs.runs >= runs_of_a_holds(question):
+            if runs.error is None and runs.runs >= Effort(question).runs_after_search:
                 self._tested.update(names)
         finally:
             violations = {name: runs.violations[name] for name in names if name in runs.violations}

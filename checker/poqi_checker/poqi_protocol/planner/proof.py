@@ -24,11 +24,9 @@ from poqi_checker.poqi_protocol.evidence.broadcast_search import (
 from poqi_checker.poqi_protocol.evidence.counts import holding_by_counts
 from poqi_checker.poqi_protocol.evidence.engine import obstacle_to_outcomes
 from poqi_checker.poqi_protocol.planner.directed import (
-    EXTRA_RUNS_FACTOR,
     RandomRuns,
-    limit_retests,
-    runs_for,
 )
+from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.searches import (
     MOST_WITH_ABSTENTIONS,
@@ -79,7 +77,7 @@ def by_proof(answer: PartialAnswer, question: Question) -> str | None:
     _by_counts(answer, question, method)
     is_unproved = answer.open(question.properties) or proved.nodes < question.nodes
     if is_unproved and question.instances_count > MOST_INSTANCES:
-        answer.play(question, runs, EXTRA_RUNS_FACTOR * runs_for(question))
+        answer.play(question, runs, Effort(question).most_runs)
     if left := answer.open(question.properties):
         sweep(answer, question.about(left), method)
     return None
@@ -91,8 +89,9 @@ def _step_outside_the_proof(
     """Return a step that the conformance check or the ``runs`` show; None if there is none."""
     if is_edited(question.config):
         _tell_of_unproved_python(answer, question)
+    effort = Effort(question)
     # Most runs come after the check, since a step that it refutes can steer them.
-    answer.play(question, runs, limit_retests(question, 1 + runs_for(question) // 3))
+    answer.play(question, runs, effort.runs_before_proof)
     config = question.config
     if not answer.open(question.properties):
         config = smallest_config(config)  # The check only explains why, and a small one will do.
@@ -103,9 +102,9 @@ def _step_outside_the_proof(
     if step is not None:
         return step
     if answer.limits.retests_proof:
-        count = runs_for(question)
         is_at_its_size = proved_config(config).nodes >= question.nodes
-        answer.play(question, runs, limit_retests(question, count) if is_at_its_size else count)
+        count = effort.runs_after_proof if is_at_its_size else effort.usual_runs
+        answer.play(question, runs, count)
     return _contradiction(question, runs)
 
 
@@ -151,9 +150,9 @@ def _without_proof(
     answer.give_up_proof(question.properties, step)
     if not should_stop(answer.limits, step):
         runs.aim = Aim.of(step)
-        answer.play(question, runs, runs_for(question))
+        answer.play(question, runs, Effort(question).usual_runs)
         # Nothing can hold now.  The further runs only look for a counterexample that shows why.
-        answer.play(question, runs, EXTRA_RUNS_FACTOR * runs_for(question), any)
+        answer.play(question, runs, Effort(question).most_runs, any)
     return NOT_COVERED
 
 
@@ -164,7 +163,7 @@ def should_stop(limits: Limits, step: ForbiddenStep | None) -> bool:
 
 def _by_runs_alone(answer: PartialAnswer, question: Question, runs: RandomRuns, reason: str) -> str:
     """Leave all that further runs do not violate undetermined, as no search of it would end."""
-    answer.play(question, runs, EXTRA_RUNS_FACTOR * runs_for(question))
+    answer.play(question, runs, Effort(question).most_runs)
     lack = f"{reason}; no violation in {counted(runs.played, 'random run')}"
     method = CheckMethod.RANDOM_RUN
     answer.take(

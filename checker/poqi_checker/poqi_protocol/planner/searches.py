@@ -46,8 +46,6 @@ def by_composed(answer: PartialAnswer, question: Question) -> None:
 
 def by_composed_alone(answer: PartialAnswer, question: Question) -> None:
     """Search one view at a time, and leave a property open at the first case that needs more."""
-    if answer.limits.states is not None:  # All random runs have come first.
-        return
     question = replace(question, engine="composed")
     methods = {entry.name: CheckMethod.COMPOSED for entry in question.properties}
     instances = tuple(question.instances())

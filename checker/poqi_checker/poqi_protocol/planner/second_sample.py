@@ -10,15 +10,13 @@ from dataclasses import replace
 
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.poqi_protocol.conformance.shipped import is_proved_as_shipped
-from poqi_checker.poqi_protocol.planner.directed import RandomRuns, runs_for
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns
+from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.progress import Progress
 from poqi_checker.question import Question
 from poqi_core.properties import EVERY_PROPERTY, Property
-
-MOST_RUNS = 60
-"""About one run in ten violates the published protocol.  Large clusters get fewer runs."""
 
 _ACROSS_SAMPLES = {entry.name for entry in EVERY_PROPERTY} - {"integrity"}
 """Integrity concerns each node alone, and a user's property may be written for one sample."""
@@ -54,5 +52,5 @@ def try_second_sample(
     larger = with_second_sample(question, holding)
     partial = PartialAnswer(larger, limits, report, time.monotonic())
     with partial.up_to_a_limit():
-        partial.play(larger, RandomRuns(larger, holding), min(MOST_RUNS, runs_for(larger)))
+        partial.play(larger, RandomRuns(larger, holding), Effort(larger).runs_with_second_sample)
     return partial.whole()

@@ -18,7 +18,8 @@ from poqi_checker.poqi_protocol.conformance.check import (
     proved_config,
 )
 from poqi_checker.poqi_protocol.evidence.counts import holding_by_counts
-from poqi_checker.poqi_protocol.planner.directed import RandomRuns, limit_retests, runs_for
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns
+from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.proof import NOT_COVERED, should_stop
 from poqi_checker.poqi_protocol.results.verdicts import (
@@ -39,9 +40,6 @@ from poqi_core.properties import Property, is_termination
 
 ASSUMPTION = "if messages arrive in time from some point on"
 """What a ``holds`` assumes, in short."""
-
-_FEWER_RUNS = 15
-"""A run goes on until all nodes finish, so a proof is tested by that many times fewer runs."""
 
 
 def obstacle(question: Question, entry: Property) -> str | None:
@@ -123,8 +121,8 @@ class _Termination:
             )
 
     def _settle(self) -> None:
-        question, usual = self._question, runs_for(self._question)
-        if self._play(limit_retests(question, 1 + usual // _FEWER_RUNS)):
+        question, effort = self._question, Effort(self._question)
+        if self._play(effort.runs_before_duties):
             return
         if self._is_brief:
             self._lack = f"{NOT_COVERED}, and more runs are played if it is checked alone"
@@ -140,7 +138,7 @@ class _Termination:
         is_open = len(self._proved) < len(question.properties)
         if is_open and not should_stop(self._limits, self._missed):
             self._runs.aim = None if self._missed is None else Aim.of(self._missed)
-            self._play(usual)
+            self._play(effort.usual_runs)
 
     def _is_proved(self) -> bool:
         """Return whether the code does its duties, and only steps that the proofs allow."""

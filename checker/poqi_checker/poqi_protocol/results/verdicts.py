@@ -311,6 +311,7 @@ class InstanceResult:
         work: the counted work, without that for results that are cached between instances.
         shares: the states that were visited for each property, by name.
         views: the further searches that each property has needed.
+        allowed_states: the limit on states under which the searches ran; None for no limit.
     """
 
     instance: Instance
@@ -323,6 +324,7 @@ class InstanceResult:
     work: int
     shares: Mapping[str, int] = field(default_factory=dict)
     views: Mapping[str, Views] = field(default_factory=dict)
+    allowed_states: int | None = None
 
     @property
     def finished(self) -> bool:

@@ -1,0 +1,199 @@
+"""How much work each method gets: the numbers of random runs, and which search comes first.
+
+All of it follows from the question, the limits, and whether the rules are edited.  The effort
+changes how soon a verdict is found, and never which.  A limit on states does not change the order
+of the methods.  It can only lower the number of runs, and keep a large search from sharing work.
+"""
+
+from dataclasses import dataclass, field
+
+from poqi_checker.budget import Limits
+from poqi_checker.poqi_protocol.compositional.conditions import obstacle_to_composition
+from poqi_checker.poqi_protocol.conformance.check import MOST_NODES, outcome_config
+from poqi_checker.question import Question
+from poqi_common.core_edits import edited_rules
+from poqi_core.properties import EVERY_PROPERTY, Property
+from poqi_core.runs.faults_and_networks import has_rounds
+
+_MOST_RETESTS = 20
+"""The most runs that test a ``holds`` of the shipped rules."""
+
+_RUNS_OF_A_CASE = 10
+"""The runs that test a ``holds`` for each case, if there are few."""
+
+_FEWEST_RUNS = 30
+"""The runs before a search that is not short."""
+
+_RUNS_WITH_A_SECOND_SAMPLE = 60
+"""About one such run in ten violates the published protocol."""
+
+_STATES_OF_A_RUN = 100
+"""What a run before the search counts towards a limit on states."""
+
+_SHORT_SEARCH = 100
+"""Up to this size, a search of one view at a time is quicker than any random runs."""
+
+_QUICK_SEARCH = 12_000
+"""Up to this size, a search whose cases share their work is as quick as the most random runs."""
+
+_MOST_QUICK_NODES = 5
+"""With more nodes, a single case can take seconds."""
+
+
+@dataclass(frozen=True)
+class Effort:
+    """The plan for one question.
+
+    Each part is computed on demand, as some need the tests of the rules, which take seconds.
+    """
+
+    question: Question
+    limits: Limits = field(default_factory=Limits)
+
+    # Random runs
+
+    @property
+    def usual_runs(self) -> int:
+        """The runs that take some seconds, at any size."""
+        nodes = max(self.question.nodes, 4)
+        return max(2, 9_000 // (nodes * (nodes + 2) * max(1, self.question.samples // 2)))
+
+    @property
+    def most_runs(self) -> int:
+        """The runs that are played if no search could answer in their place."""
+        return 5 * self.usual_runs
+
+    @property
+    def _few_runs(self) -> int:
+        return min(_RUNS_OF_A_CASE * self.question.instances_count, 1 + self.usual_runs // 3)
+
+    @property
+    def first_runs(self) -> int:
+        """The most runs before a quick search."""
+        return max(_FEWEST_RUNS, self._few_runs)
+
+    def count_runs_before_search(self, entry: Property) -> int:
+        """Return all runs that may come before the search for ``entry``: more, the longer it is."""
+        runs = self._count_unlimited_runs(entry)
+        if self.limits.states is None:
+            return runs
+        return min(runs, max(self.limits.states // _STATES_OF_A_RUN, self._few_runs))
+
+    def _count_unlimited_runs(self, entry: Property) -> int:
+        question = self.question
+        size = _estimate_size(question)
+        if size >= self.most_runs:
+            return self.most_runs  # This spares the tests of the rules.
+        # In rounds, a violation that needs a late message leaves its case to a search of all nodes.
+        leaves_no_case = not has_rounds(question.network) or question.instances_count == 1
+        if leaves_no_case and self._can_compose(entry):
+            if size <= _SHORT_SEARCH and (question.samples == 1 or question.nodes <= 3):
+                return 0
+        elif self._has_many_lies:
+            size = max(size, self.most_runs if self.has_unbounded_lies else self.usual_runs)
+        return min(max(size, self.first_runs), self.most_runs)
+
+    @property
+    def runs_after_search(self) -> int:
+        """The runs that a property must survive before a search may say that it holds."""
+        return self._limit_retests(self._few_runs)
+
+    @property
+    def runs_before_proof(self) -> int:
+        """The runs before the code is checked against the proof of agreement."""
+        return self._limit_retests(1 + self.usual_runs // 3)
+
+    @property
+    def runs_after_proof(self) -> int:
+        """All runs that test the proof of agreement, if the code has passed it at this size."""
+        return self._limit_retests(self.usual_runs)
+
+    @property
+    def runs_before_duties(self) -> int:
+        """The runs that test the proof of termination; each goes on until all nodes finish."""
+        return self._limit_retests(1 + self.usual_runs // 15)
+
+    @property
+    def runs_with_second_sample(self) -> int:
+        """The runs with two samples, after a property has held for one."""
+        return min(_RUNS_WITH_A_SECOND_SAMPLE, self.usual_runs)
+
+    def _limit_retests(self, runs: int) -> int:
+        """Return how many of so many ``runs`` test the ``holds`` of a search or a proof.
+
+        The test suite attacks such verdicts with many runs, so a check plays few.  That does not
+        cover an edited core, a user's property, or a size at which part of the code is only tested.
+        """
+        config = self.question.config
+        is_proved = (
+            outcome_config(config) == config if config.uses_evidence else config.nodes <= MOST_NODES
+        )
+        built_in = {entry.for_protocol(config) for entry in EVERY_PROPERTY}
+        is_shipped = not edited_rules() and built_in >= set(self.question.properties)
+        return min(runs, _MOST_RETESTS) if is_proved and is_shipped else runs
+
+    # Searches
+
+    @property
+    def plays_known_attack(self) -> bool:
+        """False if a shorter run is sought instead: without a limit, or in a single case."""
+        work = self.limits.shortest_work
+        return work is not None and (work == 0 or self.question.predictions is None)
+
+    @property
+    def is_quick_with_all_nodes(self) -> bool:
+        """True if a search of all nodes is quick, as no lie and no loss multiplies the runs."""
+        return self._can_share and self.question.network == "rounds" and self._is_small
+
+    def is_quick_by_views(self, entry: Property) -> bool:
+        """Return whether the engine ``composed`` is quick for ``entry``, and is the quickest."""
+        return self._is_small and not self.is_quick_with_all_nodes and self._can_compose(entry)
+
+    @property
+    def shares_rounds(self) -> bool:
+        """True if the searches of all nodes share their work between cases.
+
+        A low limit on states must also stop a large search that finds few states, by its counted
+        work.  Shared work cannot be counted, since it depends on the number of processes.
+        """
+        states = self.limits.states
+        is_low = states is not None and states < _STATES_OF_A_RUN * self.usual_runs
+        return self.is_quick_with_all_nodes if is_low else self._can_share
+
+    @property
+    def has_unbounded_lies(self) -> bool:
+        """True if no option narrows the lies, so that a search of all nodes takes hours."""
+        bounds = self.question.views, self.question.ballots, self.question.adversary_evidence
+        return self._has_many_lies and bounds == (None,) * 3
+
+    @property
+    def _has_many_lies(self) -> bool:
+        return self.question.nodes > 3 and self.question.has_liars
+
+    @property
+    def _is_open(self) -> bool:
+        return self.question.predictions is None and self.question.named_engine is None
+
+    @property
+    def _can_share(self) -> bool:
+        return self._is_open and has_rounds(self.question.network) and not self.question.has_liars
+
+    def _can_compose(self, entry: Property) -> bool:
+        return obstacle_to_composition(self.question, entry) is None
+
+    @property
+    def _is_small(self) -> bool:
+        if not self._is_open or self.question.nodes > _MOST_QUICK_NODES or edited_rules():
+            return False
+        return _estimate_size(self.question) <= _QUICK_SEARCH
+
+
+def _estimate_size(question: Question) -> int:
+    """Return the size of a search, in cases of one sample; each takes about one random run."""
+    size = question.instances_count
+    further_nodes = max(0, question.nodes - 3)
+    if question.samples > 1:  # Each further node or sample makes a case about four times as large.
+        size *= 4 ** (further_nodes + question.samples - 2)
+    if question.fault.crashes:
+        size *= 10**question.faulty_count
+    return size

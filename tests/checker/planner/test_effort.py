@@ -1,0 +1,82 @@
+"""The longer a search would take, the more random runs come before it; a limit only lowers them."""
+
+import pytest
+
+from poqi_checker.budget import Limits
+from poqi_checker.poqi_protocol.planner.effort import Effort
+from poqi_core.protocols import rules as core_rules
+from poqi_core.readings import EXPERIMENTS
+from poqi_core.runs.faults_and_networks import CRASH, NONE, SILENCE
+from tests.checker.helpers.partial_answers import asked
+
+TWO_HONEST = {"nodes": 3, "byzantine": (0,), "renames_labels": False}
+README = {"network": "rounds", "samples": 2}
+HONEST = README | {"fault": NONE}
+
+EFFORTS = [
+    # The options, the runs before a long search, the quick search, and whether cases share rounds.
+    ({}, "none", "views", False),
+    (TWO_HONEST | {"labels": 10}, "none", "views", False),
+    (TWO_HONEST | {"labels": 11}, "few", "views", False),
+    ({"nodes": 7, "byzantine": (0,)}, "none", "", False),
+    ({"nodes": 3, "samples": 2}, "none", "views", False),
+    ({"case": "?AAB,?AAB"}, "few", "", False),
+    ({"samples": 2}, "more", "views", False),
+    ({"samples": 3}, "most", "", False),
+    ({"fault": SILENCE}, "few", "", False),
+    ({"network": "rounds", "case": "?AAB"}, "none", "", False),
+    ({"network": "rounds"}, "most", "views", False),
+    ({"network": "rounds", "views": 1}, "usual", "views", False),
+    ({"network": "rounds", "nodes": 3}, "few", "views", False),
+    (README, "most", "views", False),
+    (README | {"nodes": 5}, "most", "views", False),
+    (README | {"readings": EXPERIMENTS}, "most", "", False),
+    (README | {"fault": CRASH}, "most", "all nodes", True),
+    (README | {"fault": CRASH, "nodes": 5}, "most", "", True),
+    (HONEST, "more", "all nodes", True),
+    (HONEST | {"engine": "reduced"}, "more", "", False),
+    (HONEST | {"case": "AAAB,AAAB"}, "few", "", False),
+    (HONEST | {"network": "asynchronous"}, "more", "views", False),
+    (HONEST | {"network": "lossy", "losses": 1}, "more", "views", True),
+    (HONEST | {"nodes": 6, "samples": 1}, "few", "", True),
+    (HONEST | {"samples": 3}, "most", "", True),
+]
+
+
+def plan(options, states=None):
+    question = asked(**options)
+    effort, (entry,) = Effort(question, Limits(states=states)), question.properties
+    quick = "all nodes" * effort.is_quick_with_all_nodes + "views" * effort.is_quick_by_views(entry)
+    return effort, effort.count_runs_before_search(entry), quick
+
+
+@pytest.mark.parametrize(("options", "runs", "quick", "shares"), EFFORTS, ids=str)
+def test_the_table_of_efforts(options, runs, quick, shares) -> None:
+    effort, count, search = plan(options)
+    names = {0: "none", effort.first_runs: "few", effort.usual_runs: "usual"}
+    names |= dict.fromkeys(range(effort.usual_runs + 1, effort.most_runs), "more")
+    names[effort.most_runs] = "most"
+    assert (names.get(count), search, effort.shares_rounds) == (runs, quick, shares)
+
+
+def test_a_limit_on_states_adds_no_runs_and_chooses_no_search() -> None:
+    for options, _, quick, shares in EFFORTS:
+        efforts, runs, searches = zip(*(plan(options, 10**k) for k in (0, 4, 6)), strict=True)
+        assert set(searches) == {quick}
+        assert runs[0] <= runs[1] <= runs[2] == plan(options)[1]
+        assert min(runs[2], efforts[0].runs_after_search) <= runs[0] <= efforts[0].first_runs
+        assert efforts[0].shares_rounds == (quick == "all nodes")
+        assert efforts[2].shares_rounds == shares
+
+
+def test_no_search_of_edited_rules_counts_as_quick(monkeypatch) -> None:
+    monkeypatch.setattr(core_rules, "EARNED", 2)
+    assert (plan(README)[2], plan(HONEST)[2]) == ("", "")
+
+
+@pytest.mark.parametrize(
+    ("work", "case", "is_played"),
+    [(None, None, False), (1, None, True), (1, "AAB?,BBB?", False), (0, "AAB?,BBB?", True)],
+)
+def test_the_known_attack_yields_to_a_search_for_a_shortest_run(work, case, is_played) -> None:
+    assert Effort(asked(case=case), Limits(shortest_work=work)).plays_known_attack == is_played
