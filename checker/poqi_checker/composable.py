@@ -61,6 +61,11 @@ def obstacle_in_readings(question: Setting) -> str | None:
     return None
 
 
+def obstacle_to_sequence(question: Setting) -> str | None:
+    """Say why the readings do not let the views of one sample be joined to those of the next."""
+    return _other_reading(question, _READINGS_OF_SEVERAL)
+
+
 def obstacle_in_options(question: Setting) -> str | None:
     """Name the option that rules out the ``composed`` engine; None if none does.
 
@@ -83,7 +88,7 @@ def obstacle_in_options(question: Setting) -> str | None:
     reason = obstacle_in_readings(question)
     if reason is not None or question.samples == 1:
         return reason
-    reason = _other_reading(question, _READINGS_OF_SEVERAL)
+    reason = obstacle_to_sequence(question)
     if reason is None and question.views_a_sample < config.conflict_after:
         views = spell_argument("views")
         return f"with several samples it needs every view up to a conflict, which {views} cuts off"

@@ -12,6 +12,7 @@ from poqi_core.runs.faults_and_networks import SILENCE, Partition
 from tests.checker.helpers.partial_answers import asked, begun
 
 NAMED = replace(PAPER, name_sample="yes")
+EARLY_REWARDS = replace(NAMED, reward_when="not_rejected")
 
 
 @pytest.mark.parametrize(
@@ -22,8 +23,11 @@ NAMED = replace(PAPER, name_sample="yes")
         (asked(engine="full"), "names the engine full"),
         (asked(readings=LITERAL), "needs stop_after_decision=yes"),
         (asked(network="lossy", losses=1), "views leak"),
-        (asked("total-order", samples=2), "only total-order, with name_sample=yes"),
-        (asked("agreement", NAMED, samples=2), "only total-order, with name_sample=yes"),
+        (asked("agreement", samples=2), "views leak"),
+        (asked("unanimity", NAMED, samples=2), "only total-order and agreement"),
+        (asked("agreement", EARLY_REWARDS), "views leak"),
+        (asked("total-order", EARLY_REWARDS, samples=2), "views leak"),
+        (asked("agreement", EARLY_REWARDS, samples=2), "needs reward_when=decided"),
         (asked("termination"), "more than decisions"),
         (asked("view-consistency"), "more than decisions"),
         (asked(byzantine=(0,), labels=1), "only one case"),

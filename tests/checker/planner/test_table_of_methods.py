@@ -25,7 +25,11 @@ BY_VIEWS = (
         (asked("validity"), "the network's assumption, random runs with losses"),
         (asked("termination", HARDENED), "the proof of termination, random timely runs"),
         (asked("integrity"), BY_VIEWS),
-        (asked("integrity", samples=2), f"one node alone, {BY_VIEWS}"),
+        (
+            asked("integrity", samples=2),
+            "one node alone, random runs, single views, further random runs, the engine composed, "
+            "a search of all nodes",
+        ),
         (
             asked("agreement", HARDENED),
             "the proof of agreement, random runs, further random runs, "

@@ -188,7 +188,7 @@ def test_ten_nodes_need_no_list_of_their_cases() -> None:
 def test_a_question_is_refused_only_for_cases_that_it_would_have_to_search(monkeypatch) -> None:
     monkeypatch.setattr("poqi_checker.poqi_protocol.planner.directed.run_of", lambda *_: None)
     monkeypatch.setattr("poqi_checker.poqi_protocol.planner.searches.MOST_INSTANCES", 10)
-    asked = properties_named(["integrity", "agreement"])
+    asked = properties_named(["integrity", "total-order-strict"])
     question = Question(3, 1, byzantine=(), samples=2, properties=asked)
     found = answer(question)
     assert [result.verdict.value for result in found.results] == ["holds", "undetermined"]

@@ -27,9 +27,9 @@ from poqi_checker.composable import obstacle_in_options
 from poqi_checker.instance import Instance, Pattern, QuestionError, faulty_in
 from poqi_checker.poqi_protocol.analyses.outcomes import counts_answers, possible_outcomes
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
+from poqi_checker.poqi_protocol.compositional.any_order import keeps_in_step
 from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
 from poqi_checker.poqi_protocol.compositional.liveness import BlockedNodes
-from poqi_checker.poqi_protocol.compositional.nodes import OneSampleViews
 from poqi_checker.poqi_protocol.compositional.search import OneSampleSearch
 from poqi_checker.poqi_protocol.compositional.view import ExploredViews
 from poqi_checker.poqi_protocol.conformance.check import forbidden_step_if_edited
@@ -171,17 +171,9 @@ class PublishedProtocol:
         return replace(worst, differ=worst.differ or (has_several and has_peers))
 
     def keeps_in_step(self, pattern: Pattern) -> bool:
-        """Return whether no view of a sample lets one node decide, and another reject the primary.
-
-        Nodes that begin such a sample in the same view also begin the next one in the same view.
-        """
-        for plain, _ in rotations(pattern):
-            instance, explored_views, _ = self._explored(plain)
-            everybody = sum(1 << node for node in instance.honest)
-            results = OneSampleViews(explored_views, instance).results(0, everybody)
-            if any(result.deciding and result.rejecting for result in results):
-                return False
-        return True
+        """Return whether nodes that begin the sample together also begin the next one together."""
+        plain, _ = by_frequency(pattern)
+        return keeps_in_step(Instance(self._config, (plain,), self._config.conflict_after))
 
     def _explored(self, pattern: Pattern) -> tuple[Instance, ExploredViews, BlockedNodes]:
         instance = Instance(self._config, (pattern,), self._config.conflict_after)

@@ -24,6 +24,7 @@ from poqi_checker.poqi_protocol.compositional.view import Group
 from poqi_checker.poqi_protocol.results.cache import search_cached_on_disk
 from poqi_checker.poqi_protocol.results.tested_in_ci import is_premise_tested
 from poqi_checker.poqi_protocol.results.verdicts import SearchSize
+from poqi_core.config import Config
 from poqi_core.messages.prediction import Batch, Label, label_of
 from poqi_core.node.state import NodeState, finished, initial
 from poqi_core.node.step_outputs import Conflicted, Decided, Output, Undecided
@@ -39,8 +40,8 @@ class _BetweenViews(NamedTuple):
     """A node between two views, and the samples that it has finished, with a label or without.
 
     Attributes:
-        is_orderly: True while it has left each sample as a conflict sample or with the label of
-            its view, and decided no others but conflict samples.
+        is_orderly: True while it has left each sample with the label of its view, or as a conflict
+            sample once that was due, and has finished no others but conflict samples.
     """
 
     state: NodeState
@@ -99,14 +100,21 @@ def _always(
     return visited if all(after.without_labels() in reached for _, after in drawn) else None
 
 
-def _is_orderly(before: NodeState, leave: Leave, facts: Sequence[Output], after: NodeState) -> bool:
+def _is_orderly(
+    config: Config, before: NodeState, leave: Leave, facts: Sequence[Output], after: NodeState
+) -> bool:
     waiting = {conflict.sample for conflict in before.conflicts}
     declared = {one.sample for one in facts if isinstance(one, Conflicted)}
     decided = [one[:2] for one in facts if isinstance(one, Decided) and one.sample not in waiting]
-    is_over = leave.label is not None or before.sample in declared
+    undecided = {one.sample for one in facts if isinstance(one, Undecided)}
+    is_conflict = leave.label is None and after.view - before.opened >= config.conflict_after
+    is_over = leave.label is not None or is_conflict
     return (
         decided == ([] if leave.label is None else [(before.sample, leave.label)])
-        and after.sample == before.sample + is_over
+        and declared == ({before.sample} if is_conflict else set())
+        and undecided <= waiting | declared
+        and (after.view, after.sample) == (before.view + 1, before.sample + is_over)
+        and after.opened == (after.view if is_over else before.opened)
         and {conflict.sample for conflict in after.conflicts} <= waiting | declared
     )
 
@@ -145,7 +153,7 @@ class _NodeAlone:
             state, outputs = step(config, state, event)
             facts += outputs
         samples = (one.sample for one in facts if isinstance(one, Decided | Undecided))
-        is_orderly = here.is_orderly and _is_orderly(here.state, leave, facts, state)
+        is_orderly = here.is_orderly and _is_orderly(config, here.state, leave, facts, state)
         return _BetweenViews(state, (*here.finished, *samples), is_orderly)
 
     def random_views(self, nodes: Sequence[int]) -> Iterator[_BetweenViews]:

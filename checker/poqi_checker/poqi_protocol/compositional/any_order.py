@@ -6,7 +6,7 @@ gives all records with these labels.  If no two of these records violate a prope
 (``docs/design/engine-composed.md``).
 """
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache, reduce
 from itertools import product
@@ -15,10 +15,9 @@ from operator import or_
 from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.compositional.engine import ComposedEngine, engine_for
-from poqi_checker.poqi_protocol.compositional.node import Leave
 from poqi_checker.poqi_protocol.compositional.nodes import explored_view
 from poqi_checker.poqi_protocol.compositional.transitions import concrete_events, ways_to_leave
-from poqi_checker.poqi_protocol.compositional.view import Group
+from poqi_checker.poqi_protocol.compositional.view import ExploredView, Group, ViewResult
 from poqi_checker.poqi_protocol.results.cache import search_cached_on_disk
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
 from poqi_checker.poqi_protocol.results.verdicts import SearchSize
@@ -73,8 +72,33 @@ def decides_one_label(instance: Instance) -> SearchSize | None:
     return visited if len(labels) <= 1 else None
 
 
+def keeps_in_step(instance: Instance) -> bool:
+    """Return whether no view of the one sample lets a node decide, and another reject the primary.
+
+    Nodes that begin such a sample in the same view also begin the next one in the same view.
+    """
+    ends = (_list_ends([result]) for _, view in _views(instance) for result in view.results)
+    return not any(None in together and len(together) > 1 for together in ends)
+
+
+def avoids_conflict(instance: Instance) -> bool:
+    """Return whether too few primaries can be rejected for a conflict, in whichever order."""
+    (row,), config = instance.predicted, instance.config
+    rejected = sum(
+        row.count(label) for label, view in _views(instance) if None in _list_ends(view.results)
+    )
+    return rejected < min(config.conflict_after, config.nodes)
+
+
 def _decidable(instance: Instance) -> tuple[set[Label], SearchSize]:
-    """Return the labels that a view can decide with any kind of primary, and the searches' size.
+    """Return the labels that a view can decide with any kind of primary, and the searches' size."""
+    views = [view for _, view in _views(instance)]
+    labels = {label for view in views for label in _list_ends(view.results) if label is not None}
+    return labels, SearchSize.total(view.visited for view in views)
+
+
+def _views(instance: Instance) -> Iterator[tuple[Label | None, ExploredView]]:
+    """Yield each label that a primary can predict, None for a liar, with the view that it leads.
 
     All nodes enter it with their predictions, as fewer nodes or nodes that wait can do no more.
     """
@@ -83,15 +107,15 @@ def _decidable(instance: Instance) -> tuple[set[Label], SearchSize]:
         node: Group(label, classified=True, remembers_proposal=False)
         for node, label in instance.predicted_by_honest[0].items()
     }
-    leaves, searches = set[Leave | None](), []
-    for primary in map(row.index, dict.fromkeys(row)):
-        view_index = (primary - instance.start_view) % len(row)
-        explored, _ = explored_view(views, instance, view_index, groups)
-        searches.append(explored.visited)
-        for result in explored.results:
-            leaves.update(*(node for group in result.options for node in group))
-    labels = {leave.label for leave in leaves if leave is not None and leave.label is not None}
-    return labels, SearchSize.total(searches)
+    for label in dict.fromkeys(row):
+        view_index = (row.index(label) - instance.start_view) % len(row)
+        yield label, explored_view(views, instance, view_index, groups)[0]
+
+
+def _list_ends(results: Iterable[ViewResult]) -> set[Label | None]:
+    """Return the labels that nodes can decide, and None if one can reject the primary."""
+    nodes = (options for result in results for group in result.options for options in group)
+    return {leave.label for options in nodes for leave in options if leave is not None}
 
 
 def _records_of(

@@ -1,25 +1,29 @@
 """Settle properties of the published protocol for all instances at once, without listing them.
 
 Integrity needs only one node (:mod:`..compositional.alone`).  With one sample, the other properties
-about decisions may need only single views (:mod:`..compositional.any_order`).  Both arguments allow
-more than can happen.  So they can show only that a property holds, and a real run must show that it
-is not vacuous.  Without such a run a search decides that, unless a limit ends it.  The arguments
-let faulty nodes lie, which covers every weaker fault, and let messages come at any time or never,
-which covers every network.
+about decisions may need only single views (:mod:`..compositional.any_order`).  So may total order
+and agreement with several samples, if no message can count towards another sample.
+
+These arguments allow more than can happen.  So they can show only that a property holds, and a real
+run must show that it is not vacuous.  Without such a run a search decides that, unless a limit ends
+it.  The arguments let faulty nodes lie, which covers every weaker fault, and let messages come at
+any time or never, which covers every network.
 """
 
 from collections.abc import Sequence
 from dataclasses import replace
 from random import Random
 
-from poqi_checker.composable import obstacle_in_property, obstacle_in_readings
+from poqi_checker.composable import obstacle_in_property, obstacle_in_readings, obstacle_to_sequence
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.inputs import draw_instance
 from poqi_checker.poqi_protocol.adversary.simulation import run_of, run_without_faults
 from poqi_checker.poqi_protocol.compositional.alone import decides_in_order, finishes_samples_once
 from poqi_checker.poqi_protocol.compositional.any_order import (
+    avoids_conflict,
     decides_one_label,
     holding_in_any_order,
+    keeps_in_step,
 )
 from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
 from poqi_checker.poqi_protocol.compositional.engine import engine_for
@@ -38,7 +42,7 @@ from poqi_core.history import FACETS_OF_VIEWS
 from poqi_core.properties import Predicted, Property, Records, Violation, property_named
 from poqi_core.runs.faults_and_networks import BYZANTINE, SILENCE
 
-INTEGRITY, _TOTAL_ORDER = property_named("integrity"), property_named("total-order")
+INTEGRITY, _TOTAL_ORDER, _AGREEMENT = map(property_named, ("integrity", "total-order", "agreement"))
 
 _RANDOM_RUNS = 200
 """How many random runs may be drawn to find one in which a property could fail."""
@@ -87,8 +91,11 @@ def obstacle_to_views(question: Question, entry: Property) -> str | None:
     """Say why single views cannot settle ``entry``; None if they may."""
     if (reason := question.named_engine or obstacle_in_readings(question)) is not None:
         return reason
-    if question.samples > 1 and not (entry == _TOTAL_ORDER and question.config.names_samples):
-        return "of several samples they show only total-order, with name_sample=yes"
+    if question.samples > 1 and entry not in (_TOTAL_ORDER, _AGREEMENT):
+        return "of several samples they show only total-order and agreement"
+    if question.samples > 1 and _needs_nodes_in_step(question, entry):
+        if (reason := obstacle_to_sequence(question)) is not None:
+            return reason
     if entry.when_stuck or entry.facets & FACETS_OF_VIEWS:
         return "the property is about more than decisions"
     is_single = question.samples == 1 and question.instances_count == 1
@@ -99,13 +106,13 @@ def obstacle_to_views(question: Question, entry: Property) -> str | None:
     return obstacle_in_property(question, entry) or obstacle_in_rules(question.config)
 
 
-def by_single_views(answer: PartialAnswer, question: Question) -> None:
-    """Settle the properties that single views keep, in any order."""
-    with answer.working_on("testing the rules"):
-        if question.samples == 1:
-            _settle_one_sample(answer, question)
-        else:
-            _settle_order(answer, question)
+def by_single_views(answer: PartialAnswer, question: Question) -> str | None:
+    """Settle the properties that single views keep, in any order; return an obstacle, if any."""
+    with answer.working_on("searching single views"):
+        if question.samples > 1:
+            return _settle_several_samples(answer, question)
+        _settle_one_sample(answer, question)
+        return None
 
 
 def _holding(entry: Property, method: CheckMethod, visited: SearchSize) -> PropertyResult:
@@ -138,23 +145,49 @@ def _settle_one_sample(answer: PartialAnswer, question: Question) -> None:
         _take(answer, result, result.vacuous or _occurs(question, applying, entry))
 
 
-def _settle_order(answer: PartialAnswer, question: Question) -> None:
-    """Settle total order, if it holds because messages name their sample."""
+def _needs_nodes_in_step(question: Question, entry: Property) -> bool:
+    """Return False if the numbers of the samples in messages are enough for ``entry``."""
+    return not (entry == _TOTAL_ORDER and question.config.names_samples)
+
+
+def _settle_several_samples(answer: PartialAnswer, question: Question) -> str | None:
+    """Settle total order and agreement, if each sample can be decided with only one label."""
     rows = list(question.sorted_patterns())
     one_sample = replace(question, samples=1)
+    counts = [_with_liars(one_sample.instance((row,))) for row in rows]
+    obstacles = {one: _obstacle_in_views(question, one, counts) for one in question.properties}
+    holding = [entry for entry in obstacles if obstacles[entry] is None]
+    obstacle = next(filter(None, obstacles.values()), None)
+    if not holding:
+        return obstacle
     searches = []
-    for row in rows:
-        if (of_views := decides_one_label(_with_liars(one_sample.instance((row,))))) is None:
-            return
+    for instance in counts:
+        if (of_views := decides_one_label(instance)) is None:
+            return "the views of one sample may decide different labels"
         searches.append(of_views)
     unanimous = question.instance((rows[0],) * question.samples)
-    labels = max(unanimous.labels, question.labels + 1)
-    bounds = _only_bounds(unanimous, labels)
-    if (of_nodes := decides_in_order((bounds, tuple(range(question.nodes))))) is not None:
-        visited = SearchSize.total([*searches, of_nodes])
-        answer.count_shared(visited)
-        result = _holding(_TOTAL_ORDER, CheckMethod.SINGLE_VIEWS, visited)
-        _take(answer, result, _occurs(question, [unanimous], _TOTAL_ORDER))
+    bounds = _only_bounds(unanimous, max(unanimous.labels, question.labels + 1))
+    if (of_nodes := decides_in_order((bounds, tuple(range(question.nodes))))) is None:
+        return "one node alone may finish its samples out of order"
+    visited = SearchSize.total([*searches, of_nodes])
+    answer.count_shared(visited)
+    # Without liars, agreement can fail only if the samples have a second label.
+    varied = question.instance((*unanimous.predicted[1:], rows[-1]))
+    for entry in holding:
+        result = _holding(entry, CheckMethod.SINGLE_VIEWS, visited)
+        _take(answer, result, _occurs(question, [unanimous, varied], entry))
+    return obstacle
+
+
+def _obstacle_in_views(
+    question: Question, entry: Property, counts: Sequence[Instance]
+) -> str | None:
+    """Say how a sample with one of these ``counts`` of labels may get a label outside its views."""
+    if _needs_nodes_in_step(question, entry) and not all(map(keeps_in_step, counts)):
+        return "a view may let one node decide, and another reject the primary"
+    if entry == _AGREEMENT and not all(map(avoids_conflict, counts)):
+        return "a sample may become a conflict sample"
+    return None
 
 
 def _occurs(question: Question, instances: Sequence[Instance], entry: Property) -> bool:

@@ -93,6 +93,15 @@ def _has_views(question: Question, entry: Property) -> bool:
     return question.is_searchable(entry) and not question.config.uses_evidence
 
 
+def _has_one_sample(question: Question, entry: Property) -> bool:
+    return _has_views(question, entry) and question.samples == 1
+
+
+def _has_several_samples(question: Question, entry: Property) -> bool:
+    # These are mostly violated, which the first random runs show sooner than single views fail.
+    return _has_views(question, entry) and question.samples > 1
+
+
 def _has_quick_views(question: Question, entry: Property) -> bool:
     # In the asynchronous network, the engine composed leaves no case to a slower search.
     is_in_rounds = _has_views(question, entry) and has_rounds(question.network)
@@ -140,8 +149,9 @@ METHODS = (
     MethodRow("random timely runs", _needs_timely_network, _none, termination.by_random_runs),
     MethodRow("the known attack", known_attack.is_target, _none, known_attack.by_known_attack),
     MethodRow("one node alone", _needs_one_node, obstacle_to_one_node, by_one_node),
-    MethodRow("single views", _has_views, obstacle_to_views, by_single_views),
+    MethodRow("single views", _has_one_sample, obstacle_to_views, by_single_views),
     MethodRow("random runs", _is_searchable, first_runs.obstacle, first_runs.by_first_runs),
+    MethodRow("single views", _has_several_samples, obstacle_to_views, by_single_views),
     MethodRow("the engine composed alone", _has_quick_views, _none, by_composed_alone),
     MethodRow("further random runs", _has_long_search, _none, first_runs.by_further_runs),
     MethodRow("the engine evidence", _has_ballots, obstacle_to_evidence, by_evidence),
