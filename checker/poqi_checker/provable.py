@@ -8,11 +8,14 @@ from typing import Protocol
 
 from poqi_core.config import Config
 from poqi_core.readings import HARDENED, SYNCHRONOUS
+from poqi_core.runs.faults_and_networks import SILENCE, Fault
 
 MOST_NODES_OF_TERMINATION = 10
 """The largest N at which the code of ``hardened`` is proved to decide."""
 MOST_SAMPLES_OF_TERMINATION = 8
 """The most samples of that proof, in which nodes keep the decision proof of each sample."""
+_MOST_NODES_WITH_ANY_F = 7
+"""With more nodes, a size with N > 3f stands in for parts of the proof."""
 
 
 class ProofSetting(Protocol):
@@ -40,6 +43,9 @@ class ProofSetting(Protocol):
     def faulty_count(self) -> int: ...  # noqa: D102
 
     @property
+    def fault(self) -> Fault: ...  # noqa: D102
+
+    @property
     def drawn(self) -> bool: ...  # noqa: D102
 
 
@@ -60,7 +66,17 @@ def obstacle_to_agreement(question: ProofSetting) -> str | None:
         return "a search was asked for, by --ballots, --adversary-labels or --adversary-evidence"
     if question.drawn:
         return "the cases are drawn at random"
-    return _too_many_faults(question)
+    return None if _is_enough_that_quorums_meet(question) else _too_many_faults(question)
+
+
+def _is_enough_that_quorums_meet(question: ProofSetting) -> bool:
+    """Return whether the proof applies even if N <= 3f; two quorums always share an honest node."""
+    config = question.config
+    is_proved_at_its_size = config.has_ballots and config.nodes <= _MOST_NODES_WITH_ANY_F
+    honest = config.nodes - question.faulty_count
+    # The proof does not notice that no two nodes can decide.  A search calls that vacuous.
+    can_decide = honest >= (config.quorum if question.fault == SILENCE else 2)
+    return is_proved_at_its_size and question.faulty_count <= config.faults and can_decide
 
 
 def obstacle_to_termination(question: ProofSetting) -> str | None:
@@ -76,9 +92,14 @@ def obstacle_to_termination(question: ProofSetting) -> str | None:
     return None
 
 
+def count_nodes_needed(config: Config) -> int:
+    """Return the fewest nodes with which a repaired protocol keeps all its promises."""
+    return (2 if config.has_broadcast else 3) * config.faults + 1
+
+
 def _too_many_faults(question: ProofSetting) -> str | None:
     config = question.config
-    factor = 2 if config.has_broadcast else 3
-    if config.nodes <= factor * config.faults or question.faulty_count > config.faults:
+    if config.nodes < count_nodes_needed(config) or question.faulty_count > config.faults:
+        factor = 2 if config.has_broadcast else 3
         return f"the proof needs N > {factor}f, and at most f faulty nodes"
     return None

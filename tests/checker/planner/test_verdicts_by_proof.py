@@ -8,8 +8,9 @@ import pytest
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
 from poqi_checker.poqi_protocol.planner import effort, proof, termination
-from poqi_core.readings import HARDENED
-from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
+from poqi_checker.poqi_protocol.results.deciding_bounds import deciding_bounds
+from poqi_core.readings import HARDENED, SYNCHRONOUS
+from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS, SILENCE
 from tests.checker.helpers.partial_answers import STEP, asked, begun, holding, still_open, verdicts
 
 SAFETY = asked("agreement,integrity", HARDENED)
@@ -48,7 +49,7 @@ def by_proof(question=SAFETY, report=None, **limits):
 
 
 def test_the_obstacles_are_those_of_the_options_and_of_the_property() -> None:
-    questions = SAFETY, asked("agreement", HARDENED, nodes=3), asked("blame-soundness", HARDENED)
+    questions = SAFETY, asked("agreement", HARDENED, nodes=2), asked("blame-soundness", HARDENED)
     said = [proof.obstacle(question, question.properties[0]) for question in questions]
     assert [reason and reason[:15] for reason in said] == [
         None,
@@ -175,3 +176,36 @@ def test_few_runs_precede_the_proof_of_termination(method, script, expected, run
     whole = answer.whole()
     assert (verdicts(whole), whole.random_runs, whole.exhausted) == expected
     assert reports[0].activity == "checking termination"
+
+
+@pytest.mark.parametrize(
+    ("options", "is_covered"),
+    [
+        ({"nodes": 3}, True),
+        ({"nodes": 7, "faults": 3}, True),
+        ({"nodes": 3, "fault": SILENCE, "byzantine": ()}, True),
+        ({"nodes": 3, "fault": SILENCE}, False),
+        ({"nodes": 2}, False),
+        ({"nodes": 8, "faults": 3}, False),
+        ({"byzantine": (0, 1)}, False),
+        ({"faults": 2, "readings": SYNCHRONOUS, "network": "rounds"}, False),
+    ],
+    ids=str,
+)
+def test_agreement_in_ballots_is_provable_with_fewer_nodes_than_termination(options, is_covered):
+    question = asked(**{"readings": HARDENED} | options)
+    assert (proof.obstacle(question, question.properties[0]) is None) == is_covered
+    assert "the proof needs N >" in termination.obstacle(question, ENDING.properties[0])
+
+
+def test_with_few_nodes_the_ordinary_search_gets_what_counting_leaves_open(code) -> None:
+    code.uncounted = ["integrity"]
+    answer, _ = by_proof(replace(SAFETY, nodes=3))
+    assert (verdicts(answer.found), still_open(answer)) == ("holds undetermined", "integrity")
+    assert (code.swept, answer.reported_runs) == ([], None)
+
+
+@pytest.mark.parametrize(("nodes", "bounds"), [(6, "for 2 labels"), (7, "")])
+def test_with_few_nodes_no_theorem_covers_further_labels(nodes, bounds) -> None:
+    answer, _ = by_proof(replace(SAFETY, nodes=nodes, faults=2))
+    assert deciding_bounds(answer.question, answer.found.results[0]) == bounds

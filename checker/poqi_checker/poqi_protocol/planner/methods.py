@@ -23,6 +23,7 @@ from poqi_checker.poqi_protocol.planner import (
     delivery,
     first_runs,
     known_attack,
+    one_label,
     proof,
     termination,
     vacuous,
@@ -156,6 +157,7 @@ METHODS = (
     MethodRow("further random runs", _has_long_search, _none, first_runs.by_further_runs),
     MethodRow("the engine evidence", _has_ballots, obstacle_to_evidence, by_evidence),
     COMPOSED,
+    MethodRow("one label", one_label.is_target, one_label.obstacle, one_label.by_one_label),
     MethodRow("a search of all nodes", _is_searchable, _none, by_all_nodes),
 )
 """From the quickest to the most general."""

@@ -34,7 +34,7 @@ from poqi_checker.poqi_protocol.planner.searches import (
     sweep,
 )
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, ForbiddenStep, PropertyResult
-from poqi_checker.provable import obstacle_to_agreement
+from poqi_checker.provable import count_nodes_needed, obstacle_to_agreement
 from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_checker.verdict import Verdict
 from poqi_common.words import counted
@@ -75,6 +75,10 @@ def by_proof(answer: PartialAnswer, question: Question) -> str | None:
         return _by_runs_alone(answer, question, runs, reason)
     method = CheckMethod.BROADCAST if searches_broadcast(question) else CheckMethod.PROOF
     _by_counts(answer, question, method)
+    if question.nodes < count_nodes_needed(question.config):
+        # The rest is often violated, and the ordinary search is quicker than one with abstentions.
+        answer.reported_runs = None
+        return "with so few nodes, counting the votes does not show it"
     is_unproved = answer.open(question.properties) or proved.nodes < question.nodes
     if is_unproved and question.instances_count > MOST_INSTANCES:
         answer.play(question, runs, Effort(question).most_runs)

@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
+from poqi_checker.provable import count_nodes_needed
 from poqi_checker.question import Question
 from poqi_common.words import counted, joined
 from poqi_core.config import Config
@@ -36,7 +37,8 @@ def is_bound_by_labels(question: Question, result: PropertyResult) -> bool:
 def _is_proved_of_outcome(config: Config, name: str) -> bool:
     """Return whether the proofs about the plurality or the median cover a property."""
     promised = VALIDITY, PARTICIPATION, *properties_for(config)
-    return config.orders_labels and any(entry.name == name for entry in promised)
+    is_proved = config.orders_labels and config.nodes >= count_nodes_needed(config)
+    return is_proved and any(entry.name == name for entry in promised)
 
 
 def deciding_bounds(question: Question, result: PropertyResult) -> str:

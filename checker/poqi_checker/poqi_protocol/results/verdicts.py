@@ -49,6 +49,7 @@ class CheckMethod(Enum):
     SINGLE_VIEWS = "single views keep it, in any order"
     COMPOSED = "each case was searched, one view at a time"
     REDUCED = "each case was searched with all nodes together, with reductions"
+    ONE_LABEL = "the ballots were searched with one label, and every outcome ends its sample"
     FULL = "every interleaving of each case was searched"
     FAST = "every interleaving of each case was searched, in compiled code"
 
@@ -67,6 +68,7 @@ _ENGINES = {
         (CheckMethod.ONE_NODE, CheckMethod.SINGLE_VIEWS, CheckMethod.COMPOSED), "composed"
     ),
     **dict.fromkeys((CheckMethod.BROADCAST, CheckMethod.EVIDENCE, CheckMethod.REDUCED), "reduced"),
+    CheckMethod.ONE_LABEL: "reduced",
     CheckMethod.FULL: "full",
     CheckMethod.FAST: "fast",
 }
@@ -82,7 +84,7 @@ _METHOD_NAMES = {
     CheckMethod.ONE_NODE: "exhaustive for each node",
     CheckMethod.SINGLE_VIEWS: "exhaustive for each view",
     **dict.fromkeys((CheckMethod.COMPOSED, CheckMethod.EVIDENCE), "compositional search"),
-    CheckMethod.REDUCED: "search with reductions",
+    **dict.fromkeys((CheckMethod.REDUCED, CheckMethod.ONE_LABEL), "search with reductions"),
     **dict.fromkeys((CheckMethod.FULL, CheckMethod.FAST), "plain search"),
 }
 
