@@ -11,7 +11,7 @@ from threading import Event, Lock, Thread
 from time import perf_counter
 from typing import NamedTuple, Self
 
-from poqi_common.terminal import columns
+from poqi_common.terminal import columns, measure_width, print_message
 
 _PATIENCE = 2.0
 """Seconds from the start of a command until the progress line appears in a terminal."""
@@ -89,11 +89,26 @@ class ProgressLine:
         self._thread.join()
         self.clear()
 
+    @property
+    def _width(self) -> int:
+        """The characters that the line may have; a full row would make a terminal wrap."""
+        return min(columns(), measure_width(sys.stderr)) - 1 if self._is_terminal else sys.maxsize
+
     def clear(self) -> None:
         """Remove the line from the terminal until there is something new to show."""
         if self._shown:
             self._next = perf_counter() + _PAUSE
             _write("\r\x1b[K")
+
+    def _has_waited(self, seconds: float) -> bool:
+        """Return whether the ``with`` block began that long ago."""
+        return perf_counter() >= max(self._began, progress_times.since) + seconds
+
+    def _print_above(self, message: str) -> None:
+        """Print a message that stays, and show the line again below it."""
+        self.clear()
+        with _writing:
+            print_message(message, sys.stderr)
 
     def _keep_showing(self) -> None:
         while not self._ended.wait(_PAUSE):
@@ -106,7 +121,7 @@ class ProgressLine:
             if now >= self._next:
                 self._next = now + _PAUSE
                 self._shown = True
-                _write(f"\r{self._line(now - self._began)[: columns() - 1]}\x1b[K")
+                _write(f"\r{self._line(now - self._began)[: self._width]}\x1b[K")
         elif now >= progress_times.next_line:
             progress_times.next_line = now + _PAUSE_IN_A_FILE
             _write(f"{self._line(now - self._began)}\n")

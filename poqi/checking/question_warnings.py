@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from poqi.checking.plain_check import PlainReport
 from poqi.checking.question_report import QuestionReport
 from poqi.checking.report import CheckReport
-from poqi_checker.provable import obstacle_to_termination
+from poqi_checker.provable import count_nodes_needed, obstacle_to_termination
 from poqi_checker.question import Question
-from poqi_common.arguments import spell_argument
+from poqi_common.arguments import spell_argument, spell_either
 from poqi_common.words import counted, joined
 
 ALREADY_WARNED = "POQI_ALREADY_WARNED"
@@ -28,6 +28,8 @@ def find_warnings(question: Question) -> Iterator[str]:
             f"{spell_argument('engine', 'fast')} gives the same verdicts as the default, but is "
             "slower; it is meant for comparisons, and for --ray"
         )
+    if question.faults == 0 and config.quorum == 1 < question.nodes:
+        yield _warn_of_single_node(question)
     if config.quorum > question.nodes:
         yield (
             f"a quorum is {config.quorum} nodes, but there are only {question.nodes}: no node can "
@@ -38,10 +40,10 @@ def find_warnings(question: Question) -> Iterator[str]:
             f"{question.faulty_count} nodes are faulty, but the quorums tolerate only "
             f"{question.faults}: the protocol promises nothing then"
         )
-    least = (3 if config.has_ballots else 2) * question.faults + 1
+    least = count_nodes_needed(config)
     if config.uses_evidence and question.nodes < least:
         yield (
-            f"{least} nodes are needed to tolerate {counted(question.faults, 'fault')}: the whole "
+            f"{least} nodes are needed to tolerate {counted(question.faults, 'fault')}: a "
             "search may take very long; to look for violations, limit it with "
             f"{spell_argument('max_seconds')}"
         )
@@ -63,6 +65,15 @@ def warn_of_second_sample(report: CheckReport, *, fields: str | None, status: st
     if misleading:
         warning += f". Without it, only one sample counts for {' and for '.join(misleading)}"
     return [warning]
+
+
+def _warn_of_single_node(question: Question) -> str:
+    honest = spell_either(command="-f 1 --fault none", call="faults=1, fault='none'")
+    size = "" if question.nodes > 2 else " with at least three nodes"
+    return (
+        "with f=0, a quorum of 2f+1 is a single node, which then decides alone; for larger "
+        f"quorums without a faulty node, use {honest}{size}"
+    )
 
 
 def _warn_of_termination(question: Question) -> str:

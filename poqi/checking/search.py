@@ -1,5 +1,6 @@
 """The way from a request of ``poqi check`` or :func:`poqi.check` to its report."""
 
+import os
 import time
 from collections.abc import Callable
 from contextlib import ExitStack
@@ -10,7 +11,7 @@ from poqi.checking.paper_question import (
 )
 from poqi.checking.plain_check import check_four_properties
 from poqi.checking.question_report import QuestionReport, build_report
-from poqi.checking.question_warnings import find_warnings
+from poqi.checking.question_warnings import IN_COMPARISON, find_warnings
 from poqi.checking.report import TableReport
 from poqi.checking.requests import CheckRequest
 from poqi.checking.scope import Scope
@@ -72,7 +73,9 @@ def _answer_question(
             partitions = RayPartitions(request.search.max_memory)
             limits = replace(limits, partitions=partitions, workers=1)
         stack.enter_context(ctrl_c_of_a_command())
-        progress = stack.enter_context(SearchProgress())
+        # In a comparison, the reader could not tell whose verdicts they are.
+        progress = SearchProgress(lists_verdicts=IN_COMPARISON not in os.environ)
+        stack.enter_context(progress)
         answered = answer(question, limits.since(started), progress.report)
         second_sample = None
         left = limits.since(started)

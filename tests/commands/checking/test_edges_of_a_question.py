@@ -23,3 +23,22 @@ def test_liars_in_a_search_have_at_most_100_000_labels() -> None:
     assert Question(4, 1, adversary_labels=100_000).adversary_labels == 100_000
     with pytest.raises(QuestionError, match="at most 100,000 in a search"):
         Question(4, 1, adversary_labels=100_001)
+
+
+@pytest.mark.parametrize(
+    ("options", "advice"),
+    [
+        ("-n 3 -f 0", "-f 1 --fault none"),
+        ("-n 2 -f 0", "-f 1 --fault none with at least three nodes"),
+        ("-n 1 -f 0", ""),
+        ("-n 3 -f 0 --reading quorum=majority", ""),
+        ("-n 3 -f 1 --fault none", ""),
+    ],
+)
+def test_a_quorum_of_one_node_is_pointed_out(options, advice, capsys) -> None:
+    assert main(["check", *options.split(), "--property", "validity", "--views", "1"]) == 0
+    printed = capsys.readouterr().err
+    assert ("single node" in printed, printed.partition(" use ")[2].strip()) == (
+        bool(advice),
+        advice,
+    )

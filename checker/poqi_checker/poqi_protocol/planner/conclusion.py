@@ -1,6 +1,7 @@
 """What follows the methods: random runs test each ``holds``, and counterexamples are shortened."""
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 from poqi_checker.budget import Resource
@@ -43,6 +44,8 @@ def conclude(answer: PartialAnswer) -> QuestionResult:
         _doubt_large_edits(answer, question)
         with answer.up_to_a_limit():
             _shorten(answer, question)
+    with suppress(KeyboardInterrupt):  # The answer is complete, and must not be lost now.
+        answer.tell_verdicts()
     whole = answer.whole()
     has_premises = any(result and result.method not in _WITHOUT_TESTS for result in whole.results)
     is_left = has_premises and are_premises_tested(answer.question.config)

@@ -23,10 +23,11 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     unanswered,
     violated,
 )
-from poqi_checker.progress import Progress
+from poqi_checker.progress import OPEN, Progress
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.resources import occupied_kibibytes
+from poqi_common.words import counted
 from poqi_core.properties import Property
 
 Applies: TypeAlias = Callable[[Question, Property], bool]
@@ -305,6 +306,10 @@ class PartialAnswer:
         """The function that reports the progress; None if nobody listens."""
         return self._report and self._tell
 
+    def tell_verdicts(self) -> None:
+        """Report the verdicts, even if no further work follows that would."""
+        self._tell(self._progress)
+
     def give_notice(self, notice: str) -> None:
         """Show ``notice`` at once, beside the progress."""
         self._tell(replace(self._progress, notice=notice))
@@ -314,6 +319,15 @@ class PartialAnswer:
             result.name for result in self._found.results if result.verdict is Verdict.VIOLATED
         )
         names = tuple(dict.fromkeys((*known, *progress.violated)))
-        self._progress = replace(progress, violated=names)
+        question = self.question
+        subject = f"N={question.nodes}, f={question.faults}, {counted(question.samples, 'sample')}"
+        verdicts = {entry.name: self._name_verdict(entry) for entry in question.properties}
+        verdicts |= dict.fromkeys(names, Verdict.VIOLATED.value)
+        self._progress = replace(
+            progress, violated=names, subject=subject, verdicts=tuple(verdicts.items())
+        )
         if self._report is not None:
             self._report(self._progress)
+
+    def _name_verdict(self, entry: Property) -> str:
+        return OPEN if self.open([entry]) else self.result_of(entry).summary
