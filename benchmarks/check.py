@@ -2,6 +2,7 @@
 
     python benchmarks/check.py
     python benchmarks/check.py --beside OLD/.venv/bin/python
+    python benchmarks/check.py --sizes
     python benchmarks/check.py --nearby --beside OLD/.venv/bin/python
 
 The first table includes Python's start-up time.  The second compares the ``full`` and ``reduced``
@@ -10,6 +11,8 @@ installations, and whether it loads numba.  ``--only WORDS`` selects the command
 
 ``--nearby`` asks questions that are an option or two away from README's check, and counts those
 that end with all verdicts within 3.5 times its CPU time; with ``--beside``, its time there.
+
+``--sizes`` divides the CPU time of the table of sizes by that of README's check.
 """
 
 import argparse
@@ -55,6 +58,8 @@ COMMANDS = (
 """The commands to measure."""
 
 README = "check -n 4 -f 1 --samples 2 --network rounds"
+
+SIZES = "check -n 3-7 -f 1-3"
 
 LOSSY = "--network lossy --losses 1"
 ASYNCHRONOUS = "--network asynchronous"
@@ -195,6 +200,15 @@ def count_quick_questions(unit_python: str, questions: Sequence[str]) -> None:
     print(f"{quick} of {len(questions)} have all verdicts within {MOST_TIMES} units")
 
 
+def time_table_of_sizes() -> None:
+    """Print the CPU time of the table of sizes beside README's check, each with an empty cache."""
+    before, table, after = (
+        measure_first_time(sys.executable, arguments)[0] for arguments in (README, SIZES, README)
+    )
+    unit = (before + after) / 2
+    print(f"poqi {SIZES}: {table:.1f} s, {table / unit:.1f} times README's check ({unit:.1f} s)")
+
+
 def compare_engines() -> None:
     """Print how fast the engines ``full`` and ``reduced`` explore the same questions."""
     print(
@@ -224,8 +238,12 @@ def main() -> None:
     parser.add_argument("--repeats", type=int, default=1, help="runs of each command with --beside")
     parser.add_argument("--only", metavar="WORDS", default="", help="time only these commands")
     parser.add_argument("--nearby", action="store_true", help="ask questions near README's check")
+    parser.add_argument("--sizes", action="store_true", help="time the table of sizes")
     options = parser.parse_args()
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+    if options.sizes:
+        time_table_of_sizes()
+        return
     if options.nearby:
         questions = [arguments for arguments in NEARBY if options.only in arguments]
         count_quick_questions(str(Path(options.beside or sys.executable).absolute()), questions)

@@ -72,12 +72,12 @@ def wrapped(line: str, width: int) -> list[str]:
 
 def fitted(text: str) -> str:
     """Wrap lines to the width of the terminal, and colour the verdicts."""
-    whole = _wrap_text(text, columns())
-    if not has_colours():
-        return whole
-    return _VERDICT.sub(
-        lambda found: f"{found[1]}\x1b[{_COLOURS[found[2]]}m{found[2]}\x1b[0m", whole
-    )
+    return _VERDICT.sub(lambda found: found[1] + coloured(found[2]), _wrap_text(text, columns()))
+
+
+def coloured(word: str) -> str:
+    """Return a verdict in its colour, if stdout shows colours; other words stay as they are."""
+    return f"\x1b[{_COLOURS[word]}m{word}\x1b[0m" if word in _COLOURS and has_colours() else word
 
 
 def _wrap_text(text: str, width: int) -> str:

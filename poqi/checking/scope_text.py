@@ -22,6 +22,7 @@ from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.words import counted, joined
 from poqi_core.readings import PROFILES
+from poqi_core.runs.faults_and_networks import NONE
 from poqi_traces.text.words import node_names
 
 LEFT_TO_CI = "PoQI's test suite covers the rest"
@@ -99,6 +100,23 @@ def describe_bounds(scope: Scope) -> str:
     network = _describe_network(question, is_short=True)
     bounds = [labels] if question.config.has_broadcast else [length, labels]
     return f"{network}; {', '.join([counted(question.samples, 'sample'), *bounds])}"
+
+
+def describe_any_size(scope: Scope) -> list[str]:
+    """Return a line with the protocol and its bounds, and one with the faults, for any N and f."""
+    question, fault = scope.question, scope.question.fault
+    bounds = [counted(question.samples, "sample")]
+    if question.views is not None:
+        bounds.append(f"up to {counted(question.views, 'view')} each")
+    elif not question.config.uses_evidence:
+        bounds.append("all views up to a conflict")
+    bounds.append(counted(question.labels, "label"))
+    network = _describe_network(question, is_short=True)
+    faults = _describe_powers(question, f"f {fault.adjective} nodes, any of the N", question.labels)
+    return [
+        f"{_name_protocol(scope)}, {network}; {', '.join(bounds)}",
+        describe_faults(question) if fault == NONE else faults,
+    ]
 
 
 def describe_premises(scopes: Sequence[Scope]) -> list[str]:
@@ -365,19 +383,24 @@ def describe_faults(question: Question) -> str:
         return "no faulty node"
     else:
         nodes = f"{node_names(question.placements[0])} {adjective}"
+    honest = question.nodes - question.faulty_count
+    return _describe_powers(question, nodes, min(question.labels, honest * question.samples))
+
+
+def _describe_powers(question: Question, nodes: str, used: int) -> str:
+    """Say what the faulty ``nodes`` can do, if honest nodes use that many labels."""
     if not question.fault.forges:
         return f"{nodes} ({question.fault.meaning})"
-    return f"{nodes}; arbitrary messages over {_describe_lies(question)}"
+    return f"{nodes}; arbitrary messages over {_describe_lies(question, used)}"
 
 
-def _describe_lies(question: Question) -> str:
+def _describe_lies(question: Question, used: int) -> str:
     if question.adversary_labels is not None:
         bound = _describe_lowest_labels(question.adversary_labels)
     elif question.predictions is not None:
         bound = counted(question.instance(question.predictions).labels, "label")
     else:
         # In each case liars have one label more than honest nodes use, and two for numbers.
-        used = min(question.labels, (question.nodes - question.faulty_count) * question.samples)
         bound = f"{used + (2 if question.config.decides_numbers else 1)} labels at most"
     if question.adversary_evidence is not None:
         bound += f" and {counted(question.adversary_evidence, 'set')} of predictions"

@@ -18,8 +18,10 @@ from poqi.checking.question_warnings import ALREADY_WARNED, IN_COMPARISON, warn_
 from poqi.checking.report import AUDIT, CheckReport, print_report
 from poqi.checking.requests import CheckRequest
 from poqi.checking.search import search
+from poqi.checking.size_table import print_sizes
 from poqi.options.common import add_verbose_option
 from poqi.options.search import add_search_options, read_check
+from poqi.options.sizes import allow_several_sizes, read_sizes
 from poqi_common.terminal import print_warnings
 
 
@@ -27,11 +29,14 @@ def configure(parser: argparse.ArgumentParser) -> None:
     """Declare the options."""
     parser.usage = "%(prog)s -n N -f F [options]     %(prog)s FILE.py [options]"
     add_search_options(parser)
+    allow_several_sizes(parser)
     add_verbose_option(parser, AUDIT)
 
 
 def run(arguments: argparse.Namespace) -> int:
     """Search for violations, and print which properties hold."""
+    if (sizes := read_sizes(arguments)) is not None:
+        return print_sizes(sizes, _warn, as_json=arguments.json, is_verbose=arguments.verbose)
     request = read_check(arguments)
     report: CheckReport
     if isinstance(request, CheckRequest):

@@ -5,6 +5,7 @@ from argparse import ArgumentTypeError
 import pytest
 
 from poqi.arguments.values import check_integer
+from poqi.main import main
 from poqi.options.common import whole_number_from
 from poqi_checker.instance import QuestionError
 from poqi_checker.question import Question
