@@ -40,7 +40,6 @@ OLD_NAMES: Mapping[str, str] = {
     "check --cluster": "--ray",
     "check --endless": Gone("leave it out; termination is checked for every sample"),
     "check --checkpoint": Gone("limit the search with --max-seconds, or divide it with --ray"),
-    "check --coverage": Gone("poqi show --json FILE lists what happened in every step"),
     "simulate --until-violated": Gone("leave it out; --runs says how many are drawn"),
     "explore --save-dir": Gone("leave it out; the page hands the file to the browser"),
     "show --mermaid": Gone("use --svg FILE"),

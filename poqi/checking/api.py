@@ -11,6 +11,7 @@ import poqi_traces
 from poqi.arguments.calls import call_from_python, warn_at_call
 from poqi.arguments.nodes import list_members, list_nodes, split_items
 from poqi.arguments.readings import GivenReadings, list_readings
+from poqi.checking.coverage import add_coverage
 from poqi.checking.paper_question import SAMPLES
 from poqi.checking.plain_check import PlainReport
 from poqi.checking.question_warnings import warn_of_second_sample
@@ -138,6 +139,9 @@ class CheckResult:
         not_checked: those of ``four_properties`` whose question is too large.  They are
             ``undetermined`` there, but do not count for the truth of this result.
         text: what ``print`` shows.
+        coverage: with ``coverage=True``, the name of each rule of the protocol -> the random runs
+            in which an honest node applies it; else None.  A rule with 0 may still be reachable.
+        coverage_runs: the number of all those runs.
     """
 
     verdicts: Mapping[str, str]
@@ -152,6 +156,8 @@ class CheckResult:
     heading: str = ""
     not_checked: tuple[str, ...] = ()
     text: str = ""
+    coverage: Mapping[str, int] | None = None
+    coverage_runs: int = 0
 
     def __setstate__(self, stored: dict[str, object]) -> None:
         vars(self).update(stored)
@@ -256,6 +262,7 @@ def check(
     max_memory: int | None = None,
     workers: int | None = 1,
     engine: str = "auto",
+    coverage: bool = False,
 ) -> CheckResult:
     """Search all runs of the protocol, within bounds, for a violation of a property.
 
@@ -297,6 +304,7 @@ def check(
         max_memory: the memory limit in MiB; by default 3/4 of the free memory.
         workers: the number of processes; None for one on each core.
         engine: the search algorithm.
+        coverage: whether to count the rules that random runs within the bounds reach.
 
     Raises:
         ValueError: the arguments are invalid or contradict each other.
@@ -340,7 +348,11 @@ def check(
         )
         settings = SearchSettings(first, max_seconds, max_states, max_memory, workers, engine)
         request = CheckRequest(
-            question, settings, list_members(members), list_nodes("stolen", stolen)
+            question,
+            settings,
+            list_members(members),
+            list_nodes("stolen", stolen),
+            coverage=bool(coverage),
         )
         report = search(request, warn_at_call, keeps_runs=True)
         fields, status = "the verdicts of the result", "its status (holds, bool)"
@@ -350,8 +362,18 @@ def check(
         raise KeyboardInterrupt
     command = spell_command(request)
     if isinstance(report, PlainReport):
-        return _build_plain_result(report, command)
-    return _build_result(report, command)
+        result = _build_plain_result(report, command)
+    else:
+        result = _build_result(report, command)
+    if not request.coverage:
+        return result
+    covered = add_coverage(request, report)
+    return replace(
+        result,
+        text=f"{result.text}\n\n{covered.tabulate_rules()}",
+        coverage=covered.coverage.counts,
+        coverage_runs=covered.coverage.runs,
+    )
 
 
 def simulate(

@@ -27,7 +27,7 @@ from poqi_common.errors import CommandError, Exit
 from poqi_common.progress import environment_of_part
 from poqi_common.terminal import columns
 
-_CORE = Path(poqi_core.__path__[0]).resolve()
+CORE = Path(poqi_core.__path__[0]).resolve()
 """Folder with the rules of the protocol."""
 
 _PACKAGES = ("", "checker", "traces", "runner", "cluster")
@@ -56,7 +56,7 @@ class ComparedRules:
         """Return the places at which the user's rules are known to differ from these."""
         if not self.core:
             return set()
-        return find_differences(self.core[0] / _CORE.name, _CORE) or set()
+        return find_differences(self.core[0] / CORE.name, CORE) or set()
 
     def fetch_text(self, *options: str) -> str:
         """Return what ``poqi check`` prints with these rules, and with further ``options``."""
@@ -111,16 +111,16 @@ def open_both_rules(
     with _extract_unchanged_rules(request.unchanged) as core:
         if not core and unchanged == yours:
             raise CommandError(
-                "nothing is changed: name a --reading, edit poqi_core in a clone of the "
-                "repository, or name another one with --unchanged; for the published and the "
-                "repaired protocol, run poqi compare --paper"
+                f"nothing is changed in {CORE}: name a --reading, edit poqi_core in a clone that "
+                "is installed with pip install -e, or name another one with --unchanged; for the "
+                "published and the repaired protocol, run poqi compare --paper"
             )
         yield ComparedRules(unchanged, core), ComparedRules(yours)
 
 
 def names_same_rules(named: str | None) -> bool:
     """Return whether ``--unchanged`` names a folder that has the user's rules."""
-    return named is not None and _is_core(Path(named)) and have_same_rules(Path(named), _CORE)
+    return named is not None and _is_core(Path(named)) and have_same_rules(Path(named), CORE)
 
 
 def _is_core(folder: Path) -> bool:
@@ -159,19 +159,19 @@ def _extract_unchanged_rules(named: str | None) -> Iterator[Sequence[Path]]:
         with TemporaryDirectory() as folder:
             bytecode = shutil.ignore_patterns("__pycache__")
             shutil.copytree(
-                named, Path(folder, _CORE.name), ignore=bytecode, ignore_dangling_symlinks=True
+                named, Path(folder, CORE.name), ignore=bytecode, ignore_dangling_symlinks=True
             )
             yield (Path(folder),)
         return
     since = named or "HEAD"
-    exists = _git("rev-parse", "--quiet", "--verify", f"{since}:./{_CORE.name}").returncode == 0
+    exists = _git("rev-parse", "--quiet", "--verify", f"{since}:./{CORE.name}").returncode == 0
     if not exists and named is not None:
         raise CommandError(
             f"--unchanged {named} is neither a commit nor a folder poqi_core, which has the files "
             "__init__.py and step.py"
         )
     # Outside a repository, poqi_core is an installed copy and is assumed to be unedited.
-    if not exists or _git("diff", "--quiet", since, "--", _CORE.name).returncode == 0:
+    if not exists or _git("diff", "--quiet", since, "--", CORE.name).returncode == 0:
         yield ()
         return
     with TemporaryDirectory() as folder:
@@ -189,6 +189,6 @@ def _is_of_package(member: tarfile.TarInfo) -> bool:
 
 def _git(*words: str) -> subprocess.CompletedProcess[bytes]:
     try:
-        return subprocess.run(["git", *words], cwd=_CORE.parent, capture_output=True)
+        return subprocess.run(["git", *words], cwd=CORE.parent, capture_output=True)
     except OSError:  # Git is not installed.
         return subprocess.CompletedProcess(words, 128, b"", b"git is not installed")

@@ -11,6 +11,7 @@ from typing import NamedTuple, NotRequired, TypeAlias, TypedDict
 
 from poqi.checking.follow_ups import JsonFollowUp, spell_follow_ups
 from poqi.checking.scope_table import scope_table
+from poqi_checker.poqi_protocol.planner.notes import select_main_notes
 from poqi_common.terminal import columns, fitted, table
 from poqi_common.words import counted, joined
 from poqi_core.properties import OF_THE_PAPER
@@ -63,11 +64,13 @@ class Comparison:
 
     Attributes:
         notes: what the reader should know about the two sides.
+        advice: the lines that follow a ``holds`` of the user's rules.
     """
 
     before: JsonReport
     after: JsonReport
     notes: Sequence[str] = ()
+    advice: Sequence[str] = ()
 
     @property
     def has_one_property(self) -> bool:
@@ -116,6 +119,10 @@ class Comparison:
             lines.append(f"With {samples}, your rules violate {joined(violated)}.")
         for report in reports:
             lines += _caveats(report)
+        notes = dict.fromkeys(note for report in reports for note in report.get("notes", ()))
+        lines += [f"note: {note}" for note in (notes if is_verbose else select_main_notes(notes))]
+        if any(_is_checked_holds(result) for report in reports for result in report["results"]):
+            lines += self.advice
         for report in reports:
             lines += spell_follow_ups(report.get("follow_ups", ()))
         if is_verbose:
@@ -137,7 +144,7 @@ class Comparison:
             rows.sort(key=lambda row: row[0] != "validity")
             return _fit_tables([head, *rows])[0]
         leading = _rows(list(_pairs(self.before.get("four_properties"), four)))
-        others = _rows([pair for pair in pairs if is_verbose or not _says_nothing(*pair)])
+        others = _rows([pair for pair in pairs if is_verbose or not _says_nothing(four, *pair)])
         upper, lower = _fit_tables([head, *leading], others)
         return "\n".join([fitted(four["heading"]), upper, "", fitted(self.after["heading"]), lower])
 
@@ -193,13 +200,20 @@ def _rows(pairs: Sequence[tuple[str, JsonResult, JsonResult]]) -> list[list[str]
 def _summary(result: JsonResult) -> str:
     """Return the verdict as ``poqi check`` words it; custom protocols have no such field."""
     if "summary" in result:
-        return str(result["summary"])
+        beyond = "; violated with 2 samples" if result.get("violated_with_two_samples") else ""
+        return f"{result['summary']}{beyond}"
     steps = result.get("steps")
     return read_verdict(result) + (f" in {steps} steps" if steps else "")
 
 
-def _says_nothing(name: str, before: JsonResult, after: JsonResult) -> bool:
+def _is_checked_holds(result: JsonResult) -> bool:
+    return result["verdict"] == "holds" and result.get("engine") != "assumed"
+
+
+def _says_nothing(four: JsonReport, name: str, before: JsonResult, after: JsonResult) -> bool:
     """Return whether a row only repeats one of the four properties, and holds on both sides."""
+    if after.get("violated_with_two_samples") and name not in _violated(four):
+        return False
     is_same = read_verdict(before) == read_verdict(after)
     return name in OF_THE_PAPER and is_same and after["verdict"] == "holds"
 
@@ -209,12 +223,10 @@ def _violated(report: JsonReport) -> list[str]:
 
 
 def _caveats(report: JsonReport) -> Iterator[str]:
-    """Yield why a verdict is undetermined, or what a ``holds`` assumes, and the notes."""
+    """Yield why a verdict is undetermined, or what a ``holds`` assumes."""
     where = f" with {counted(report['samples'], 'sample')}" if "samples" in report else ""
     for name, result in _by_name(report).items():
         verdict = read_verdict(result)
         has_caveat = verdict == "undetermined" or (verdict == "holds" and result.get("reason"))
-        has_caveat = has_caveat or result.get("violated_with_two_samples")
         if has_caveat and "description" in result:
             yield f"{name}{where}: {result['description']}"
-    yield from (f"note: {note}" for note in report.get("notes", ()))

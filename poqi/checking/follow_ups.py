@@ -7,6 +7,8 @@ from typing import NamedTuple, TypedDict
 from poqi.checking.requests import QuestionRequest
 from poqi.checking.spelling import build_request, spell_check
 from poqi_checker.instance import MOST_LABELS
+from poqi_checker.poqi_protocol.conformance.shipped import is_edited
+from poqi_checker.poqi_protocol.planner.delivery import delivery_assumption
 from poqi_checker.poqi_protocol.results.deciding_bounds import (
     is_bound_by_labels,
     is_bound_by_samples,
@@ -14,11 +16,13 @@ from poqi_checker.poqi_protocol.results.deciding_bounds import (
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.provable import obstacle_to_termination
 from poqi_checker.question import Question
+from poqi_common.arguments import spell_argument, spell_either
 from poqi_common.words import joined
 from poqi_core.properties import OF_THE_PAPER
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
 
-_UNPROVED = "in random runs under partial synchrony"
+_ONLY_RUNS = "in random runs"
+"""How a change begins if no method could say ``holds``."""
 
 
 class FollowUp(NamedTuple):
@@ -52,9 +56,33 @@ def suggest_check(profile: str, question: Question, name: str, change: str = "")
     runs = build_request(profile, question)
     if name == "termination" and question.needs_partial_synchrony:
         timely = replace(runs, network=PARTIALLY_SYNCHRONOUS, losses=0, partition=None)
-        change = _UNPROVED if obstacle_to_termination(question) else "under partial synchrony"
-        return FollowUp(name, timely, change)
+        is_provable = obstacle_to_termination(question) is None
+        change = "under partial synchrony"
+        return FollowUp(name, timely, change if is_provable else f"{_ONLY_RUNS} {change}")
+    if _has_only_random_runs(question, name):
+        change = f"{_ONLY_RUNS} {change}".rstrip()
     return FollowUp(name, runs, change)
+
+
+def _has_only_random_runs(question: Question, name: str) -> bool:
+    if name == "termination":
+        is_timely = question.network == PARTIALLY_SYNCHRONOUS
+        return is_timely and obstacle_to_termination(question) is not None
+    is_about_losses = name == "validity" and not question.config.uses_evidence
+    return is_about_losses and delivery_assumption(question) is None
+
+
+def advise_on_edits(question: Question) -> list[str]:
+    """Return the line below a ``holds`` of an edited published protocol; else nothing.
+
+    A repair can hold only because two labels never lead to the rule that it has left as it was.
+    """
+    if question.config.uses_evidence or not is_edited(question.config):
+        return []
+    options = [spell_either(command="--coverage", call="coverage=True")]
+    if question.predictions is None and question.labels < MOST_LABELS:
+        options.append(spell_argument("labels", question.labels + 1))
+    return [f"To test a holds of edited rules, check it with {' and with '.join(options)}."]
 
 
 def find_follow_ups(profile: str, question: Question, result: PropertyResult) -> list[FollowUp]:
@@ -89,7 +117,8 @@ def spell_follow_ups(groups: Iterable[JsonFollowUp]) -> Iterator[str]:
     """Yield a line that says what each command is for, and the command."""
     for group in groups:
         subject = f"{joined(group['properties'])} {group['change']}".rstrip()
-        yield f"{'to try' if group['change'] == _UNPROVED else 'for a verdict on'} {subject}:"
+        purpose = "to try" if group["change"].startswith(_ONLY_RUNS) else "for a verdict on"
+        yield f"{purpose} {subject}:"
         yield f"  {group['command']}"
 
 

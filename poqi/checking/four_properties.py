@@ -12,6 +12,7 @@ from poqi.checking.requests import PaperComparisonRequest, QuestionRequest
 from poqi.checking.scope import Scope
 from poqi.checking.scope_table import scope_table
 from poqi.checking.scope_text import (
+    SAME_ROUND,
     describe_faults,
     describe_premises,
     describe_proved_code,
@@ -26,7 +27,7 @@ from poqi.checking.verdicts import SearchVerdict, build_verdict
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError, parse_patterns
-from poqi_checker.poqi_protocol.planner.notes import failure_notes
+from poqi_checker.poqi_protocol.planner.notes import failure_notes, select_main_notes
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
 from poqi_checker.progress import Progress, SearchProgress
 from poqi_checker.question import MOST_INSTANCES, Question, TooManyInstancesError
@@ -110,7 +111,8 @@ class PaperComparison:
             lines.append(self._describe_named_samples())
         for heading, scope in self._columns.items():
             notes = failure_notes(scope.question, scope.answer)
-            lines += [f"note ({heading}): {note}" for note in notes]
+            shown = notes if is_verbose else select_main_notes(notes)
+            lines += [f"note ({heading}): {note}" for note in shown]
         lines += ["", self._tabulate_scope() if is_verbose else self._describe_premises()]
         return fitted("\n".join(lines))
 
@@ -178,6 +180,7 @@ class PaperComparison:
         for heading, scope in self._columns.items():
             rows.append((heading, describe_search(scope, "every run, up to each violation")))
             rows += [("proved", describe_proved_code(scope)), ("tested", describe_tests(scope))]
+        rows.append(("assumed", SAME_ROUND))
         return scope_table([*rows, ("trusted", describe_reductions([*self._columns.values()]))])
 
     def _describe_premises(self) -> str:

@@ -13,7 +13,7 @@ from typing import TypeAlias
 
 from poqi.checking.follow_ups import group_follow_ups
 from poqi.checking.paper_question import SAMPLES, question_of_the_paper
-from poqi.checking.question_report import QuestionReport, build_report
+from poqi.checking.question_report import QuestionReport, build_report, spell_notes
 from poqi.checking.report import list_effort
 from poqi.checking.scope import Scope
 from poqi.checking.scope_text import (
@@ -24,7 +24,7 @@ from poqi.checking.scope_text import (
     merge_limits,
 )
 from poqi.checking.verdict_table import Row, VerdictTable
-from poqi.checking.verdicts import SearchVerdict, build_verdict
+from poqi.checking.verdicts import CUT_SHORT, SearchVerdict, build_verdict
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.instance import QuestionError
@@ -42,8 +42,6 @@ from poqi_traces import Trace
 
 MOST_STATES = 20_000
 """The work for the four properties if the exit status is 1 anyway, as a limit on states."""
-
-_CUT_SHORT = "cut short after another violation"
 
 _TOO_LARGE = "the question is too large"
 
@@ -111,7 +109,7 @@ class PlainReport(QuestionReport):
         """Return the table with both groups; unless it is verbose, no line repeats another."""
         four = self.four
         shown = [entry for entry in self.in_order if is_verbose or not self._repeats(entry)]
-        notes = [*dict.fromkeys(f"note: {note}" for note in (*four.notes, *self.notes))]
+        notes = spell_notes([four, self], is_verbose=is_verbose)
         # The line of a vacuous property names the option for its verdict, and needs no command.
         advised = [entry for entry in shown if is_verbose or not entry.is_vacuous]
         notes += four.advise(is_verbose)
@@ -137,7 +135,7 @@ class PlainReport(QuestionReport):
         if entry.verdict is Verdict.UNDETERMINED:
             return leading.verdict is entry.verdict and not leading.is_unchecked
         is_covered = entry.is_vacuous or leading.verdict is Verdict.HOLDS
-        return is_covered and not entry.leads_with_violation
+        return is_covered and not entry.has_violation
 
     def _build_leading_row(self, entry: SearchVerdict) -> Row:
         row = entry.as_row()
@@ -178,7 +176,9 @@ def _select(report: QuestionReport, verdict: Verdict) -> list[str]:
 
 def _build_usual_row(entry: SearchVerdict) -> Row:
     row = entry.as_row()
-    if entry.result.needs_samples and not entry.fails_with_two_samples:
+    if entry.result.needs_samples and entry.fails_with_two_samples:
+        return row._replace(reason="")
+    if entry.result.needs_samples:
         return row._replace(reason=f"for a verdict, add {spell_argument('samples', SAMPLES)}")
     return row
 
@@ -233,7 +233,7 @@ def _word_verdict(entry: SearchVerdict, is_brief: bool) -> SearchVerdict:
     if entry.stopped_by is Resource.CASES:
         return replace(entry, obstacle=_TOO_LARGE, is_unchecked=True)
     if is_brief and entry.stopped_by is Resource.STATES:
-        return replace(entry, obstacle=_CUT_SHORT)
+        return replace(entry, obstacle=CUT_SHORT)
     return entry
 
 

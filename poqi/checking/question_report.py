@@ -8,6 +8,7 @@ from pathlib import Path
 import poqi_traces
 from poqi.checking.follow_ups import (
     FollowUp,
+    advise_on_edits,
     find_follow_ups,
     find_place_in_paper,
     group_follow_ups,
@@ -30,7 +31,7 @@ from poqi.checking.spelling import build_request, spell_check, spell_violation
 from poqi.checking.verdict_table import VerdictTable
 from poqi.checking.verdicts import SearchVerdict, build_verdict
 from poqi_checker.budget import Limits, Resource
-from poqi_checker.poqi_protocol.planner.notes import failure_notes
+from poqi_checker.poqi_protocol.planner.notes import failure_notes, select_main_notes
 from poqi_checker.poqi_protocol.planner.second_sample import with_second_sample
 from poqi_checker.poqi_protocol.planner.shortest import shrink_runs
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
@@ -82,7 +83,7 @@ class QuestionReport(TableReport):
     @property
     def first_violated(self) -> SearchVerdict | None:
         """The first verdict whose line says ``violated``."""
-        return next((entry for entry in self.in_order if entry.leads_with_violation), None)
+        return next((entry for entry in self.in_order if entry.has_violation), None)
 
     @property
     def overturned(self) -> list[str]:
@@ -125,8 +126,9 @@ class QuestionReport(TableReport):
             describe_protocol(scope),
             describe_faults(scope.question),
             [(describe_bounds(scope), rows)],
-            [*dict.fromkeys(f"note: {note}" for note in self.notes), *self.advise(is_verbose)],
+            [*spell_notes([self], is_verbose=is_verbose), *self.advise(is_verbose)],
             [] if is_verbose else describe_premises([scope]),
+            status=self.status.value,
         )
 
     def advise(self, is_verbose: bool) -> Iterator[str]:
@@ -191,6 +193,15 @@ class QuestionReport(TableReport):
             "reason": f"it holds {entry.result.reason}" if is_assumed else entry.as_row().reason,
             "command": suggest_check(self.scope.profile, self.scope.question, entry.name).command,
         }
+
+
+def spell_notes(reports: Sequence[QuestionReport], *, is_verbose: bool) -> list[str]:
+    """Return the lines with the notes of reports on one protocol, and the advice on its edits."""
+    notes = dict.fromkeys(note for report in reports for note in report.notes)
+    lines = [f"note: {note}" for note in (notes if is_verbose else select_main_notes(notes))]
+    if any(report.scope.has_holds for report in reports):
+        lines += advise_on_edits(reports[0].scope.question)
+    return lines
 
 
 def build_report(

@@ -1,6 +1,7 @@
 """Warnings about a question whose answer will say little, or will take long."""
 
-from collections.abc import Iterator
+import sys
+from collections.abc import Iterable, Iterator
 
 from poqi.checking.plain_check import PlainReport
 from poqi.checking.question_report import QuestionReport
@@ -8,6 +9,7 @@ from poqi.checking.report import CheckReport
 from poqi_checker.provable import count_nodes_needed, obstacle_to_termination
 from poqi_checker.question import Question
 from poqi_common.arguments import spell_argument, spell_either
+from poqi_common.terminal import print_message
 from poqi_common.words import counted, joined
 
 ALREADY_WARNED = "POQI_ALREADY_WARNED"
@@ -28,8 +30,6 @@ def find_warnings(question: Question) -> Iterator[str]:
             f"{spell_argument('engine', 'fast')} gives the same verdicts as the default, but is "
             "slower; it is meant for comparisons, and for --ray"
         )
-    if question.faults == 0 and config.quorum == 1 < question.nodes:
-        yield _warn_of_single_node(question)
     if config.quorum > question.nodes:
         yield (
             f"a quorum is {config.quorum} nodes, but there are only {question.nodes}: no node can "
@@ -51,6 +51,22 @@ def find_warnings(question: Question) -> Iterator[str]:
         yield _warn_of_termination(question)
 
 
+def note_single_node(questions: Iterable[Question]) -> None:
+    """Say on stderr if f=0 lets one node decide, since users often mean only that nobody lies."""
+    sizes = [
+        one.nodes for one in questions if one.faults == 0 and one.config.quorum == 1 < one.nodes
+    ]
+    if not sizes:
+        return
+    honest = spell_either(command="-f 1 --fault none", call="faults=1, fault='none'")
+    least = "" if min(sizes) > 2 else " with at least three nodes"
+    print_message(
+        "note: with f=0, a quorum of 2f+1 is a single node, which then decides alone\n"
+        f"  for larger quorums without a faulty node, use {honest}{least}",
+        sys.stderr,
+    )
+
+
 def warn_of_second_sample(report: CheckReport, *, fields: str | None, status: str) -> list[str]:
     """Return a warning if properties that hold for one sample are violated with two.
 
@@ -65,15 +81,6 @@ def warn_of_second_sample(report: CheckReport, *, fields: str | None, status: st
     if misleading:
         warning += f". Without it, only one sample counts for {' and for '.join(misleading)}"
     return [warning]
-
-
-def _warn_of_single_node(question: Question) -> str:
-    honest = spell_either(command="-f 1 --fault none", call="faults=1, fault='none'")
-    size = "" if question.nodes > 2 else " with at least three nodes"
-    return (
-        "with f=0, a quorum of 2f+1 is a single node, which then decides alone; for larger "
-        f"quorums without a faulty node, use {honest}{size}"
-    )
 
 
 def _warn_of_termination(question: Question) -> str:

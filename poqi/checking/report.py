@@ -110,7 +110,11 @@ class TableReport(CheckReport):
     def as_text(self, trace_file: Path | None = None, *, is_verbose: bool) -> str:
         """Return the table, with the options and the command that tell more."""
         table = self.build_table(is_verbose=is_verbose)
-        violated = [row.name for row in table.rows if row.verdict == Verdict.VIOLATED.value]
+        violated = [
+            f"{row.name} with 2 samples" if row.fails_with_two_samples else row.name
+            for row in table.rows
+            if row.verdict == Verdict.VIOLATED.value or row.fails_with_two_samples
+        ]
         if violated and trace_file != STANDARD_STREAM:
             table = table._replace(pointer=self.point_to_run(violated[0], trace_file))
         if not is_verbose:

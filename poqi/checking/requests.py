@@ -196,6 +196,7 @@ class CheckRequest:
         ray: the address of Ray's head node, to search on its machines.
         trace: the file for a counterexample.
         stops_without_proof: as in :class:`.Limits`.
+        coverage: True to list the rules that runs reach; or one rule, whose run ``trace`` gets.
     """
 
     question: QuestionRequest
@@ -205,6 +206,7 @@ class CheckRequest:
     ray: str | None = None
     trace: Path | None = None
     stops_without_proof: bool = False
+    coverage: bool | str = False
 
     def __post_init__(self) -> None:
         if self.members is not None:
@@ -226,6 +228,8 @@ class CheckRequest:
             del given["network"]
         if self.ray is not None:
             given["ray"] = self.ray
+        if self.coverage:
+            given["coverage"] = self.coverage
         for name in given:
             if name not in _WITH_MEMBERS:
                 raise CommandError(f"{spell_argument(name)} cannot be used together with {members}")
@@ -290,6 +294,8 @@ class RuleComparisonRequest:
     def __post_init__(self) -> None:
         if self.check.trace is not None:
             raise CommandError("--trace is not supported here; use poqi check with one --property")
+        if isinstance(self.check, CheckRequest) and self.check.coverage:
+            raise CommandError("--coverage is not supported here; use poqi check --coverage")
 
 
 @dataclass(frozen=True)

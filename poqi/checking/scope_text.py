@@ -22,11 +22,14 @@ from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.words import counted, joined
 from poqi_core.readings import PROFILES
-from poqi_core.runs.faults_and_networks import NONE
+from poqi_core.runs.faults_and_networks import NONE, has_rounds
 from poqi_traces.text.words import node_names
 
 LEFT_TO_CI = "PoQI's test suite covers the rest"
 """What follows the tests that a check has made, if it has left some to CI."""
+
+SAME_ROUND = "every model answers in the same round"
+"""What lock-step rounds assume of the models, beside what they assume of the network."""
 
 _CASE_BY_CASE = CheckMethod.COMPOSED, CheckMethod.REDUCED, CheckMethod.FULL, CheckMethod.FAST
 """The methods that go through the runs of each case."""
@@ -199,6 +202,8 @@ def tabulate_scope(scope: Scope) -> str:
 def _list_trusted(scope: Scope) -> Iterator[str]:
     if scope.assumes_agreement:
         yield f"it is assumed that the code keeps to the proof at N={scope.question.nodes} too"
+    if scope.has_holds and has_rounds(scope.question.network):
+        yield f"it is assumed that {SAME_ROUND}"
     if scope.has_holds:
         yield describe_reductions([scope])
 
@@ -389,18 +394,21 @@ def describe_faults(question: Question) -> str:
 
 def _describe_powers(question: Question, nodes: str, used: int) -> str:
     """Say what the faulty ``nodes`` can do, if honest nodes use that many labels."""
+    if question.fault.crashes:
+        labels = _describe_faulty_labels(question, used)
+        return f"{nodes} ({question.fault.meaning}); their predictions range over {labels}"
     if not question.fault.forges:
         return f"{nodes} ({question.fault.meaning})"
-    return f"{nodes}; arbitrary messages over {_describe_lies(question, used)}"
+    return f"{nodes}; arbitrary messages over {_describe_faulty_labels(question, used)}"
 
 
-def _describe_lies(question: Question, used: int) -> str:
+def _describe_faulty_labels(question: Question, used: int) -> str:
     if question.adversary_labels is not None:
         bound = _describe_lowest_labels(question.adversary_labels)
     elif question.predictions is not None:
         bound = counted(question.instance(question.predictions).labels, "label")
     else:
-        # In each case liars have one label more than honest nodes use, and two for numbers.
+        # In each case faulty nodes have one label more than honest nodes use, and two for numbers.
         bound = f"{used + (2 if question.config.decides_numbers else 1)} labels at most"
     if question.adversary_evidence is not None:
         bound += f" and {counted(question.adversary_evidence, 'set')} of predictions"

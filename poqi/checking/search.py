@@ -11,7 +11,7 @@ from poqi.checking.paper_question import (
 )
 from poqi.checking.plain_check import check_four_properties
 from poqi.checking.question_report import QuestionReport, build_report
-from poqi.checking.question_warnings import IN_COMPARISON, find_warnings
+from poqi.checking.question_warnings import IN_COMPARISON, find_warnings, note_single_node
 from poqi.checking.report import TableReport
 from poqi.checking.requests import CheckRequest
 from poqi.checking.scope import Scope
@@ -65,6 +65,10 @@ def _answer_question(
     check_writable(request.trace, FileKind.TRACE)
     for warning in find_warnings(question):
         warn(warning)
+    # In a comparison, the reader could not tell which side a note or a verdict is about.
+    is_alone = IN_COMPARISON not in os.environ
+    if is_alone:
+        note_single_node([question])
     with ExitStack() as stack:
         if request.ray is not None:
             from poqi.checking.distributed import RayPartitions, connected
@@ -73,9 +77,7 @@ def _answer_question(
             partitions = RayPartitions(request.search.max_memory)
             limits = replace(limits, partitions=partitions, workers=1)
         stack.enter_context(ctrl_c_of_a_command())
-        # In a comparison, the reader could not tell whose verdicts they are.
-        progress = SearchProgress(lists_verdicts=IN_COMPARISON not in os.environ)
-        stack.enter_context(progress)
+        progress = stack.enter_context(SearchProgress(lists_verdicts=is_alone))
         answered = answer(question, limits.since(started), progress.report)
         second_sample = None
         left = limits.since(started)

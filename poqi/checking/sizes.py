@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from poqi.checking.paper_question import SAMPLES, network_of_the_paper
 from poqi.checking.question_report import QuestionReport, build_report
-from poqi.checking.question_warnings import find_warnings
+from poqi.checking.question_warnings import find_warnings, note_single_node
 from poqi.checking.requests import QuestionRequest, SearchSettings
 from poqi.checking.scope import Scope
 from poqi_checker.answer import answer
@@ -131,6 +131,7 @@ def check_sizes(request: SizesRequest, warn: Callable[[str], None]) -> Iterator[
     asked = [question for question in questions.values() if isinstance(question, Question)]
     for warning in dict.fromkeys(text for question in asked for text in find_warnings(question)):
         warn(warning)
+    note_single_node(asked)
 
     def check_each() -> Iterator[SizeResult]:
         lists_verdicts = True

@@ -4,6 +4,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from poqi_common.arguments import spell_argument
 from poqi_common.terminal import columns, wrapped
 from poqi_common.words import joined
 
@@ -11,6 +12,8 @@ WIDTH = 80
 """The columns for the line of a property; a wider terminal gets the same table."""
 
 _VERDICTS = "violated", "holds", "vacuous", "undetermined", "not checked"
+
+_ONE, _TWO = "1 sample", "2 samples"
 
 
 class Row(NamedTuple):
@@ -20,12 +23,14 @@ class Row(NamedTuple):
         verdict: its word, such as ``holds`` or ``not checked``.
         details: the method with its states, and then what is left out if the line is full.
         reason: what explains the verdict; it stands below the table if the line is full.
+        fails_with_two_samples: True if a random run beyond the bounds violates the property.
     """
 
     name: str
     verdict: str
     details: Sequence[str] = ()
     reason: str = ""
+    fails_with_two_samples: bool = False
 
 
 class VerdictTable(NamedTuple):
@@ -38,6 +43,7 @@ class VerdictTable(NamedTuple):
         notes: the lines below the verdicts, such as commands.
         premises: the sentences on what the verdicts assume, or have only tested.
         pointer: a sentence that leads to a counterexample.
+        status: the exit status, if it rests on the one group; else None.
     """
 
     protocol: str
@@ -46,6 +52,7 @@ class VerdictTable(NamedTuple):
     notes: Sequence[str] = ()
     premises: Sequence[str] = ()
     pointer: str = ""
+    status: int | None = None
 
     @property
     def rows(self) -> list[Row]:
@@ -64,8 +71,10 @@ def format_table(table: VerdictTable) -> str:
     explained: dict[str, list[str]] = defaultdict(list)
     for bounds, rows in table.groups:
         lines += [""] if has_title else ["", bounds]
-        for row in rows:
-            line = _add_details(f"{row.name:<{names}}  {row.verdict:<{verdicts}}  ", row.details)
+        head, cells = _align_verdicts(rows, verdicts)
+        lines += [" " * (names + 2) + head] if head else []
+        for row, cell in zip(rows, cells, strict=True):
+            line = _add_details(f"{row.name:<{names}}  {cell}  ", row.details)
             reason = f"; {row.reason}" if row.details and row.reason else row.reason
             if reason and len(line + reason) > WIDTH:
                 explained[row.reason].append(row.name)
@@ -76,6 +85,17 @@ def format_table(table: VerdictTable) -> str:
     lines += filter(None, [*table.notes, " ".join(table.premises)])
     lines += _sum_up(table)
     return "\n".join(part for line in lines for part in wrapped(line, columns()))
+
+
+def _align_verdicts(rows: Sequence[Row], width: int) -> tuple[str, list[str]]:
+    """Return the head and the cells of the verdicts; a single column has no head."""
+    if not any(row.fails_with_two_samples for row in rows):
+        return "", [row.verdict.ljust(width) for row in rows]
+    width = max(len(_ONE), *(len(row.verdict) for row in rows))
+    # Random runs cannot show that a property holds, so the other cells stay empty.
+    second = {True: "violated".ljust(len(_TWO)), False: " " * len(_TWO)}
+    cells = [f"{row.verdict:<{width}}  {second[row.fails_with_two_samples]}" for row in rows]
+    return f"{_ONE:<{width}}  {_TWO}", cells
 
 
 def _add_details(start: str, details: Sequence[str]) -> str:
@@ -91,5 +111,17 @@ def _sum_up(table: VerdictTable) -> Iterator[str]:
     counts = Counter(row.verdict for row in table.rows)
     words = {"holds": "hold"} if counts["holds"] > 1 else {}
     total = ", ".join(f"{counts[one]} {words.get(one, one)}" for one in _VERDICTS if counts[one])
+    if failing := sum(row.fails_with_two_samples for row in table.rows):
+        if table.status is not None:
+            total = f"With {_ONE}, {total} (status {table.status})"
+        runs = "a random run violates" if failing == 1 else "random runs violate"
+        beyond = f"With {spell_argument('samples', 2)}, {runs} {failing}."
+        parts = (
+            [f"{total}. {beyond}"]
+            if len(f"{total}. {beyond}") <= columns()
+            else [f"{total}.", beyond]
+        )
+        yield from filter(None, [table.pointer, *parts])
+        return
     whole = f"{total}. {table.pointer}".rstrip()
     yield from [whole] if len(whole) <= WIDTH else filter(None, [table.pointer, f"{total}."])

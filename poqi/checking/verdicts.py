@@ -16,6 +16,9 @@ from poqi_core.runs.faults_and_networks import Fault
 from poqi_traces import Trace
 from poqi_traces.text.words import node_names
 
+CUT_SHORT = "cut short, as another property is violated"
+"""Why a property is undetermined if a violation has decided the exit status anyway."""
+
 
 @dataclass(frozen=True, kw_only=True)
 class PropertyVerdict(ABC):
@@ -103,7 +106,7 @@ class SearchVerdict(PropertyVerdict):
         return lead + self.summary + self.detail
 
     @property
-    def leads_with_violation(self) -> bool:
+    def has_violation(self) -> bool:
         """True if its line says ``violated``, within the bounds or with a second sample."""
         return self.verdict is Verdict.VIOLATED or self.fails_with_two_samples
 
@@ -112,9 +115,6 @@ class SearchVerdict(PropertyVerdict):
         result = self.result
         word = "vacuous" if self.is_vacuous else self.verdict.value
         states = [counted(result.states, "state")] if result.states else []
-        if self.fails_with_two_samples:
-            lead = f"with 2 samples (random run); {word} with 1"
-            return Row(self.name, Verdict.VIOLATED.value, [lead, *states])
         if self.is_unchecked:
             return Row(self.name, self.summary, reason=self.obstacle or "")
         if result.method is CheckMethod.ASSUMED:
@@ -131,7 +131,7 @@ class SearchVerdict(PropertyVerdict):
             reason = reason.partition("; ")[0]
         elif result and result.method is CheckMethod.DUTIES:
             reason = "assumed: partial synchrony"
-        return Row(self.name, word, details, reason)
+        return Row(self.name, word, details, reason, self.fails_with_two_samples)
 
     def as_json(self, trace_file: Path | None) -> dict[str, object]:
         """Return the fields of an entry of ``results``."""
@@ -171,7 +171,7 @@ def build_verdict(
         result=result,
         fault=question.fault,
         obstacle=_explain_undetermined(answer, result) if is_open else None,
-        stopped_by=answer.exhausted if is_open and not has_other_reason else None,
+        stopped_by=answer.exhausted if is_open and not has_other_reason else result.stopped_by,
     )
 
 
@@ -180,11 +180,16 @@ def _explain_undetermined(answer: QuestionResult, result: PropertyResult) -> str
         return result.reason
     if answer.forbidden_step is not None:
         tried = f"; no violation in {counted(answer.random_runs, 'random run')}"
-        return f"the proof does not cover these rules{tried if answer.random_runs else ''}"
+        reason = f"the proof does not cover these rules{tried if answer.random_runs else ''}"
+        if answer.exhausted in (Resource.SECONDS, Resource.CTRL_C):
+            reason += f"; {STOP_REASONS[answer.exhausted]}"
+        return reason
     if result.beyond:
         return "some runs continue past the last view or ballot that was searched"
     if answer.exhausted is None or answer.exhausted is Resource.PROPERTIES:
         return "violated if messages can be late; no such run in rounds was found"
+    if answer.exhausted is Resource.VIOLATION:
+        return CUT_SHORT
     if answer.exhausted is Resource.TURN:
         return "no method has settled it"
     return STOP_REASONS[answer.exhausted]

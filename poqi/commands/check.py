@@ -14,6 +14,7 @@ Exit status: 0 holds, 1 violated, 2 wrong options, 3 undetermined.
 import argparse
 import os
 
+from poqi.checking.coverage import add_coverage
 from poqi.checking.question_warnings import ALREADY_WARNED, IN_COMPARISON, warn_of_second_sample
 from poqi.checking.report import AUDIT, CheckReport, print_report
 from poqi.checking.requests import CheckRequest
@@ -45,6 +46,8 @@ def run(arguments: argparse.Namespace) -> int:
         if IN_COMPARISON not in os.environ:  # A comparison says the same below its table.
             for warning in warn_of_second_sample(report, fields=fields, status="the exit status"):
                 _warn(warning)
+        if request.coverage:
+            report = add_coverage(request, report)
     else:
         from poqi.checking.custom import check_protocol  # Lazy, so that other checks start faster.
 

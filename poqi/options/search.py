@@ -1,6 +1,7 @@
 """The options of ``poqi check``, which ``poqi compare`` has too."""
 
 import argparse
+from difflib import get_close_matches
 from pathlib import Path
 
 from poqi.arguments.nodes import list_members, list_nodes
@@ -12,6 +13,7 @@ from poqi.options.question import (
     read_question,
     refuse_for_custom_protocol,
 )
+from poqi_checker.poqi_protocol.analyses.rule_coverage import RULES
 from poqi_checker.question import ENGINES, Question
 from poqi_common.errors import CommandError
 
@@ -29,6 +31,14 @@ def add_search_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("file", metavar="FILE.py", nargs="?", help=argparse.SUPPRESS)
     add_question_options(parser)
     add_output_options(parser)
+    parser.add_argument(
+        "--coverage",
+        nargs="?",
+        const=True,
+        type=_parse_rule,
+        metavar="RULE",
+        help="list the rules that runs reach; --trace saves a run up to RULE",
+    )
     parser.add_argument(STOP_WITHOUT_PROOF, action="store_true", help=argparse.SUPPRESS)
     change = parser.add_argument_group("membership change")
     change.add_argument("--members", metavar="NODES", help="new list of members, such as 0,1,2,new")
@@ -79,6 +89,16 @@ def add_search_options(parser: argparse.ArgumentParser) -> None:
     )
 
 
+def _parse_rule(text: str) -> str:
+    if text.endswith(".py"):
+        raise argparse.ArgumentTypeError(f"applies only to PoQI's own protocol, not to {text}")
+    if (name := text.lower().replace("_", "-")) in RULES:
+        return name
+    close = get_close_matches(name, RULES, 1)
+    hint = f"did you mean {close[0]}?" if close else "--coverage alone lists the rules"
+    raise argparse.ArgumentTypeError(f"there is no rule {text!r}; {hint}")
+
+
 def read_search_settings(arguments: argparse.Namespace) -> SearchSettings:
     """Return how the options want a protocol to be searched."""
     return SearchSettings(
@@ -117,4 +137,5 @@ def read_check(arguments: argparse.Namespace) -> CheckRequest | CustomCheckReque
         ray=arguments.ray,
         trace=arguments.trace,
         stops_without_proof=arguments.stop_without_proof,
+        coverage=arguments.coverage or False,
     )

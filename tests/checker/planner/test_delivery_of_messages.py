@@ -54,7 +54,8 @@ def test_where_messages_are_lost_only_a_run_gives_a_verdict(question, script, ve
     (result,) = answer.whole().results
     assert (result.verdict, answer.whole().exhausted) == (verdict, end)
     if verdict is Verdict.UNDETERMINED:
-        assert result.reason == f"no loss violates it in {runs.played['validity']} random runs"
+        tried = f"no loss violates it in {runs.played['validity']} random runs"
+        assert result.reason == "Ctrl-C was pressed; " * (end is Resource.CTRL_C) + tried
 
 
 def test_a_rule_that_raises_in_a_run_with_losses_is_reported(runs) -> None:

@@ -32,11 +32,12 @@ def test_termination_says_why_it_has_few_runs_after_an_unsafe_edit() -> None:
     assert "if it is checked alone; no violation in " in answer.result_of(termination).reason
 
 
-def test_termination_has_no_reason_of_its_own_if_the_time_is_up_at_once() -> None:
+def test_termination_names_the_time_limit() -> None:
     question = asked("termination", HARDENED, network=PARTIALLY_SYNCHRONOUS)
     by_duties(answer := begun(question, seconds=0), question)
     (result,) = answer.found.results
-    assert (result.verdict, result.reason) == (Verdict.UNDETERMINED, None)
+    assert (result.verdict, result.reason) == (Verdict.UNDETERMINED, "the time was up")
+    assert result.stopped_by.value == "time"
 
 
 @pytest.mark.parametrize(

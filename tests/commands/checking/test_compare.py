@@ -61,6 +61,8 @@ def test_an_edited_rule_beside_the_unchanged_one(tmp_path: Path) -> None:
     # The edited rules do not allow this run, so it is printed with the unchanged quorum.
     assert "with the unchanged rules:" in found.stdout
     assert "quorum 1\n" in found.stdout
+    assert "check it with --coverage" in found.stdout
+    assert "your rules are those in" not in found.stdout
     assert "--trace" not in found.stdout, "compare refuses that option"
 
 
@@ -73,6 +75,7 @@ def test_an_edit_that_only_another_profile_runs_gets_a_note(tmp_path: Path) -> N
     found = compare(tmp_path, "--unchanged", str(CORE))
     note = "note: the profile paper runs none of the edited rules; use --profile hardened"
     assert (found.returncode, note in found.stdout) == (0, True)
+    assert f"your rules are those in {tmp_path / CORE.name}" in found.stdout
 
 
 @pytest.mark.slow  # Starts other programs.
@@ -104,7 +107,7 @@ def test_a_core_with_a_new_message_beside_the_last_commit(tmp_path: Path) -> Non
 def test_without_a_change_there_is_nothing_to_compare(tmp_path: Path) -> None:
     found = compare(tmp_path)
     assert found.returncode == 2
-    assert "nothing is changed" in found.stderr or "nothing to compare" in found.stderr
+    assert f"nothing is changed in {CORE}" in found.stderr or "nothing to compare" in found.stderr
 
 
 @pytest.mark.slow  # Starts other programs.

@@ -107,7 +107,7 @@ def test_a_random_violation_is_shown_unless_the_four_have_one(two: str, is_shown
     runs = made_up("agreement=violated", samples=2).scope.answer
     usual = build_report(made_up("agreement=holds unanimity=holds").scope, (), runs)
     report = plain(made_up(f"agreement={two}", samples=2), usual)
-    line = "\nagreement  violated  with 2 samples (random run); holds with 1\n"
+    line = "1 sample  2 samples\nagreement  holds     violated\nunanimity  holds\n"
     assert (line in report.as_text(is_verbose=False)) == is_shown
     assert report.overturned == ["agreement"]
 
@@ -235,5 +235,27 @@ def test_a_vacuous_property_that_a_second_sample_violates_needs_no_advice() -> N
     usual = build_report(made_up("acceptance=vacuous unanimity=holds").scope, (), runs)
     for report in usual, plain(made_up("agreement=holds", 2), usual):
         text = report.as_text(is_verbose=False)
-        assert "with 2 samples (random run); vacuous with 1" in text
+        assert "acceptance  vacuous   violated" in text
         assert "for a verdict" not in text
+
+
+@pytest.mark.parametrize(
+    ("other", "total"),
+    [
+        ("holds", "2 hold (status 0)"),
+        ("violated", "1 violated, 1 holds (status 1)"),
+        ("undetermined", "1 holds, 1 undetermined (status 3)"),
+    ],
+)
+def test_the_last_line_keeps_the_status_apart_from_a_second_sample(other, total, monkeypatch):
+    runs = made_up("acceptance=violated unanimity=undetermined", samples=2).scope.answer
+    usual = build_report(made_up(f"acceptance=holds unanimity={other}").scope, (), runs)
+    sentences = [f"With 1 sample, {total}.", "With samples=2, a random run violates 1."]
+    lines = usual.as_text(is_verbose=False).splitlines()
+    assert lines[-2].endswith("counterexample to acceptance with 2 samples.")
+    assert lines[3].index("2 samples") == lines[4].index("violated")
+    both = plain(made_up("agreement=violated", 2), usual).as_text(is_verbose=False)
+    assert (both.count("  2 samples\n"), "status" in both) == (1, False)
+    for spare, last in (0, [" ".join(sentences)]), (-1, sentences):
+        monkeypatch.setenv("COLUMNS", str(len(" ".join(sentences)) + spare))
+        assert usual.as_text(is_verbose=False).splitlines()[-len(last) :] == last

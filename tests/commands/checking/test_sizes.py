@@ -112,9 +112,13 @@ def test_json_has_one_object_a_line_and_nothing_else(checks, capsys) -> None:
     assert err == "Left out: 1 size with N < 2f+1.\n"
 
 
-def test_a_warning_is_given_once_and_before_the_table(checks) -> None:
-    check("-n 3-5 -f 0")
-    assert [call.before.err.count("single node") for call in checks] == [1, 0, 0]
+@pytest.mark.parametrize(
+    ("options", "words"),
+    [("-n 2,3 -f 0", "at least three nodes"), ("-n 5,6 -f 2 --profile hardened", "7 nodes are")],
+)
+def test_a_note_or_a_warning_is_given_once_and_before_the_table(options, words, checks) -> None:
+    check(options)
+    assert [call.before.err.count(words) for call in checks] == [1, 0]
 
 
 @pytest.mark.parametrize(

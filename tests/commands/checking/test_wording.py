@@ -208,14 +208,34 @@ def test_a_violation_on_both_sides_keeps_its_row_for_one_sample() -> None:
 
 
 def test_a_comparison_tells_what_could_overturn_a_holds_of_yours() -> None:
-    fails = row("holds") | {"violated_with_two_samples": True, "description": "holds, but"}
+    fails = row("holds") | {"violated_with_two_samples": True, "summary": "holds"}
     more = {"properties": ["agreement"], "change": "with 3 labels", "command": "poqi check"}
     report = {"results": [fails], "follow_ups": [more], "scope": ""}
-    assert Comparison(report, report).as_text(is_verbose=False).splitlines()[-3:] == [
-        "agreement: holds, but",
+    assert Comparison(report, report).as_text(is_verbose=False).splitlines()[1:] == [
+        "agreement  holds; violated with 2 samples  holds; violated with 2 samples",
+        "",
+        "0 verdicts changed",
         "for a verdict on agreement with 3 labels:",
         "  poqi check",
     ]
+
+
+@pytest.mark.parametrize(("in_rounds", "is_shown"), [("holds", True), ("violated", False)])
+def test_a_comparison_shows_a_second_sample_that_the_four_lack(in_rounds, is_shown) -> None:
+    report = plain("holds", in_rounds)
+    report["results"][0] |= {"violated_with_two_samples": True, "summary": "holds"}
+    text = Comparison(report, report).as_text(is_verbose=False)
+    assert ("holds; violated with 2 samples" in text) == is_shown
+
+
+@pytest.mark.parametrize(
+    ("result", "is_advised"),
+    [(row("holds"), True), (row("violated"), False), (row("holds") | {"engine": "assumed"}, False)],
+)
+def test_the_advice_on_an_edit_follows_only_a_checked_holds(result, is_advised) -> None:
+    report = {"results": [result, row("violated", "unanimity")], "scope": ""}
+    text = Comparison(report, report, advice=["try more"]).as_text(is_verbose=False)
+    assert ("try more" in text) == is_advised
 
 
 def test_a_holds_is_a_caveat_only_with_a_reason() -> None:
@@ -264,7 +284,7 @@ EMPTY = {"vacuous": True, "reason": "one label; add another"}
 def test_a_row_has_the_method_the_states_and_the_case(result, row, words: str) -> None:
     question = Question(4, 1)
     verdict = build_verdict(question, unanswered(question, None), result)
-    _, word, details, reason = verdict.as_row()
+    _, word, details, reason, _ = verdict.as_row()
     assert ((word, list(details), reason), verdict.describe()) == (row, words)
     assert (verdict.as_json(None)["method"] is None) == (result.method is None)
 
@@ -281,7 +301,8 @@ def test_rules_outside_the_proof_are_not_blamed_on_a_limit() -> None:
     question = Question(4, 1, HARDENED, properties=properties_named(["agreement"]))
     answer = replace(unanswered(question, Resource.SECONDS), forbidden_step=STEP)
     verdict = build_verdict(question, answer, answer.results[0])
-    assert (verdict.stopped_by, verdict.obstacle) == (None, "the proof does not cover these rules")
+    assert verdict.stopped_by is None
+    assert verdict.obstacle == "the proof does not cover these rules; the time was up"
     searched = replace(answer, results=(replace(HOLDS, method=CheckMethod.REDUCED),))
     bounds = dict(list_runs(Scope("hardened", question, searched)))["bounds"]
     assert bounds.endswith("in the search, and any number in the proof")

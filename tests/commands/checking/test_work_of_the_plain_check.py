@@ -20,7 +20,7 @@ from poqi_checker.verdict import Verdict
 from poqi_core.readings import PROFILES
 
 BRIEF = plain_check.MOST_STATES
-CUT_SHORT = "undetermined cut short after another violation"
+CUT_SHORT = "undetermined cut short, as another property is violated"
 AT_LIMIT = "undetermined the state limit was reached"
 
 

@@ -168,7 +168,7 @@ def _settle_several_samples(answer: PartialAnswer, question: Question) -> str | 
     unanimous = question.instance((rows[0],) * question.samples)
     bounds = _only_bounds(unanimous, max(unanimous.labels, question.labels + 1))
     if (of_nodes := decides_in_order((bounds, tuple(range(question.nodes))))) is None:
-        return "one node alone may finish its samples out of order"
+        return "with these rules, one node alone may finish its samples out of order"
     visited = SearchSize.total([*searches, of_nodes])
     answer.count_shared(visited)
     # Without liars, agreement can fail only if the samples have a second label.

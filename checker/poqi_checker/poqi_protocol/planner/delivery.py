@@ -17,6 +17,7 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     CheckMethod,
     PropertyResult,
     QuestionResult,
+    note_limit,
     unanswered,
     violated,
 )
@@ -98,6 +99,7 @@ def _played(question: Question, limits: Limits) -> QuestionResult:
         else:
             reason = f"no loss violates it in {counted(runs.played, 'random run')}"
             results.append(PropertyResult(name, Verdict.UNDETERMINED, method=method, reason=reason))
+    results = [note_limit(result, budget.exhausted) for result in results]
     stop = Resource.PROPERTIES if len(runs.violations) == len(results) else Resource.TURN
     found = unanswered(question, budget.exhausted or stop)
     seconds = time.monotonic() - started

@@ -46,7 +46,7 @@ class RandomRuns:
         self.error: RuleRaisesError | None = None
         self.aim: Aim | None = None
         self.question = question
-        self._draws = _draws(question)
+        self._draws = draw_cases(question)
 
     def play(self, runs: int, is_enough: Callable[[], bool]) -> None:
         """Go on up to that many ``runs`` in all, or until ``is_enough`` returns True.
@@ -117,7 +117,7 @@ def _runs_survived(key: Hashable) -> int:
     return runs
 
 
-def _draws(question: Question) -> Iterator[tuple[Instance, str]]:
+def draw_cases(question: Question) -> Iterator[tuple[Instance, str]]:
     """Yield the instance and the seed of each run.
 
     An instance has the same runs in every question.  So a violation is found again at once if only

@@ -27,6 +27,8 @@ _FEWEST_RUNS = 30
 _RUNS_WITH_A_SECOND_SAMPLE = 60
 """About one such run in ten violates the published protocol."""
 
+_MOST_COVERAGE_RUNS = 300
+
 _STATES_OF_A_RUN = 100
 """What a run before the search counts towards a limit on states."""
 
@@ -117,6 +119,11 @@ class Effort:
     def runs_with_second_sample(self) -> int:
         """The runs with two samples, after a property has held for one."""
         return min(_RUNS_WITH_A_SECOND_SAMPLE, self.usual_runs)
+
+    @property
+    def coverage_runs(self) -> int:
+        """The runs in which ``--coverage`` looks for each rule."""
+        return min(_MOST_COVERAGE_RUNS, self.usual_runs)
 
     def _limit_retests(self, runs: int) -> int:
         """Return how many of so many ``runs`` test the ``holds`` of a search or a proof.

@@ -5,7 +5,8 @@ protocol's rules can break an assumption, so the checker tests each one.  If a t
 search runs without that reduction, and a note tells the user.
 """
 
-from collections.abc import Iterator, Set
+import re
+from collections.abc import Iterable, Iterator, Set
 from importlib.util import find_spec
 from typing import NamedTuple
 
@@ -29,11 +30,17 @@ from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.errors import install_hint
 from poqi_common.words import joined
+from poqi_core.readings import REGISTER
 
 _REMEDY_FOR_STEP = (
     "for a proof, the rules must avoid this step (docs/contributing/rules.md says where labels and "
     "rewards may change); if the step is meant, there is no proof, and poqi simulate tests them"
 )
+
+_CANNOT_SETTLE = " cannot settle "
+
+_OF_THE_RULES = re.compile("|".join(["rules", "readings", *(f"{one.name}=" for one in REGISTER)]))
+"""How an obstacle names a reading or an edit.  ``poqi compare`` has only the text of a note."""
 
 _STATES_WORTH_COMPILING = 200_000
 """From this many states on, a search of every interleaving takes longer than its compilation."""
@@ -55,6 +62,21 @@ def failure_notes(question: Question, answer: QuestionResult) -> Iterator[str]:
         yield f"--engine fast is the same search, compiled; to get it, {install_hint('fast')}"
 
 
+def select_main_notes(notes: Iterable[str]) -> list[str]:
+    """Return the notes for a first screen, each reason once.
+
+    That a method does not apply is of interest only if a reading or an edit is the cause.
+    """
+    by_reason: dict[str, str] = {}
+    for note in notes:
+        reason = note.partition(_CANNOT_SETTLE)[2].partition(": ")[2]
+        if not reason:
+            by_reason[note] = note
+        elif _OF_THE_RULES.search(reason):
+            by_reason[reason] = max(by_reason.get(reason, ""), note, key=len)
+    return list(by_reason.values())
+
+
 def _would_gain_from_numba(question: Question, answer: QuestionResult) -> bool:
     is_compilable = question.engine == "full" and question.network == "asynchronous"
     return is_compilable and answer.states >= _STATES_WORTH_COMPILING and not find_spec("numba")
@@ -72,7 +94,7 @@ def _notes_on_obstacles(answer: QuestionResult, explained: Set[str | None]) -> I
     for (method, reason), properties in names.items():
         methods.setdefault((joined(properties), reason), []).append(method)
     for (subject, reason), kept in methods.items():
-        yield f"{joined(kept)} cannot settle {subject}: {reason}"
+        yield f"{joined(kept)}{_CANNOT_SETTLE}{subject}: {reason}"
 
 
 def _notes_on_rules(question: Question, answer: QuestionResult) -> Iterator[_Note]:

@@ -69,7 +69,7 @@ def by_proof(answer: PartialAnswer, question: Question) -> str | None:
             return None
         with answer.working_on("computing all outcomes"):
             if searches_broadcast(question) and not broadcast_holds(question, answer.budget):
-                return "the search of the broadcast has found a run that breaks its promises"
+                return "with these rules, a search finds a run that breaks the broadcast's promises"
     proved = proved_config(question.config)
     if is_edited(question.config) and (reason := gap_in_size(question.config, proved)) is not None:
         return _by_runs_alone(answer, question, runs, reason)

@@ -27,6 +27,7 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     ForbiddenStep,
     PropertyResult,
     QuestionResult,
+    note_limit,
     unanswered,
     violated,
 )
@@ -101,7 +102,9 @@ class _Termination:
             self._lack = "" if self._missed is None else self._lack
         except KeyboardInterrupt:
             budget.stop(Resource.CTRL_C)
-        results = tuple(map(self._result, self._question.properties))
+        results = tuple(
+            note_limit(self._result(entry), budget.exhausted) for entry in self._question.properties
+        )
         found = unanswered(self._question, budget.exhausted)
         if all(result.verdict is Verdict.HOLDS for result in results):
             found = replace(found, finished=found.instances)

@@ -1,11 +1,11 @@
 """Combine search results into verdicts: holds, violated or undetermined."""
 
 from collections.abc import Hashable, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import NamedTuple, TypeAlias
 
-from poqi_checker.budget import Resource
+from poqi_checker.budget import STOP_REASONS, Resource
 from poqi_checker.instance import Instance, pattern_text
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict, in_one_line
@@ -135,6 +135,7 @@ class PropertyResult:
         cited: the obstacle that ``reason`` includes, and that therefore needs no note.
         states: the states that ``method`` visited for this verdict; None if it visited none, as a
             proof or a random run.  Properties that share a search each have its states.
+        stopped_by: the limit that ``reason`` names; None if it names none.
     """
 
     name: str
@@ -154,6 +155,7 @@ class PropertyResult:
     bounds: str = field(default="", compare=False)
     cited: str | None = field(default=None, compare=False)
     states: int | None = field(default=None, compare=False)
+    stopped_by: Resource | None = field(default=None, compare=False)
 
     def __setstate__(self, stored: dict[str, object]) -> None:
         vars(self).update({"stored_engine": stored.pop("engine", "")}, **stored)
@@ -338,6 +340,14 @@ def unanswered(question: Question, exhausted: Resource | None) -> QuestionResult
     """Return the result for a question of which no instance was searched."""
     results = (PropertyResult(entry.name, Verdict.UNDETERMINED) for entry in question.properties)
     return QuestionResult(tuple(results), 0, 0, question.instances_count, 0, exhausted, 0.0)
+
+
+def note_limit(result: PropertyResult, limit: Resource | None) -> PropertyResult:
+    """Return ``result``; if ``limit`` has left it undetermined, its reason begins with that."""
+    if limit is None or result.verdict is not Verdict.UNDETERMINED:
+        return result
+    reason = "; ".join(filter(None, [STOP_REASONS[limit], result.reason]))
+    return replace(result, reason=reason, stopped_by=limit)
 
 
 def violated(

@@ -1,0 +1,148 @@
+"""What ``--coverage`` adds to the report of a check: the rules that its random runs reach."""
+
+import shlex
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+import poqi_traces
+from poqi.checking.loading import this_command
+from poqi.checking.plain_check import PlainReport
+from poqi.checking.question_report import QuestionReport
+from poqi.checking.report import CheckReport
+from poqi.checking.requests import CheckRequest
+from poqi.checking.scope import Scope
+from poqi.checking.scope_text import describe_bounds, describe_runs
+from poqi_checker.budget import STOP_REASONS, Budget, Resource
+from poqi_checker.poqi_protocol.analyses.rule_coverage import RULES, RuleCoverage, measure_coverage
+from poqi_checker.verdict import Verdict
+from poqi_common.errors import Exit
+from poqi_common.interrupt import ctrl_c_of_a_command
+from poqi_common.output import STANDARD_STREAM
+from poqi_common.progress import TaskProgress
+from poqi_common.terminal import columns, fitted, wrapped
+from poqi_common.words import counted
+from poqi_traces import Trace
+
+_LEAST_SECONDS = 3.0
+"""The time for the runs if the check has left less of its limit."""
+
+_LEAST_WIDTH = 30
+"""The columns for the words of a rule, even in a narrow terminal."""
+
+
+@dataclass(frozen=True)
+class CoverageReport(CheckReport):
+    """The report of a check, followed by the rules that were reached.
+
+    Attributes:
+        scope: the question whose runs were played.
+        rule: the rule whose run ``--trace`` saves, in place of a counterexample; None for none.
+    """
+
+    check: QuestionReport
+    scope: Scope
+    coverage: RuleCoverage
+    rule: str | None = None
+
+    @property
+    def verdict(self) -> Verdict:
+        """The verdict of the check."""
+        return self.check.verdict
+
+    @property
+    def status(self) -> Exit:
+        """The exit status of the check."""
+        return self.check.status
+
+    @property
+    def counterexample(self) -> Trace | None:
+        """The run for ``--trace``."""
+        if self.rule is None:
+            return self.check.counterexample
+        if (run := self.coverage.examples.get(self.rule)) is None:
+            return None
+        scope = f"Scope: a random run up to the rule {self.rule}, of {describe_runs(self.scope)}."
+        profile = self.scope.profile
+        return poqi_traces.record(run, None, profile=profile, scope=scope, command=this_command())
+
+    def explain_missing_trace(self) -> str:
+        """Say why there is no run for ``--trace``."""
+        if self.rule is None:
+            return self.check.explain_missing_trace()
+        return f"{self.rule} is not reached in {counted(self.coverage.runs, 'run')}"
+
+    def describe_scope(self) -> str:
+        """Return the scope of the check."""
+        return self.check.describe_scope()
+
+    def list_fields(self, trace_file: Path | None) -> dict[str, object]:
+        """Return the fields of the check, and the counts with their bounds."""
+        return {
+            **self.check.list_fields(None if self.rule else trace_file),
+            "coverage": self.coverage.counts,
+            "coverage_runs": self.coverage.runs,
+            "coverage_bounds": describe_bounds(self.scope),
+        }
+
+    def as_text(self, trace_file: Path | None = None, *, is_verbose: bool) -> str:
+        """Return the table of verdicts, and that of the rules."""
+        # No file has the counterexample then, so the check must point to none.
+        verdicts = self.check.as_text(
+            STANDARD_STREAM if self.rule else trace_file, is_verbose=is_verbose
+        )
+        return f"{verdicts}\n\n{self.tabulate_rules()}\n{fitted(self._point_to_run(trace_file))}"
+
+    def tabulate_rules(self) -> str:
+        """Return the bounds, the rules that were reached, and then the others."""
+        coverage, counts = self.coverage, self.coverage.counts
+        reached = [name for name in counts if counts[name]]
+        others = [name for name in counts if not counts[name]]
+        head, *rows = _format_rules({name: counts[name] for name in (*reached, *others)})
+        runs = counted(coverage.runs, "random run")
+        title = f"Coverage: honest nodes apply {len(reached)} of {len(counts)} rules in {runs}"
+        lines = [fitted(f"{title}\n{describe_bounds(self.scope)}"), "", head, *rows[: len(reached)]]
+        if others:
+            lines += ["", f"not reached in {counted(coverage.runs, 'run')}:", *rows[len(reached) :]]
+        if coverage.exhausted is not None:
+            lines.append(f"note: the runs ended early, as {STOP_REASONS[coverage.exhausted]}")
+        if coverage.error is not None:
+            lines.append(fitted(f"note: some runs do not count, as {coverage.error}"))
+        return "\n".join(lines)
+
+    def _point_to_run(self, file: Path | None) -> str:
+        if self.rule is None:
+            return "\n--coverage RULE --trace FILE saves a run up to a rule's first use."
+        if self.rule not in self.coverage.examples:
+            return f"\n{self.explain_missing_trace()}."
+        if file is None:
+            return f"\n--trace FILE saves a run up to the first use of {self.rule}."
+        return f"\nA run up to the first use of {self.rule}: poqi show {shlex.quote(str(file))}"
+
+
+def _format_rules(counts: Mapping[str, int]) -> list[str]:
+    """Return the head and an entry for each rule; the words of a rule wrap within their column."""
+    width = max(map(len, counts))
+    rows = [("rule", "runs", "section of the paper")]
+    rows += [(name, str(count), RULES[name].value) for name, count in counts.items()]
+    entries = []
+    for name, count, words in rows:
+        start = f"{name:<{width}}  {count:>4}  "
+        lines = wrapped(words, max(columns() - len(start), _LEAST_WIDTH))
+        entries.append(start + f"\n{' ' * len(start)}".join(lines))
+    return entries
+
+
+def add_coverage(request: CheckRequest, check: CheckReport) -> CoverageReport:
+    """Play the runs for the report of ``request``; a plain check gets those with two samples."""
+    assert isinstance(check, QuestionReport), "a membership change has no coverage"
+    scopes = [check.four.scope, check.scope] if isinstance(check, PlainReport) else [check.scope]
+    seconds = request.search.max_seconds
+    if seconds is not None:
+        seconds = max(seconds - sum(scope.answer.seconds for scope in scopes), _LEAST_SECONDS)
+    budget = Budget(seconds=seconds, exhausted=Resource.CTRL_C if check.is_interrupted else None)
+    scope = Scope(check.scope.profile, scopes[0].question)
+    with ctrl_c_of_a_command(), TaskProgress("playing random runs for the coverage"):
+        coverage = measure_coverage(scope.question, budget)
+    rule = request.coverage if isinstance(request.coverage, str) else None
+    return CoverageReport(check, scope, coverage, rule)
