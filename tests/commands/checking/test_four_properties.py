@@ -270,3 +270,28 @@ def test_above_seven_nodes_a_run_is_neither_shrunk_nor_explained(
     printed = capsys.readouterr().out
     assert any(shrinks) == ("agreement: node 0 lied." in printed) == is_explained
     assert f"  poqi check -n {nodes} -f 1 --network rounds --predictions " in printed
+
+
+@pytest.mark.parametrize(
+    ("again", "words"), [(None, "a random run violates it"), (CheckMethod.COMPOSED, "case by case")]
+)
+def test_a_violation_keeps_its_method_if_a_limit_ends_the_search_for_its_run(
+    again, words, monkeypatch, capsys
+):
+    def answer(question, *_):
+        is_again = question.predictions is not None
+        method = again if is_again else CheckMethod.RANDOM_RUN
+        if method is None:
+            return unanswered(question, Resource.SECONDS)
+        results = [
+            PropertyResult(entry.name, Verdict.VIOLATED, predictions=("?AAA",) * 2, method=method)
+            for entry in question.properties
+        ]
+        return replace(unanswered(question, None), results=tuple(results))
+
+    monkeypatch.setattr(four_properties, "answer", answer)
+    monkeypatch.setattr(four_properties, "failure_notes", lambda *_: ())
+    main(["compare", "--paper", "--verbose", "--workers", "1"])
+    scope = " ".join(capsys.readouterr().out.partition("\nScope\n")[2].split())
+    assert scope.startswith(f"published {words}")
+    assert "assumed every model answers in the same round" in scope
