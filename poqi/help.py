@@ -160,13 +160,26 @@ class _WholeHelp(argparse.Action):
         parser.exit()
 
 
+_TERM = r"\w+(?: \w+)? {2,}"
+"""Pattern for a term that its line defines, with the gap before the definition."""
+
+
+def _wrap_beside_term(line: str, width: int) -> list[str]:
+    """Wrap a line; a definition stays in its column, to the right of its term."""
+    if term := re.match(_TERM, line):
+        return wrap(line, width, subsequent_indent=" " * term.end(), break_long_words=False)
+    return wrapped(line, width)
+
+
 class _Formatter(argparse.RawDescriptionHelpFormatter):
     """Help that fits the terminal, and shows only today's spelling of each option."""
 
     def _fill_text(self, text: str, width: int, indent: str) -> str:
-        # A docstring is wrapped for the source.  Examples and the exit status begin their own line.
-        joined = re.sub(r"^(\S.*)\n(?=\S)(?!Exit status|\w+:$)", r"\1 ", text, flags=re.M)
-        lines = (part for line in joined.split("\n") for part in wrapped(line, width))
+        # A docstring is wrapped for the source.  Examples, definitions and the exit status begin
+        # their own line.
+        own_line = rf"Exit status|\w+:$|{_TERM}"
+        joined = re.sub(rf"^(\S.*)\n(?=\S)(?!{own_line})", r"\1 ", text, flags=re.M)
+        lines = (part for line in joined.split("\n") for part in _wrap_beside_term(line, width))
         return super()._fill_text("\n".join(lines), width, indent)
 
     def add_argument(self, action: argparse.Action) -> None:

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from poqi.commands import COMMANDS, FAMILIES
+from poqi.commands import COMMANDS, FAMILIES, module_of
 from poqi.main import main
 from poqi_common.terminal import print_message, print_warnings, wrapped
 from tests.commands.command_line.test_misuse import MISUSE
@@ -42,6 +42,16 @@ def test_a_help_fits(name, capsys) -> None:
     for option in "--help", "--help-all":
         assert main([*name.split(), option]) == 0
         assert too_wide(capsys.readouterr().out) == []
+
+
+@pytest.mark.parametrize(("name", "count"), [("certify", 6), ("robustness", 3)])
+@pytest.mark.parametrize("width", [50, 80, 200])
+def test_a_definition_stays_beside_its_term(name, count, width, capsys, monkeypatch) -> None:
+    monkeypatch.setenv("COLUMNS", str(width))
+    assert main([name, "--help"]) == 0
+    lines = re.sub(r"\n {12,}", " ", capsys.readouterr().out).splitlines()
+    definitions = re.findall(r"^\w.*   .*", module_of(name).__doc__, re.M)
+    assert sum(one in lines for one in definitions) == count
 
 
 def test_an_error_fits(capsys, tmp_path, monkeypatch) -> None:
