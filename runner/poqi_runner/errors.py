@@ -58,6 +58,15 @@ class DataError(ValueError):
     errno: int | None = None
 
 
+def extend_message(error: DataError, text: str) -> None:
+    """Append a text to the message of an error, which keeps its type."""
+    error.args = (f"{error}{text}",)
+
+
+class RequestError(DataError):
+    """Error for an option that names a file, a model or samples which do not exist."""
+
+
 class NoFilesError(DataError):
     """Error for a folder in which no file can contain a network's outputs."""
 
@@ -81,6 +90,10 @@ class ForeignObjectError(pickle.UnpicklingError):
     """
 
 
+class NoArrayError(ValueError):
+    """Error for an entry of a sound file that cannot become an array; the message says why."""
+
+
 @contextmanager
 def naming_errors(path: Path, format_name: str, remedy: str = "write it again") -> Iterator[None]:
     """Convert errors in a ``with`` block to a :class:`DataError` that names the file.
@@ -93,12 +106,14 @@ def naming_errors(path: Path, format_name: str, remedy: str = "write it again") 
     except (DataError, MemoryError):
         raise
     except FileNotFoundError:
-        raise DataError(f"there is no file {path}") from None
+        raise RequestError(f"there is no file {path}") from None
     except ForeignObjectError as error:
         raise DataError(
             f"{path} contains a Python object, {error}, and loading it could run arbitrary code; "
             f"{remedy}"
         ) from None
+    except NoArrayError as error:
+        raise DataError(f"{path}: {error}; {remedy}") from None
     except Exception as error:  # Each library raises its own exceptions for damaged files.
         # EINVAL means damage: a corrupt .npz file can cause a seek to a negative position.
         if isinstance(error, OSError) and error.errno not in (None, errno.EINVAL):

@@ -20,7 +20,7 @@ from numpy.lib.format import MAGIC_PREFIX
 from numpy.typing import NDArray
 
 from poqi_runner.arrays import AnyArray, check_size, zeros
-from poqi_runner.errors import ForeignObjectError, naming_errors
+from poqi_runner.errors import ForeignObjectError, NoArrayError, naming_errors
 from poqi_runner.formats.row_count import count_rows
 from poqi_runner.formats.table import Column, Table, TableOptions
 from poqi_runner.provenance import check_format
@@ -65,8 +65,24 @@ def objects_in(stream: IO[bytes], name: str) -> dict[str, AnyArray] | None:
         columns = zip(*cast("Sequence[Sequence[object]]", cells), strict=True)
         return dict(zip(dtype.names, map(array_of, columns), strict=True))
     if len(cells) == 1 and isinstance(cells[0], dict):
-        return {str(key): array_of(value) for key, value in cells[0].items()}
-    return {name: array_of(content)}
+        return arrays_of(cells[0])
+    return arrays_of({name: content})
+
+
+def arrays_of(entries: Mapping[object, object]) -> dict[str, AnyArray]:
+    """Convert the entries of an unpickled dict to arrays, and skip those that are None.
+
+    Raises:
+        NoArrayError: an entry does not form an array; the message names it.
+    """
+    arrays = {}
+    for name, entry in entries.items():
+        try:
+            if entry is not None:
+                arrays[str(name)] = array_of(entry)
+        except NoArrayError as error:
+            raise NoArrayError(f"the entry {name!r} is no array, since {error}") from None
+    return arrays
 
 
 def array_of(content: object) -> AnyArray:
@@ -76,26 +92,33 @@ def array_of(content: object) -> AnyArray:
     stacked if they are equally long, and concatenated otherwise.
 
     Raises:
-        ValueError: the objects do not form an array.
+        NoArrayError: the objects do not form an array.
     """
     if isinstance(content, UnpickledArray):
         return content.array
     if not isinstance(content, list | tuple):
-        return _plain(np.array(content))
+        return _plain(content)
     if content and all(isinstance(one, UnpickledArray) for one in content):
         arrays = [array_of(one) for one in content]
         several = len({len(one) if one.ndim else 1 for one in arrays}) > 1
-        return np.concatenate(arrays) if several else np.stack(arrays)
+        try:
+            return np.concatenate(arrays) if several else np.stack(arrays)
+        except ValueError:
+            raise NoArrayError("its items differ in shape") from None
     kinds = {*map(type, content)}
     if str in kinds and kinds <= {str, float, int, bool, type(None)}:
         # pandas stores NaN or None for a missing text.
         return np.array(["" if one is None or one != one else str(one) for one in content])
-    return _plain(np.array(content, dtype=np.float64 if type(None) in kinds else None))
+    return _plain(content, np.float64 if type(None) in kinds else None)
 
 
-def _plain(array: AnyArray) -> AnyArray:
+def _plain(content: object, dtype: type[np.float64] | None = None) -> AnyArray:
+    try:
+        array: AnyArray = np.array(content, dtype)
+    except (TypeError, ValueError):
+        raise NoArrayError("its items differ in shape or type") from None
     if array.dtype.kind not in "biufU":
-        raise ValueError("other objects than text and numbers")
+        raise NoArrayError("it has other objects than texts and numbers")
     return array
 
 

@@ -86,6 +86,11 @@ READ = tuple(_READERS)
 """File name extensions of all formats that can be read."""
 
 
+def is_text_file(path: Path) -> bool:
+    """Return whether a file is read as lines with separators, as a ``.csv`` file is."""
+    return _READERS.get(ending_of(path)) is read_text
+
+
 def table_in(path: Path, options: TableOptions, sample_counts: set[int]) -> Table:
     """Read the largest table in a file.
 

@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 
 from poqi_runner.arrays import AnyArray, row_slices, zeros
 from poqi_runner.errors import DataError, naming_errors
-from poqi_runner.formats.numpy import UnpickledArray, Unpickler, array_of, begin_of_member
+from poqi_runner.formats.numpy import UnpickledArray, Unpickler, arrays_of, begin_of_member
 
 Bytes: TypeAlias = NDArray[np.uint8]
 
@@ -211,18 +211,16 @@ def read_torch(path: Path) -> dict[str, AnyArray]:
     with naming_errors(path, "file of tensors", hint):
         content = (_in_archive if is_zipfile(path) else _in_old_file)(path)
         if isinstance(content, list | tuple):
-            shapes = [np.shape(array_of(one)) for one in content]
+            shapes = [one.shape for one in arrays_of(dict(enumerate(content))).values()]
             if len({shape[1:] for shape in shapes}) == 1 < len({*shapes}):
                 # Only the lengths differ, so the list holds batches and not networks.
-                return {path.stem: array_of(content)}
+                return arrays_of({path.stem: content})
             raise DataError(
                 f"{path} contains a list; save torch.cat(list) if its items are batches, or a "
                 "dict if they are models"
             )
         found = content if isinstance(content, Mapping) else {path.stem: content}
-        return {
-            str(name): array_of(one) for name, one in found.items() if not isinstance(one, Mapping)
-        }
+        return arrays_of({name: one for name, one in found.items() if not isinstance(one, Mapping)})
 
 
 def _in_archive(path: Path) -> object:

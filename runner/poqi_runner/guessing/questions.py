@@ -5,8 +5,15 @@ from collections.abc import Mapping, Sequence
 from poqi_common.terminal import table as text_table
 from poqi_common.words import first_of
 from poqi_runner.arrays import TooLargeError
-from poqi_runner.errors import AmbiguousKindError, DataError, OneNumberError, setting
-from poqi_runner.formats.registry import stem_of
+from poqi_runner.errors import (
+    AmbiguousKindError,
+    DataError,
+    OneNumberError,
+    RequestError,
+    extend_message,
+    setting,
+)
+from poqi_runner.formats.registry import ending_of, is_text_file, stem_of
 from poqi_runner.formats.table import Table
 from poqi_runner.guessing.guess import shortened
 from poqi_runner.guessing.layout import LayoutError, Rival
@@ -31,10 +38,17 @@ _HINTS_FOR_ONE_TABLE = (
 
 _HINTS = (
     "# If no field names the samples, leave out sample.",
+    '# If a field has the true labels, add truth = "FIELD".',
     "# For scores of classes, tags or plain numbers, replace answer by scores, tags or number.",
     '# If texts state the answers, add kind = "texts".',
 )
 """Lines below every schema that the user can fill in."""
+
+_HINTS_FOR_TEXT = (
+    '# If the fields are split wrongly, add their separator, such as sep = ";" or sep = "\\t".',
+    '# If their names are wrong, add their row from 0, such as header = 2, or header = "none".',
+)
+"""Further lines for a text file."""
 
 _KINDS = {
     "multilabel": "a sample can have any number of tags",
@@ -98,6 +112,7 @@ def _template(table: Table, files: GivenFiles) -> list[str]:
         hints = [*_HINTS]
     if table.is_file:
         blank = blank._replace(files=(place,))
+        hints += _HINTS_FOR_TEXT if is_text_file(table.path) else ()
     title = f"Fill in this schema, and {how_to_give()}:"
     return [title, "", "# for a row for each answer", *written([blank]), *hints]
 
@@ -105,9 +120,15 @@ def _template(table: Table, files: GivenFiles) -> list[str]:
 def as_question(error: DataError, files: GivenFiles, kind: str | None) -> DataError:
     """Give an error about the kind of the answers its ways forward; return others as they are."""
     tables = [table for table in files.tables if table.columns]
-    if isinstance(error, LayoutError | TooLargeError) or not tables:
+    if isinstance(error, RequestError | TooLargeError) or not tables:
         return error
     first = tables[0]
+    if batches := _possible_batches(first):
+        extend_message(
+            error, f"; if {batches[0]} is a list of batches, save torch.cat of each such list"
+        )
+    if isinstance(error, LayoutError):
+        return error
     has_fields = value_column(first) is None
     if isinstance(error, AmbiguousKindError):
         if has_fields:
@@ -123,6 +144,17 @@ def as_question(error: DataError, files: GivenFiles, kind: str | None) -> DataEr
     if kind is None and len(tables) > 1 and are_images:
         return DataError(f"{error}; if these are masks, use {setting('kind', 'masks')}")
     return error
+
+
+def _possible_batches(table: Table) -> list[str]:
+    """Return the entries of a file of torch that have one axis more than scores or votes have."""
+    if ending_of(table.path) not in (".pt", ".pth"):
+        return []
+    return [
+        column.name
+        for column in table.columns
+        if column.name and len(column.shape) == (3 if column.cells.dtype.kind == "f" else 2)
+    ]
 
 
 def _by_kind(kinds: Sequence[str]) -> list[Rival]:

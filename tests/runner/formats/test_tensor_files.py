@@ -4,6 +4,7 @@ The files in ``pytorch`` were written by ``torch.save`` of PyTorch 2.13.  They c
 to 11, divided by 8, in four rows.
 """
 
+import pickle
 from pathlib import Path
 from zipfile import ZipFile
 
@@ -62,3 +63,37 @@ def test_a_damaged_file_is_named(name: str, tmp_path: Path) -> None:
         (tmp_path / name).write_bytes(data[:length])
         with pytest.raises(ValueError, match="is not a file of tensors, or is damaged"):
             vote_on(tmp_path / name)
+
+
+def saved(path: Path, entries: object) -> Path:
+    """Write arrays and plain objects as ``torch.save`` or ``numpy.save`` does."""
+    if path.suffix == ".npy":
+        np.save(path, entries)
+    else:
+        with ZipFile(path, "w") as archive:
+            archive.writestr("archive/data.pkl", pickle.dumps(entries, 2))
+    return path
+
+
+@pytest.mark.parametrize("name", ["a.pt", "a.npy"])
+def test_an_entry_that_is_none_is_skipped(name: str, tmp_path: Path) -> None:
+    path = saved(tmp_path / name, {"logits": ROWS, "features": None})
+    assert tensor_in(path, "logits") == ROWS.tolist()
+
+
+@pytest.mark.parametrize("name", ["a.pt", "a.npy"])
+@pytest.mark.parametrize("entry", [[{"loss": 1}], [[1], [1, 2]], [ROWS, ROWS.T], [ROWS, None]])
+def test_an_entry_that_is_no_array_is_named(entry: object, name: str, tmp_path: Path) -> None:
+    with pytest.raises(ValueError, match=f"{name}: the entry 'history' is no array, since it"):
+        vote_on(saved(tmp_path / name, {"logits": ROWS, "history": entry}))
+
+
+@pytest.mark.parametrize("field", ["logits", "preds"])
+def test_the_refusal_of_equally_long_batches_names_them(field: str, tmp_path: Path) -> None:
+    for name, logits in zip(
+        "abc", np.random.default_rng(0).normal(size=(3, 4, 20, 5)), strict=True
+    ):
+        batches = logits if field == "logits" else logits.argmax(axis=2)
+        saved(tmp_path / f"{name}.pt", {field: [*batches], "labels": [np.arange(20) % 5] * 4})
+    with pytest.raises(ValueError, match=f"if {field} is a list of batches, save torch.cat"):
+        vote_on(tmp_path)
