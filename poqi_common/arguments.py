@@ -1,5 +1,6 @@
 """How a message names what the user has given: as a flag in a command, else as an argument."""
 
+import re
 from collections.abc import Sequence
 from shlex import quote
 from typing import TypeVar
@@ -47,4 +48,6 @@ def spell_argument(
     if value is None:
         return flag
     text = str(value) if isinstance(value, str | int) else ",".join(map(str, value))
-    return f"{flag} {quote(text)}"
+    # After a blank, a value such as -1,1 would be taken for another flag.
+    is_like_flag = text.startswith("-") and not re.fullmatch(r"-[\d.]*", text)
+    return f"{flag}{'=' if is_like_flag else ' '}{quote(text)}"

@@ -43,8 +43,8 @@ def printable(line: str) -> str:
     return _CONTROLS.sub(lambda found: ascii(found[0])[1:-1], line)
 
 
-_COMMAND = re.compile(r"\s*(pip install |poqi (?![a-z-]+( [a-z]+)?: ))")
-"""The start of a command to copy.  A message, such as ``poqi check: ...``, is none."""
+_COMMAND = re.compile(r"\s*(pip install |poqi (?![a-z-]+( [a-z]+)?: )| --outputs )")
+"""The start of a command or of files to copy.  A message, such as ``poqi check: ...``, is none."""
 
 _LAST_COMMAND = re.compile(r"(?<=:) (?=poqi |pip install )")
 """The gap between a sentence and the command that it introduces."""

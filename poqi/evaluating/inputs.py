@@ -7,9 +7,8 @@ from poqi.evaluating.votes import all_warnings, warnings_about_first
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_common.progress import StepProgress, TaskProgress
-from poqi_runner.errors import DataError, NoFilesError
+from poqi_runner.errors import DataError
 from poqi_runner.guessing.guess import understood
-from poqi_runner.kinds.masks.pixels import hold_pictures
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.load import read
 from poqi_runner.reading.bundled import SHIPPED, shipped_outputs
@@ -41,14 +40,8 @@ def load_answers(
     inputs = source.previews
     if inputs is not None:
         request = request._replace(hashes=lambda: dict(zip(inputs, inputs.hashes, strict=True)))
-    try:
-        with StepProgress(None, "files read") as progress:
-            return replace(read(paths, request, progress.of), previews=inputs)
-    except NoFilesError as error:
-        if request.kind is None and hold_pictures(paths):
-            advice = f"if these are masks, use {spell_argument('kind', 'masks')}"
-            raise DataError(f"{error}; {advice}") from None
-        raise
+    with StepProgress(None, "files read") as progress:
+        return replace(read(paths, request, progress.of), previews=inputs)
 
 
 def load_labelled_answers(

@@ -11,6 +11,7 @@ from poqi_common.deprecation import renamed
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.kinds.boxes.result import AgreedBoxes
 from poqi_runner.kinds.boxes.tables import not_for_boxes
+from poqi_runner.kinds.checks import warnings_about_vote
 from poqi_runner.kinds.classes.known import KnownAnswers, known_labels
 from poqi_runner.kinds.classes.numbering import GivenClasses
 from poqi_runner.kinds.masks.result import AgreedMasks
@@ -212,7 +213,12 @@ def agree(
     reading = read(answers, request._replace(faults=faults, voters=(*faulty, *_weighted(weights))))
     if reading.kind == "boxes" and request.kind != "boxes":
         raise not_for_boxes(paths[0])
-    for warning in reading.answers.warnings:
+    warnings = reading.answers.warnings
+    if reading.truth is not None and reading.has_classes:
+        warnings += warnings_about_vote(
+            reading.answers.votes, reading.truth.values, reading.classes
+        )
+    for warning in warnings:
         warn(warning, stacklevel=3)
     rules = rules._replace(
         faulty=_faulty_numbers(faulty, reading.names),

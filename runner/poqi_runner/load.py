@@ -4,8 +4,8 @@ Data goes down once.  Files and objects become tables; a schema, which the user 
 proposes, selects each model's answers; these are aligned by name, and encoded as their kind needs.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from os import PathLike
@@ -14,16 +14,20 @@ from typing import TypeAlias
 
 from numpy.typing import ArrayLike
 
-from poqi_runner.errors import DataError
+from poqi_runner.arrays import TooLargeError
+from poqi_runner.errors import DataError, NoFilesError, RequestError, extend_message, setting
 from poqi_runner.formats.csv import lines_in
 from poqi_runner.formats.json import table_of_document
 from poqi_runner.formats.table import Table
+from poqi_runner.guessing.axes import with_doubt_about_keys
+from poqi_runner.guessing.contents import describe_contents
 from poqi_runner.guessing.entries import descriptions_among, table_of_entries, voters_called_true
 from poqi_runner.guessing.label_studio import are_tasks
 from poqi_runner.guessing.tables import read_tables
 from poqi_runner.kinds.assembly import no_vote_for
 from poqi_runner.kinds.boxes.tables import has_boxes
 from poqi_runner.kinds.classes.numbering import GivenClasses, class_names
+from poqi_runner.kinds.masks.pixels import hold_pictures
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.pictures import GivenPictures
 from poqi_runner.kinds.registry import ANSWER_KINDS
@@ -128,11 +132,13 @@ def _read_files(
     if isinstance(source, AskedModels) and held:
         files = files_of(source.files, held, source.inputs, request)
     else:
-        files = files_in(paths, request, progress)
+        with _showing_contents(paths, request):
+            files = files_in(paths, request, progress)
     tables = [table for table in files.tables if table.columns]
     may_be_boxes = tables and not request.parts[0].role and request.kind != "masks"
     if may_be_boxes and 2 * sum(map(has_boxes, tables)) >= len(tables):
-        return ANSWER_KINDS["boxes"].read(GivenPictures(source, paths, request, progress))
+        with _showing_contents(paths, request, tables):
+            return ANSWER_KINDS["boxes"].read(GivenPictures(source, paths, request, progress))
     request, versions = described(files, request, held)
     columns = {tuple(column.name for column in table.columns) for table in files.tables}
     own = _OWN_TABLES.get(columns.pop()) if len(columns) == 1 else None
@@ -145,7 +151,24 @@ def _read_files(
             with suppress(DataError):
                 return read_tables(files, request, unread.pop())
         files = files_in(paths, request._replace(first=None), progress)
-    return replace(with_own_labels(read_tables(files, request), files), versions=versions)
+    with _showing_contents(paths, request, files.tables):
+        reading = read_tables(files, request)
+    return replace(with_own_labels(reading, files), versions=versions)
+
+
+@contextmanager
+def _showing_contents(
+    paths: Sequence[Path], request: ReadRequest, opened: Sequence[Table] = ()
+) -> Iterator[None]:
+    """Add what the files hold to the refusal of a guess; ``opened`` need not be read again."""
+    try:
+        yield
+    except DataError as error:
+        if isinstance(error, NoFilesError) and request.kind is None and hold_pictures(paths):
+            extend_message(error, f"; if these are masks, use {setting('kind', 'masks')}")
+        if not request.parts[0].role and not isinstance(error, RequestError | TooLargeError):
+            extend_message(error, describe_contents(paths, request.parts[0].dialect, opened))
+        raise
 
 
 def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:
@@ -168,14 +191,14 @@ def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:
     if request.parts[0].role:
         return read_tables(files, request)
     if (table := table_of_entries(tables, request)) is not None:
-        return _read_table(table, request)
+        return with_doubt_about_keys(_read_table(table, request), lambda: source)
     is_open = request.kind in (None, "votes") and request.faults is None and not request.voters
     if is_open and (silent := descriptions_among(tables)):
         files.models = {name: own for name, own in files.models.items() if name not in silent}
         files.warnings.append(no_vote_for(silent))
     voters = {name: tables[name] for name in files.models}
     files.warnings += voters_called_true(voters, request)
-    return read_tables(files, request)
+    return with_doubt_about_keys(read_tables(files, request), lambda: source)
 
 
 def _read_table(table: Table, request: ReadRequest) -> LoadedAnswers:

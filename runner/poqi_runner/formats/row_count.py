@@ -10,7 +10,7 @@ from poqi_runner.formats.cells import are_integers
 from poqi_runner.formats.table import TableOptions
 
 _SMALL = 100
-"""Number of rows up to which any square matrix yields to a longer list of labels."""
+"""Number of rows up to which a matrix can have the confusions of a weak model."""
 
 
 def count_rows(
@@ -21,26 +21,21 @@ def count_rows(
 ) -> int:
     """Return the most frequent length of the ``nested`` fields, such as scores, or else of all.
 
-    A square matrix yields to longer fields that can have answers, as a confusion matrix must.
+    A square matrix yields to longer fields only if it can be a confusion matrix.
     """
     usual = _most_frequent([lengths[name] for name in nested or lengths])
     longer = [name for name, length in lengths.items() if length > usual]
     matrices = [name for name in nested if lengths[name] == usual]
     if not (matrices and longer) or (options.mentions and any(map(options.mentions, matrices))):
         return usual
-    squares = [*map(cells_of, matrices)]
-    if any(cells.shape != (usual, usual) for cells in squares):
-        return usual
-    are_confusions = all(map(_can_be_confusions, squares))
-    if usual > _SMALL and not are_confusions:  # Such as 1,000 images of ImageNet.
+    squares = map(cells_of, matrices)
+    if not all(cells.shape == (usual, usual) and _can_be_confusions(cells) for cells in squares):
         return usual
     if larger := [name for name in longer if name in nested]:
         return count_rows(lengths, larger, cells_of, options)
-    # Ten samples of ten classes are square too, and the losses of all epochs can be longer.
-    answers = [name for name in longer if _can_be_labels(cells_of(name))]
-    if not answers and are_confusions:
-        answers = longer
-    return _most_frequent(sorted((lengths[name] for name in answers), reverse=True)) or usual
+    # The losses of all epochs can be longer than the labels.
+    answers = [name for name in longer if _can_be_labels(cells_of(name))] or longer
+    return _most_frequent(sorted((lengths[name] for name in answers), reverse=True))
 
 
 def _most_frequent(lengths: list[int]) -> int:
@@ -53,9 +48,14 @@ def _are_whole(cells: AnyArray) -> bool:
 
 
 def _can_be_confusions(square: AnyArray) -> bool:
-    """Return whether a matrix has counts, or shares of which most are on the diagonal."""
-    are_shares = square.dtype.kind == "f" and square.min() >= 0
-    return _are_whole(square) or bool(are_shares and 2 * np.trace(square) > square.sum())
+    """Return whether a matrix has counts, or shares that gather on the diagonal."""
+    if square.dtype.kind not in "iuf" or (square < 0).any():
+        return False
+    shares = np.nan_to_num(square)  # A class without samples has a row of NaN.
+    if _are_whole(square) or 2 * np.trace(shares) > shares.sum():
+        return True
+    peaks = np.count_nonzero(shares.diagonal() == shares.max(axis=1))
+    return bool(len(square) <= _SMALL and 2 * peaks > len(square))
 
 
 def _can_be_labels(cells: AnyArray) -> bool:

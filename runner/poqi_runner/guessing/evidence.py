@@ -27,10 +27,8 @@ from poqi_runner.guessing.shared_names import different_names
 from poqi_runner.guessing.statistics import (
     compete,
     constant_sum,
-    kappa,
     kind_of_cells,
     pooled_votes,
-    share_of_others,
 )
 from poqi_runner.guessing.voters import (
     all_doubled,
@@ -44,7 +42,13 @@ from poqi_runner.guessing.voters import (
     without,
 )
 from poqi_runner.kinds.assembly import Found, assembled
-from poqi_runner.kinds.checks import SOME_SAMPLES, some_votes, warnings_about_numbers
+from poqi_runner.kinds.checks import (
+    SOME_SAMPLES,
+    kappa,
+    share_of_others,
+    some_votes,
+    warnings_about_numbers,
+)
 from poqi_runner.kinds.classes.scores import ONE_NUMBER, looked_at, sum_to
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.answers import ModelAnswers, most
@@ -163,7 +167,7 @@ def _about_answers(
     if not (request.kind or request.classes or reading.truth):
         if doubt := _not_scores(found, models, table):
             raise AmbiguousKindError(doubt, ("probabilities", "logits", "numbers"))
-    yield fields_as_samples(found, reading, table) or longer_field(found, table)
+    yield fields_as_samples(found, reading, table) or longer_field(found, reading, table)
     yield all_doubled(found, reading.copies)
     yield _computed_model(found, models)
     yield _no_vote(found, reading, table, request.kind)

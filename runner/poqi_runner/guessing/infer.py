@@ -36,8 +36,9 @@ from poqi_runner.guessing.statistics import (
 )
 from poqi_runner.guessing.votes import layouts_of_labels
 from poqi_runner.guessing.wide import (
+    columns_of_samples,
+    layout_with_column_for_each_sample,
     layouts_of_arrays,
-    layouts_with_column_for_each_sample,
     layouts_with_row_for_each_sample,
 )
 from poqi_runner.reading.answers import usual
@@ -173,8 +174,12 @@ def _layouts(table: Table, shared: SharedColumns) -> Iterator[TableLayout]:
             table, lists, {name: columns[name].cells for name in keys}, shared
         )
         return
+    if samples := columns_of_samples(table, shared):
+        yield layout_with_column_for_each_sample(table, samples, shared)
+        # The rows of a square can sum to 1 too.  Elsewhere, easy samples would pass for labels.
+        if len(shared.fractional) < len(samples) != table.rows:
+            return
     others = {name: columns[name].cells for name in keys if shared.fractional or shared.groupings}
-    yield from layouts_with_column_for_each_sample(table, shared)
     for grouping in shared.groupings:
         may_be_votes = shared.tables == 1 and not (shared.fractional or grouping.facts)
         if may_be_votes and not table.is_file:

@@ -174,8 +174,8 @@ def pattern_for(
     """
     paths, before, after = paths_of(*names), "", ""
     if is_cut:
-        before = re.sub(r"[^\W_]+$", "", _common_start(paths))
-        after = re.sub(r"[^\W_]+$", "", _common_start([one[::-1] for one in paths]))[::-1]
+        before = re.sub(r"[^\W_]+$", "", common_start(paths))
+        after = re.sub(r"[^\W_]+$", "", common_start([one[::-1] for one in paths]))[::-1]
     pattern = f"{before}{{{placeholder}}}{after}"
     if is_pattern(before + after) or any(captured(pattern, one) is None for one in paths):
         pattern = f"{{{placeholder}}}"
@@ -187,7 +187,8 @@ def pattern_for(
     return (paths, ()) if is_listed else ((pattern,), ignore)
 
 
-def _common_start(texts: Sequence[str]) -> str:
+def common_start(texts: Sequence[str]) -> str:
+    """Return the longest text with which all texts begin."""
     columns = takewhile(lambda marks: len({*marks}) == 1, zip(*texts, strict=False))
     return "".join(marks[0] for marks in columns)
 

@@ -8,6 +8,7 @@ from itertools import chain, product, starmap
 from poqi_common.words import counted
 from poqi_runner.errors import DataError
 from poqi_runner.formats.table import Table
+from poqi_runner.guessing.axes import with_doubt_about_keys
 from poqi_runner.guessing.evidence import checked
 from poqi_runner.guessing.guess import understood
 from poqi_runner.guessing.label_studio import proposed_for_exports
@@ -57,6 +58,9 @@ def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedA
             rivals = [*rivals, *crowd.rivals(files)] if found else [*crowd.rivals(files), *rivals]
         offers = _offers(rivals, files, request, keys)
         raise asked(str(question), question.table, files, offers) from None
+    first, *others = files.tables
+    if not others and first.document and first.is_file:
+        reading = with_doubt_about_keys(reading, first.document)
     return _with_guess(reading) if found.is_guess else reading
 
 

@@ -16,14 +16,13 @@ from poqi_runner.formats.table import Column, Table
 from poqi_runner.guessing.layout import Rival, paths_of
 from poqi_runner.guessing.statistics import (
     cast_votes,
-    kappa,
     kind_of_cells,
     pooled_votes,
-    share_of_others,
 )
 from poqi_runner.guessing.voters import has_lists, is_raw_form
 from poqi_runner.guessing.votes import votes_in
 from poqi_runner.kinds.assembly import Found
+from poqi_runner.kinds.checks import kappa, share_of_others
 from poqi_runner.reading.answers import ModelAnswers
 from poqi_runner.reading.field_list import values_by_path
 from poqi_runner.reading.fields import select

@@ -54,7 +54,7 @@ def _score_columns(
     written = [
         name
         for name, cell_kind in kinds.items()
-        if cell_kind not in ("text", "nothing") and _has_decimals(tables[0][name])
+        if cell_kind not in ("text", "nothing") and has_decimals(tables[0][name])
     ]
     candidates = _candidates(shared, tables, written)
     fractional = [name for name in candidates if _is_score(name, shared, tables[0], written)]
@@ -183,7 +183,8 @@ def _describe_votes(
     return shared.tables == len(fractional) == 1 and have_votes(whole, 3)
 
 
-def _has_decimals(column: Column) -> bool:
+def has_decimals(column: Column) -> bool:
+    """Return whether a column's numbers are written like ``1.0``, and not like ``1``."""
     held = column.held
     return (
         "." in str(held.values[held.codes[0]])

@@ -11,7 +11,6 @@ from poqi_runner.arrays import AnyArray
 from poqi_runner.formats.cells import are_integers, as_numbers, to_numbers
 from poqi_runner.formats.coded import Coded, Indices, objects_of, text_of, texts_of
 from poqi_runner.formats.table import Column, Rows, thinned
-from poqi_runner.kinds.checks import SIGNIFICANT
 from poqi_runner.kinds.classes.scores import sum_to
 from poqi_runner.reading.answers import ModelAnswers
 from poqi_runner.reading.spelling import without_common_parts
@@ -27,9 +26,6 @@ _MOST_ROWS = 2000
 
 _POOLED = 20_000
 """Number of leading rows of each model whose votes are pooled."""
-
-_LEAST_KAPPA = 0.05
-"""Kappa up to which votes do not count as agreeing, however many they are."""
 
 _MOST_TEXTS = 20_000
 """Number of distinct texts of a column that decide whether it has numbers."""
@@ -223,25 +219,6 @@ def pooled_votes(models: Sequence[ModelAnswers]) -> tuple[Indices, Indices]:
     if not labels:
         return np.zeros(0, np.int64), np.zeros(0, np.int64)
     return cast_votes(Coded.joined(samples).codes, Coded.joined(labels))
-
-
-def share_of_others(labels: Indices) -> float:
-    """Return the share of the votes that are not for the most frequent label."""
-    return float(1 - np.bincount(labels).max() / len(labels)) if len(labels) else 0.0
-
-
-def kappa(samples: Indices, labels: Indices, deviations: float = SIGNIFICANT) -> float:
-    """Return Fleiss's kappa: 1 if the votes on each sample are equal, 0 if it may be chance."""
-    if not share_of_others(labels):
-        return 0.0
-    cast = np.bincount(samples)
-    same = np.unique(samples * (labels.max() + 1) + labels, return_counts=True)[1]
-    pairs, equal = (int((counts * (counts - 1)).sum()) // 2 for counts in (cast, same))
-    if equal == pairs:
-        return float(pairs > 0)
-    chance = float(((np.bincount(labels) / len(labels)) ** 2).sum())
-    found = (equal / pairs - chance) / (1 - chance)
-    return found if found > max(_LEAST_KAPPA, deviations / pairs**0.5) else 0.0
 
 
 def agreement_of_models(models: Sequence[AnyArray]) -> float:

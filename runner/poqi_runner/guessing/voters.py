@@ -17,14 +17,13 @@ from poqi_runner.guessing.statistics import (
     agreement_of_models,
     argmax_of,
     cast_votes,
-    kappa,
     kind_of_cells,
     one_hot,
     pooled_votes,
 )
 from poqi_runner.guessing.votes import are_shared, cells_of, columns_that_vote, votes_in
 from poqi_runner.kinds.assembly import Found
-from poqi_runner.kinds.checks import SIGNIFICANT
+from poqi_runner.kinds.checks import SIGNIFICANT, kappa
 from poqi_runner.reading.answers import ModelAnswers, most
 from poqi_runner.reading.names import are_called_voters, called_true, marks_right_answers, words_of
 from poqi_runner.reading.spelling import series_of

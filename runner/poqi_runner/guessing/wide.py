@@ -1,7 +1,8 @@
 """Layouts of scores with a row for each sample, or transposed: in columns, lists or arrays."""
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cache
 from itertools import combinations
 from mimetypes import MimeTypes
 
@@ -24,6 +25,7 @@ from poqi_runner.guessing.layout import (
     pattern_for,
     with_model_in_each,
 )
+from poqi_runner.guessing.score_columns import has_decimals
 from poqi_runner.guessing.statistics import (
     agreement_of_models,
     are_ranks,
@@ -34,6 +36,7 @@ from poqi_runner.guessing.statistics import (
     rows_of,
 )
 from poqi_runner.kinds.checks import SIGNIFICANT
+from poqi_runner.kinds.classes.scores import sum_to
 from poqi_runner.reading.names import (
     KINDS_OF_NUMBERS,
     LEAST_IS_BEST,
@@ -45,7 +48,7 @@ from poqi_runner.reading.names import (
 )
 from poqi_runner.reading.paths import captured, names_beside, path_of
 from poqi_runner.reading.schema import Schema
-from poqi_runner.reading.spelling import classes_of_labels, without_common_parts, words
+from poqi_runner.reading.spelling import classes_of_labels, series_of, without_common_parts, words
 
 _BEST_FIRST = "the best comes first"
 
@@ -178,35 +181,94 @@ def _labels_beside(other_columns: Mapping[str, AnyArray], count: int) -> list[st
     return []
 
 
-def layouts_with_column_for_each_sample(
-    table: Table, shared: SharedColumns
-) -> Iterator[TableLayout]:
-    """Yield the layout with a column for each sample, and a row for each class."""
-    names, columns = shared.fractional, table.scalars
+def layout_with_column_for_each_sample(
+    table: Table, names: Sequence[str], shared: SharedColumns
+) -> TableLayout:
+    """Return the layout in which the columns ``names`` are samples, and each row is a class."""
+    columns, taken = table.scalars, {*names}
+    classes = [
+        name
+        for name, column in columns.items()
+        if shared.cell_kinds[name] != "fraction" and name not in taken and column.is_distinct
+    ]
+    paths, ignore = pattern_for(names, table, "sample")
+    schema = Schema(answer=paths_of(*classes[:1]), scores=paths, ignore=ignore)
+    rows, facts = _transposed(columns[name] for name in names), (ROWS_SUM_UP, ALL_USED)
+    return TableLayout.of_scores("a column for each sample", schema, [rows], facts)
+
+
+def columns_of_samples(table: Table, shared: SharedColumns) -> list[str]:
+    """Return the columns that each have the scores of a sample; none if nothing shows that."""
+    taken = {*shared.fractional, *_easy_samples(table, shared)}
+    columns = [column for name, column in table.scalars.items() if name in taken]
     # One or two columns can sum to 1 by chance, so require more.
-    if len(names) < 2 or len(names) * shared.tables < 4:
-        return
-    rows = np.stack([as_numbers(columns[name].cells[: 10 * ROWS_LOOKED_AT]) for name in names])
+    if len(columns) < 2 or len(columns) * shared.tables < 4:
+        return []
+    names, rows = [column.name for column in columns], _transposed(columns)
+    total = constant_sum(some_rows(rows))
+    if not shared.fractional:  # Other whole numbers under the names of images are votes.
+        return names if total == 1 and shared.tables > 1 else []
     # Logits have no sum, so the names stand in for that fact.
-    if constant_sum(some_rows(rows)) or _are_images(table, names, rows):
-        classes = [
-            name
-            for name, column in columns.items()
-            if shared.cell_kinds[name] != "fraction" and column.is_distinct
-        ]
-        paths, ignore = pattern_for(names, table, "sample")
-        schema = Schema(answer=paths_of(*classes[:1]), scores=paths, ignore=ignore)
-        facts = (ROWS_SUM_UP, ALL_USED)
-        yield TableLayout.of_scores("a column for each sample", schema, [rows], facts)
+    return names if total or _are_images(table, names, rows) else []
+
+
+def _transposed(columns: Iterable[Column]) -> Rows:
+    return np.stack([as_numbers(one.cells[: 10 * ROWS_LOOKED_AT]) for one in columns])
+
+
+def _easy_samples(table: Table, shared: SharedColumns) -> Iterator[str]:
+    """Yield the columns that are samples if the fractional ones are.
+
+    The rounded scores of an easy sample, such as ``[1.0, 0.0]``, are whole numbers and are equal in
+    all files.  They count if they are named after an image as the others are, or have their sum.
+    """
+    columns, known = table.scalars, {*shared.fractional, *shared.options.parts[0].keys}
+    rest = [
+        column
+        for name, column in columns.items()
+        if name not in known and shared.cell_kinds[name] not in ("text", "nothing")
+    ]
+    if shared.options.usecols or not rest:
+        return
+    if all(map(_is_image, shared.fractional)):
+        yield from (column.name for column in rest if _is_image(column.name))
+        return
+    rows = some_rows(_transposed(columns[name] for name in shared.fractional))
+    series = {*map(series_of, shared.fractional)} if table.has_names else set()
+    free = [
+        column
+        for column in rest
+        if series_of(column.name) in series or not _can_name_classes(column, table, rest)
+    ]
+    for total in 1, 100:
+        if sum_to(total, rows):
+            yield from (column.name for column in free if sum_to(total, _transposed([column])))
+
+
+def _can_name_classes(column: Column, table: Table, candidates: Sequence[Column]) -> bool:
+    """Return whether a column is a key or a label, as is ``[0, 1]``, which sums to 1 as well."""
+    if role_by_name(column.name) is not None:
+        return True
+    if column is not table.columns[0] or table.rows > 2:
+        return False
+    return not table.has_names or [one for one in candidates if not has_decimals(one)] == [column]
+
+
+@cache
+def _media_types() -> MimeTypes:
+    """Return Python's own types, which are the same on each machine."""
+    return MimeTypes()
+
+
+def _is_image(name: str) -> bool:
+    """Return whether a name is that of a file with an image, a sound or a video."""
+    media_type = _media_types().guess_type(name, strict=False)[0] if "." in name else None
+    return (media_type or "").startswith(("image/", "audio/", "video/"))
 
 
 def _are_images(table: Table, names: Sequence[str], scores: Rows) -> bool:
     """Return whether the columns ``names`` are files of images or sounds, and the rows classes."""
-    if table.rows < 2 or not all("." in name for name in names):
-        return False
-    known = MimeTypes()  # Python's own types, which are the same on each machine.
-    types = (known.guess_type(name, strict=False)[0] or "" for name in names)
-    if not all(one.startswith(("image/", "audio/", "video/")) for one in types):
+    if table.rows < 2 or not all(map(_is_image, names)):
         return False
     # In a search for images, these are the classes, and each row is a query.
     others = (name for name in table.scalars.keys() - names if not is_name(name))

@@ -9,9 +9,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from poqi_common.arguments import spell_argument
+from poqi_common.arguments import spell_argument, spell_either
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.errors import DataError, setting
+from poqi_runner.errors import DataError, RequestError, setting
 from poqi_runner.formats.cells import as_text
 from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.csv import lines_in
@@ -34,7 +34,7 @@ from poqi_runner.reading.models import choose_nodes
 from poqi_runner.reading.names import has_word_for_truth
 from poqi_runner.reading.paths import captured, is_ignored, path_of
 from poqi_runner.reading.request import ReadRequest
-from poqi_runner.reading.schema import KIND_OF_ROLE, Schema
+from poqi_runner.reading.schema import KIND_OF_ROLE, Schema, as_argument
 from poqi_runner.votes import check_table
 
 _MOST_TRUE_VOTERS = 5
@@ -172,7 +172,7 @@ def _count_of_samples(request: ReadRequest, axis: SampleAxis, unread: int) -> in
     total = axis.size + unread
     count = total if request.first is None else request.first
     if not 1 <= count <= axis.size:
-        raise DataError(f"{spell_argument('samples')} must be from 1 to {total}, not {count}")
+        raise RequestError(f"{spell_argument('samples')} must be from 1 to {total}, not {count}")
     return count
 
 
@@ -287,7 +287,9 @@ def _warnings_about_true_voters(selected: Found, search: TruthSearch) -> Iterato
         if field in selected.used or (model.path is None and not search.schema.model):
             yield votes_as_a_model(field, setting("truth", field))
         elif model.path is not None and len(selected.files.models) > 1:
-            yield votes_as_a_model(model.name, setting("labels", model.path.name))
+            in_call = as_argument(Schema(labels=selected.files.place_of(model.path)))
+            remedy = spell_either(command=setting("labels", str(model.path)), call=in_call)
+            yield votes_as_a_model(model.name, remedy)
         else:
             yield votes_as_a_model(model.name, "a column of their own")
 
@@ -347,8 +349,9 @@ def _chosen(selected: Found, request: ReadRequest) -> tuple[Sequence[ModelAnswer
         return selected.models, []
     by_name = {model.name: model for model in selected.models}
     aliases = {model.name: model.alias for model in selected.models}
+    files = selected.files
     names, warnings = choose_nodes(
-        [*by_name], request.wanted, request.unwanted, selected.files.root, aliases
+        [*by_name], request.wanted, request.unwanted, files.root, aliases, files.unused
     )
     return [by_name[name] for name in names], warnings
 

@@ -38,6 +38,15 @@ _COMPARED = 2000
 The examined samples are spread evenly over the data set.
 """
 
+_LEAST_KAPPA = 0.05
+"""Kappa up to which votes do not count as agreeing, however many they are."""
+
+_GOOD_KAPPA = 0.2
+"""Kappa from which models agree so well that their vote should be better than chance."""
+
+_LEAST_LABELLED = 30
+"""Number of samples with a true label from which the vote is compared with chance."""
+
 _LEAST_MIX_UPS = 5
 """Minimum number of confusions between two classes before they count as swapped."""
 
@@ -135,6 +144,58 @@ def warnings_about_accuracy(
             continue
         found.setdefault(fault, []).append(name)
     return tuple(f"{', '.join(named)}: {fault}" for fault, named in found.items())
+
+
+def warnings_about_vote(
+    votes: Indices | SparseVotes, true: Indices, classes: int, *, models_are_named: bool = False
+) -> tuple[str, ...]:
+    """Warn if the models agree well, but their most frequent answer is right only by chance.
+
+    If other warnings have named models, one is added only where their test would miss the vote.
+    """
+    sample, label = some_votes(votes)
+    true = true[:: _step_for(len(true))]
+    is_labelled = true[sample] >= 0
+    sample, label = sample[is_labelled], label[is_labelled].astype(np.int64)
+    answered = np.unique(sample)
+    if len(answered) < _LEAST_LABELLED or kappa(sample, label) < _GOOD_KAPPA:
+        return ()
+    pairs, counts = np.unique(sample + SOME_SAMPLES * label, return_counts=True)
+    labels, samples = np.divmod(pairs[np.argsort(counts, kind="stable")], SOME_SAMPLES)
+    winners = np.zeros(len(true), np.int64)
+    winners[samples] = labels  # The most frequent label is written last.
+    winners, true = winners[answered], true[answered]
+    right = int(np.count_nonzero(winners == true))
+    expected, deviation = chance_of(winners, true, classes)
+    # With few samples, luck could even explain a vote that mends a third of chance's mistakes.
+    if right - expected >= min(_LUCK * deviation, (len(true) - expected) / 3):
+        return ()
+    if models_are_named and warnings_about_accuracy(["vote"], winners[np.newaxis], true, classes):
+        return ()
+    return (
+        f"the models agree well, but their most frequent answer is right in only {right:,} of "
+        f"{len(true):,} compared samples, and chance gives about {expected:,.0f}; the true labels "
+        "may be those of other samples, or in another order",
+    )
+
+
+def share_of_others(labels: Indices) -> float:
+    """Return the share of the votes that are not for the most frequent label."""
+    return float(1 - np.bincount(labels).max() / len(labels)) if len(labels) else 0.0
+
+
+def kappa(samples: Indices, labels: Indices, deviations: float = SIGNIFICANT) -> float:
+    """Return Fleiss's kappa: 1 if the votes on each sample are equal, 0 if it may be chance."""
+    if not share_of_others(labels):
+        return 0.0
+    cast = np.bincount(samples)
+    same = np.unique(samples * (labels.max() + 1) + labels, return_counts=True)[1]
+    pairs, equal = (int((counts * (counts - 1)).sum()) // 2 for counts in (cast, same))
+    if equal == pairs:
+        return float(pairs > 0)
+    chance = float(((np.bincount(labels) / len(labels)) ** 2).sum())
+    found = (equal / pairs - chance) / (1 - chance)
+    return found if found > max(_LEAST_KAPPA, deviations / pairs**0.5) else 0.0
 
 
 def chance_of(given: Indices, true: Indices, classes: int) -> tuple[float, float]:
@@ -282,9 +343,14 @@ def warnings_about_numbers(answers: NodeAnswers) -> tuple[str, ...]:
     )
 
 
+def _step_for(samples: int) -> int:
+    """Return the distance between the samples of :func:`some_votes`."""
+    return -(-samples // SOME_SAMPLES)
+
+
 def some_votes(votes: Indices | SparseVotes) -> tuple[Indices, Indices]:
     """Return the sample and the label of each vote, for samples that are spread over the data."""
-    step = -(-votes.shape[1] // SOME_SAMPLES)
+    step = _step_for(votes.shape[1])
     if isinstance(votes, SparseVotes):
         compared = votes.sample % step == 0
         return votes.sample[compared] // step, votes.label[compared].astype(np.int64)

@@ -14,13 +14,13 @@ from numpy.typing import NDArray
 
 from poqi_common.result_files import is_result
 from poqi_common.words import first_of
-from poqi_runner.errors import DataError, setting
+from poqi_runner.errors import DataError
 from poqi_runner.formats.registry import READ, ending_of, stem_of, table_in
 from poqi_runner.kinds.checks import chance_of
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.truth import Known, LabelNumbers, TrueLabels, TruthSearch, labels_in
-from poqi_runner.reading.files import is_labels
-from poqi_runner.reading.names import mentions_labels
+from poqi_runner.reading.files import how_to_name_labels, is_labels
+from poqi_runner.reading.names import mentions_labels, splits_in
 
 _MOST_RIVALS = 100
 """Maximum number of files that are read to find a better fit."""
@@ -28,11 +28,14 @@ _MOST_RIVALS = 100
 _BYTES_PER_LABEL = 2000
 """Size for each sample from which a file of another name rather has the inputs, and is not read."""
 
+_CLEAR_LEAD = 5.0
+"""Lead over chance, in standard deviations, that shows labels to fit even weak models."""
+
 _SHOWN = 3
 
 
 def warnings_about_rivals(reading: LoadedAnswers, search: TruthSearch) -> Iterator[str]:
-    """Yield one warning if the models' folders have different labels, or others fit better."""
+    """Yield warnings if other files have different true labels, or fit the answers better."""
     truth, request = reading.truth, search.request
     if truth is None or request.truth is not None or request.parts[0].labels is not None:
         return
@@ -54,17 +57,40 @@ def warnings_about_rivals(reading: LoadedAnswers, search: TruthSearch) -> Iterat
             f"they differ from {first_of([*map(_shown, differing)], _SHOWN)}, so the models may "
             "have other samples, or another order"
         )
-    if better := _find_better(truth, folders, search, known):
-        doubts.append(
+    others = _list_other_files(truth.path, folders, search)
+    better = _find_better(truth, others, search, known)
+    named = {*namesakes, better and better.path}
+    if disputing := [
+        _shown(path)
+        for path in others
+        if path not in named and _claims_the_truth(path, truth.path, search, known)
+        if _differs(path, truth.path, search, spelled)
+    ]:
+        doubts.append(f"there are other labels in {first_of(disputing, _SHOWN)}")
+    taken = f"the true labels are taken from {_shown(truth.path)}"
+    if better is not None:
+        lead = (
             f"{_shown(better.path)} fits the answers better, with a median accuracy of "
             f"{100 * _fit(better.values, known):.1f} % against "
             f"{100 * _fit(truth.values, known):.1f} %"
         )
+        if _is_chance(truth.values, known, _CLEAR_LEAD):
+            doubts.append(lead)
+        else:  # Whoever took the models' vote for the truth would measure nearly 100 %.
+            yield f"{taken}, but {lead}; that file may be the models' own vote"
     if doubts:
-        yield (
-            f"the true labels are taken from {_shown(truth.path)}, but {'; and '.join(doubts)}; "
-            f"name the right file with {setting('labels')}"
-        )
+        yield f"{taken}, but {'; and '.join(doubts)}; {how_to_name_labels()}"
+
+
+def _claims_the_truth(path: Path, guess: Path, search: TruthSearch, known: Known) -> bool:
+    """Return whether a file is called like the true labels, and may be about the same samples."""
+    if not is_labels(path):
+        return False
+    labels, splits = _read(path, search, known), splits_in(stem_of(path))
+    if splits and splits != splits_in(stem_of(guess)):  # Such as y_val beside y_test.
+        return labels is not None and not _is_chance(labels.values, known)
+    # A file that does not fit the samples can have the names of the classes.
+    return labels is not None or path.name in search.files.spare_labels
 
 
 def _shown(path: Path) -> str:
@@ -105,10 +131,9 @@ def _decode(labels: TrueLabels, known: Known) -> LabelNumbers | NDArray[np.objec
 
 
 def _find_better(
-    truth: TrueLabels, folders: Sequence[Path], search: TruthSearch, known: Known
+    truth: TrueLabels, others: Sequence[Path], search: TruthSearch, known: Known
 ) -> TrueLabels | None:
     """Return the labels that fit best, if luck does not explain their lead over ``truth``."""
-    others = _list_other_files(truth.path, folders, search)
     called = [path for path in others if mentions_labels(stem_of(path))]
     # Any good predictions fit better than the truth, so other names count only against chance.
     rest = sorted({*others} - {*called}) if others and _is_chance(truth.values, known) else []
@@ -144,14 +169,19 @@ def _fit(labels: LabelNumbers, known: Known) -> float:
     return float(np.median(known.accuracy(labels)))
 
 
-def _is_chance(labels: LabelNumbers, known: Known) -> bool:
-    """Return whether the usual model is nearer to chance than a fifth of the way to no mistake."""
-    true, gains = labels[known.compared], []
+def _is_chance(labels: LabelNumbers, known: Known, deviations: float = np.inf) -> bool:
+    """Return whether the usual model is nearer to chance than a fifth of the way to no mistake.
+
+    Its lead over chance must also be less than so many standard ``deviations``.
+    """
+    true, gains, leads = labels[known.compared], [], []
     for given in known.answers:
         both = (given >= 0) & (true >= 0)
-        expected, _ = chance_of(given[both], true[both], known.size)
-        gains.append(((given == true)[both].sum() - expected) / max(both.sum() - expected, 1))
-    return bool(np.median(gains) < 0.2)
+        expected, deviation = chance_of(given[both], true[both], known.size)
+        lead = (given == true)[both].sum() - expected
+        gains.append(lead / max(both.sum() - expected, 1))
+        leads.append(lead / max(deviation, 1))
+    return bool(np.median(gains) < 0.2 and np.median(leads) < deviations)
 
 
 def _beats(rival: TrueLabels, truth: TrueLabels, known: Known) -> bool:

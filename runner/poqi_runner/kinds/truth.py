@@ -23,7 +23,7 @@ from poqi_runner.formats.table import Column, Table, column_of_text
 from poqi_runner.kinds.checks import SAME_LABELS, compared_samples
 from poqi_runner.reading.align import SampleAxis, column_beside
 from poqi_runner.reading.answers import ModelAnswers
-from poqi_runner.reading.files import GivenFiles
+from poqi_runner.reading.files import GivenFiles, how_to_name_labels
 from poqi_runner.reading.names import (
     TRUE_ROLES,
     ColumnRole,
@@ -275,7 +275,8 @@ def labels_in_column(
     if 2 * len(others) >= len(search.models):
         raise DataError(
             f"{others[0].title} and other files have different labels in {name}, but only one can "
-            f"be true; name the right file with {setting('labels')}"
+            f"be true; {about_other_orders(search)}; if only their labels are wrong, "
+            f"{how_to_name_labels()}"
         )
     first = next(one for one in search.models if one not in others)
     source = first.path or Path(first.name)
@@ -296,9 +297,17 @@ def labels_in_column(
     ):
         return None
     search.files.warnings += [
-        f"{one.title} has other true labels than most files" for one in others
+        f"{one.title} has other true labels than most files; {about_other_orders(search)}"
+        for one in others
     ]
     return labels
+
+
+def about_other_orders(search: TruthSearch) -> str:
+    """Suggest a cause, and its remedy, for files whose own true labels differ."""
+    if search.axis.names:
+        return "the files may have numbered the samples in different orders, or have other samples"
+    return "the files may be in different orders, so save them unshuffled, or name the samples"
 
 
 def labels_in(table: Table, search: TruthSearch, known: Known, column: str | None) -> TrueLabels:
@@ -312,6 +321,10 @@ def labels_in(table: Table, search: TruthSearch, known: Known, column: str | Non
     """
     table = _without_inputs(table, search.total)
     candidates = _candidates(table, column, known)
+    is_named = search.request.truth or search.request.parts[0].labels
+    if is_named and not (candidates or column) and len(search.schema.answer) == 1:
+        # The user's file is written like those of the models.
+        candidates = _candidates(table, search.schema.answer[0], known)
     if not candidates:
         shown = [f"{one.name} {one.cells.dtype} {one.cells.shape}" for one in table.columns[:5]]
         raise DataError(

@@ -9,11 +9,13 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import islice
 from pathlib import Path
+from shlex import quote
 from zipfile import BadZipFile, ZipFile
 
+from poqi_common.arguments import spell_either
 from poqi_common.output import protect
 from poqi_common.result_files import is_result
-from poqi_runner.errors import DataError, NoFilesError, setting
+from poqi_runner.errors import DataError, NoFilesError, RequestError
 from poqi_runner.formats.cells import as_text, markers_among
 from poqi_runner.formats.registry import (
     READ,
@@ -25,6 +27,7 @@ from poqi_runner.formats.registry import (
 )
 from poqi_runner.formats.table import Table, TableOptions
 from poqi_runner.reading.fields import default_names
+from poqi_runner.reading.models import names_file
 from poqi_runner.reading.names import TRUE_ROLES, role_by_name, words_of
 from poqi_runner.reading.own_results import (
     IS_RESULT,
@@ -34,7 +37,7 @@ from poqi_runner.reading.own_results import (
 )
 from poqi_runner.reading.paths import captured_in_place, is_mentioned, is_pattern, use_of
 from poqi_runner.reading.request import ReadProgress, ReadRequest
-from poqi_runner.reading.schema import Schema
+from poqi_runner.reading.schema import Schema, as_argument
 from poqi_runner.reading.spelling import series_of
 
 _UNREADABLE = re.compile(
@@ -63,10 +66,12 @@ class GivenFiles:
         truth: the table with the true labels; None if there is none.
         is_truth_sure: False if ``truth`` is only a file with labels among those with scores.
         spare_labels: the places of further files that are called like true labels.
+        overruled_labels: the places of such files if the user names the true labels.
         classes: the class names, if a file has them.
         left_out: the places of files that may contain outputs, but are not used.
         others: the names of files without data, such as ``README.md``.
         warnings: for each file that is left out, a sentence that says why.
+        unwanted: the names and patterns that the user excludes, which need no such warning.
         in_folder: True if the user names a folder, and not its files.
         authors: name of a model that PoQI has asked -> the models that its server's replies name.
         twins: groups of outputs files whose notes name the same model, with the same digest.
@@ -84,10 +89,12 @@ class GivenFiles:
     truth: Table | None = None
     is_truth_sure: bool = True
     spare_labels: list[str] = field(default_factory=list)
+    overruled_labels: list[str] = field(default_factory=list)
     classes: tuple[str, ...] = ()
     left_out: list[str] = field(default_factory=list)
     others: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
+    unwanted: Sequence[str] = ()
     in_folder: bool = False
     authors: dict[str, list[str]] = field(default_factory=dict)
     twins: list[list[Path]] = field(default_factory=list)
@@ -101,6 +108,11 @@ class GivenFiles:
     def tables(self) -> list[Table]:
         """The tables of all models."""
         return [table for tables in self.models.values() for table in tables]
+
+    @property
+    def unused(self) -> list[str]:
+        """The places of the files that give neither answers nor the true labels."""
+        return [*self.left_out, *self.others, *self.overruled_labels]
 
     def read_literally(self, markers: frozenset[str] | None) -> None:
         """Take these markers of a missing value for answers in all tables; None for all markers."""
@@ -121,18 +133,26 @@ class GivenFiles:
         return Path(os.path.relpath(path, self.root)).as_posix()
 
     def leave_out(self, path: Path, reason: str) -> None:
-        """Leave out a file, and say why in a warning."""
-        self.left_out.append(self.place_of(path))
-        self.warnings.append(f"{self.place_of(path)} is left out: {reason}")
+        """Leave out a file, and say why in a warning, unless the user excludes it too."""
+        place = self.place_of(path)
+        self.left_out.append(place)
+        if not any(names_file(pattern, place) for pattern in self.unwanted):
+            self.warnings.append(f"{place} is left out: {reason}")
 
     def warnings_about_spare_labels(self) -> list[str]:
         """Return a warning about the :attr:`spare_labels`, for answers that cannot judge them."""
         if self.truth is None or not self.spare_labels:
             return []
+        spare = ", ".join(str(self.root / place) for place in self.spare_labels)
         return [
-            f"the true labels are taken from {self.place_of(self.truth.path)}, and not from "
-            f"{', '.join(self.spare_labels)}; name the right file with {setting('labels')}"
+            f"the true labels are taken from {self.truth.path}, and not from {spare}; "
+            f"{how_to_name_labels()}"
         ]
+
+
+def how_to_name_labels() -> str:
+    """Say how the user chooses the file of the true labels."""
+    return f"name the right file with {spell_either(command='--labels', call='truth=')}"
 
 
 def root_of(paths: Sequence[Path]) -> Path:
@@ -191,8 +211,9 @@ def files_in(given: Sequence[Path], request: ReadRequest, progress: ReadProgress
     schemas = request.parts
     for path in given:
         if not path.exists():
-            raise DataError(f"there is no folder {path}, nor a file of that name")
+            raise RequestError(f"there is no folder {path}, nor a file of that name")
     found = GivenFiles(root_of(given), in_folder=len(given) == 1 and given[0].is_dir())
+    found.unwanted = request.unwanted or ()
     true = request.truth if isinstance(request.truth, Path) else None
     if true is None and schemas[0].labels is not None:
         true = found.root / schemas[0].labels
@@ -201,7 +222,7 @@ def files_in(given: Sequence[Path], request: ReadRequest, progress: ReadProgress
     if any(one.files for one in schemas):
         paths = without_results(_matching(given, schemas, found))
     elif found.in_folder:
-        inside = without_results(_visible([*given[0].iterdir()]))
+        inside = without_results(visible_in_order([*given[0].iterdir()]))
         paths, labels = _sorted_by_purpose(given[0], inside, found)
     else:  # A shell glob such as *.csv may have included the true labels.
         given = without_results(given)
@@ -226,7 +247,10 @@ def files_in(given: Sequence[Path], request: ReadRequest, progress: ReadProgress
         protect(true)
         found.truth = table_in(true, schemas[0].dialect._replace(header=None), sample_counts)
     for path in labels:
-        _take_labels(path, found, schemas[0].dialect, sample_counts, has_truth=true is not None)
+        if true is None:
+            _take_labels(path, found, schemas[0].dialect, sample_counts)
+        elif path.resolve() != true.resolve():
+            found.overruled_labels.append(found.place_of(path))
     return found
 
 
@@ -295,7 +319,7 @@ def _report(progress: ReadProgress, done: float, parts: int, files: int, read: f
     progress(done + read / parts, files)
 
 
-def _visible(paths: Sequence[Path]) -> list[Path]:
+def visible_in_order(paths: Sequence[Path]) -> list[Path]:
     """Sort files, and drop hidden ones, Excel's ``~$m.xlsx`` and Spark's ``_SUCCESS``."""
     kept = [path for path in paths if not path.name.startswith((".", "~$", "_SUCCESS"))]
     return sorted(kept, key=lambda path: in_natural_order(str(path.parent / stem_of(path))))
@@ -311,7 +335,7 @@ def _matching(given: Sequence[Path], schemas: Sequence[Schema], found: GivenFile
     inside = [file for path in given for file in (_tables_in(path) if path.is_dir() else [path])]
     if found.in_folder:
         depths = {"**/*" if "**/" in one else "*/" * one.count("/") + "*" for one in patterns}
-        inside = _visible(
+        inside = visible_in_order(
             [*{path for one in depths for path in found.root.glob(one) if path.is_file()}]
         )
     paths = [
@@ -327,7 +351,8 @@ def _matching(given: Sequence[Path], schemas: Sequence[Schema], found: GivenFile
     ]
     if not paths:
         shown = ", ".join(
-            found.place_of(path) for path in (inside or _visible([*found.root.iterdir()]))[:10]
+            found.place_of(path)
+            for path in (inside or visible_in_order([*found.root.iterdir()]))[:10]
         )
         raise NoFilesError(
             f"no file in {found.root} matches {', '.join(patterns)}; it has {shown or 'none'}"
@@ -407,14 +432,14 @@ def _check_deeper(folder: Path) -> None:
         for pattern, count in patterns.most_common(1):
             raise NoFilesError(
                 f"{folder} has tables only further down; name them in a schema, such as "
-                f'files = "{pattern}", which matches {count}'
+                f"{as_argument(Schema(files=(pattern,)))}, which matches {count}"
             )
 
 
 def _tables_in(folder: Path) -> list[Path]:
     return [
         path
-        for path in _visible([*folder.iterdir()])
+        for path in visible_in_order([*folder.iterdir()])
         if ending_of(path) in READ and path.is_file() and not path.name.startswith("_")
     ]
 
@@ -436,22 +461,15 @@ def _parts(path: Path, request: ReadRequest, found: GivenFiles) -> list[Path]:
         largest = max(files, key=lambda file: file.stat().st_size).name
         raise DataError(
             f"{path} contains {' and '.join(one.name for one in files)}; name the files to read, "
-            f"such as {path.parent}/*/{largest}"
+            f"such as {quote(str(path.parent))}/*/{quote(largest)}"
         )
     return files
 
 
 def _take_labels(
-    path: Path,
-    found: GivenFiles,
-    options: TableOptions,
-    sample_counts: set[int],
-    *,
-    has_truth: bool,
+    path: Path, found: GivenFiles, options: TableOptions, sample_counts: set[int]
 ) -> None:
     """Record a file such as ``labels.csv`` in ``found``, as true labels or as class names."""
-    if has_truth:
-        return
     table = table_in(path, options, sample_counts)
     if has_agreed_labels(table) or is_result(path):
         found.leave_out(path, IS_RESULT)

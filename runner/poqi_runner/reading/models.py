@@ -6,8 +6,8 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 
 from poqi_common.arguments import spell_argument, spell_either
-from poqi_runner.errors import DataError
-from poqi_runner.formats.registry import READ
+from poqi_runner.errors import DataError, RequestError
+from poqi_runner.formats.registry import READ, stem_of
 
 EXCLUDED_BY_DEFAULT = ("*crossval*",)
 """Glob patterns for the models that are left out unless the user selects or excludes models.
@@ -41,7 +41,7 @@ def matching(
         known = (
             f"did you mean {' or '.join(near)}?" if near else f"the nodes are {', '.join(names)}"
         )
-        raise DataError(f"there is no node called {pattern!r}; {known}")
+        raise RequestError(f"there is no node called {pattern!r}; {known}")
     return found
 
 
@@ -53,12 +53,20 @@ def _matches(name: str, pattern: str) -> bool:
     )
 
 
+def names_file(pattern: str, place: str) -> bool:
+    """Return whether a pattern matches a file, or a name that the file would have as a model."""
+    folder, _, name = place.rpartition("/")
+    spellings = (place, name, stem_of(name), folder, folder and f"{folder}/{stem_of(name)}")
+    return any(_matches(spelling, pattern) for spelling in spellings if spelling)
+
+
 def choose_nodes(
     names: Sequence[str],
     wanted: Sequence[str] | None,
     unwanted: Sequence[str] | None,
     path: Path,
     aliases: Mapping[str, str] | None = None,
+    unused: Sequence[str] = (),
 ) -> tuple[list[str], list[str]]:
     """Return the names of the models that take part, in the order of ``wanted``, and warnings.
 
@@ -70,6 +78,7 @@ def choose_nodes(
             are None, the models in :data:`EXCLUDED_BY_DEFAULT` are left out.
         path: the folder or file that an error message names.
         aliases: the second name of each model, or an empty one.
+        unused: the places of the files that are left out anyway, which ``unwanted`` may name too.
 
     Raises:
         DataError: a pattern matches no name, or no model is left.
@@ -78,14 +87,20 @@ def choose_nodes(
         by_default = EXCLUDED_BY_DEFAULT if wanted is None else ()
         excluded = {name for name in names for pattern in by_default if _matches(name, pattern)}
     else:
-        excluded = {name for pattern in unwanted for name in matching(pattern, names, aliases)}
+        excluded = set()
+        for pattern in unwanted:
+            try:
+                excluded.update(matching(pattern, names, aliases))
+            except DataError:
+                if not any(names_file(pattern, place) for place in unused):
+                    raise
     chosen = dict.fromkeys(
         name for pattern in wanted or ("*",) for name in matching(pattern, names, aliases)
     )
     nodes = [name for name in chosen if name not in excluded]
     warnings = [_explain_default(sorted(excluded))] if excluded and unwanted is None else []
     if not nodes:
-        raise DataError(f"every node in {path} is left out: {', '.join(warnings or chosen)}")
+        raise RequestError(f"every node in {path} is left out: {', '.join(warnings or chosen)}")
     return nodes, warnings
 
 

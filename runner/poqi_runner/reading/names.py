@@ -45,10 +45,13 @@ _MODELS = re.compile(
 )
 """Pattern for names of columns that say which model each row is from."""
 
+_SPLITS = "test|val"
+"""Pattern for the parts of a data set on which models are evaluated."""
+
 _ROLES = {
     ColumnRole.PREDICTION: r"pred.*|y (pred|hat)|top ?1|answer",
     ColumnRole.TRUTH: r"((y|ground) )?(true|truth)( labels?| class)?|gt|targets?|actual|expected"
-    r"|gold|(labels?|targets?|y) (test|val)|(test|val) (labels?|targets?|y)",
+    rf"|gold|(labels?|targets?|y) ({_SPLITS})|({_SPLITS}) (labels?|targets?|y)",
     ColumnRole.LABEL: r"(label|class|category)( (ids?|idx|index|name|number))?|labels|y",
     ColumnRole.SAMPLE: rf"{_UNNAMED}|(.* )?(u|gu)?(ids?|idx|samples?|images?|img"
     r"|(file|path|row|number|key|nr)(names?|s)?|name)",
@@ -183,6 +186,11 @@ def mentions_labels(name: str) -> bool:
     roles = {role_by_name(word.rstrip("0123456789")) for word in (words, *words.split())}
     is_answer = ColumnRole.PREDICTION in roles or COMPUTED.search(words)
     return not is_answer and not roles.isdisjoint(TRUE_ROLES)
+
+
+def splits_in(name: str) -> list[str]:
+    """Return the words of a name, such as ``y_val``, that say which part of a data set it has."""
+    return re.findall(rf"\b(?:{_SPLITS})\b", words_of(name))
 
 
 def true_columns(names: Collection[str]) -> list[str]:

@@ -6,6 +6,7 @@ files differ in their layout has several schemas, each for some of the files.
 
 import json
 import re
+import shlex
 import tomllib
 from collections.abc import Iterator, Mapping, Sequence
 from difflib import get_close_matches
@@ -317,6 +318,16 @@ def as_toml(schemas: Sequence[Schema], width: int | None = None) -> list[str]:
 def written(schemas: Sequence[Schema], width: int | None = None) -> list[str]:
     """Write schemas for the user to edit: as TOML in a command, and else as an argument."""
     return spell_either(command=as_toml(schemas, width), call=[f"schema={as_keys(schemas)!r}"])
+
+
+def as_argument(schema: Schema) -> str:
+    """Write a schema of paths in one line: as an option in a command, and else as an argument."""
+    pairs = [
+        f"{key}={one}"
+        for key, value in schema.given.items()
+        for one in (value if isinstance(value, tuple) else [value])
+    ]
+    return spell_either(command=shlex.join(["--schema", *pairs]), call=written([schema])[0])
 
 
 def how_to_give() -> str:

@@ -100,7 +100,7 @@ def test_tables_further_down_are_found_by_the_advised_pattern(tmp_path: Path) ->
         written(tmp_path / name / "plain" / "result.csv", "prediction", *PETS)
     with pytest.raises(ValueError, match="only further down") as refusal:
         poqi.agree(tmp_path)
-    (pattern,) = re.findall('files = "(.*)"', str(refusal.value))
+    (pattern,) = re.findall("schema={'files': '(.*)'}", str(refusal.value))
     assert poqi.agree(tmp_path, files=pattern).nodes == WORKERS
 
 

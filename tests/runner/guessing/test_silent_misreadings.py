@@ -1,10 +1,13 @@
-"""A voter that may be the true labels, or a decision that does not vote, gets a warning."""
+"""Warnings name true labels that vote, decisions that do not, and a dict that is turned round."""
+
+import json
+from ast import literal_eval
 
 import numpy as np
 import pandas as pd
 import pytest
 
-from tests.runner.helpers.read_files import vote_and_warnings
+from tests.runner.helpers.read_files import vote_and_warnings, vote_on
 
 RANDOM = np.random.default_rng(0)
 TRUTH = (RANDOM.random(200) < 0.3).astype(int)
@@ -93,8 +96,44 @@ def test_a_decision_that_differs_from_its_probability_is_named(
 def test_the_advice_lets_the_decisions_vote(tmp_path):
     folder = with_decisions("files", "y_pred", 0.2, np.arange(2), tmp_path)
     (warning,) = vote_and_warnings(folder)[1]
-    assert warning.endswith("use answer='y_pred'")
-    vote, warnings = vote_and_warnings(folder, answer="y_pred", sample="id")
+    vote, warnings = vote_and_warnings(folder, schema=literal_eval(warning.split("schema=")[1]))
+    assert vote.answers.tolist() == vote_on(folder, answer="y_pred", sample="id").answers.tolist()
     assert warnings == []
     assert vote.predictions.sum() == sum((chance >= 0.2).sum() for chance in CHANCES.values())
     assert vote_and_warnings(folder, scores="prob", sample="id")[1] == []
+
+
+def by_sample(count, answer_of):
+    return {f"q{row}": {name: answer_of(name, row) for name in VOTES} for row in range(count)}
+
+
+@pytest.mark.parametrize(
+    ("kind", "answer_of"),
+    [
+        (None, lambda name, row: str(VOTES[name][row])),
+        (None, lambda name, row: [1 - CHANCES[name][row], CHANCES[name][row]]),
+        ("numbers", lambda name, row: 9 * CHANCES[name][row]),
+        ("multilabel", lambda name, row: {"mail", str(VOTES[name][row])}),
+    ],
+    ids=["votes", "scores", "numbers", "tags"],
+)
+def test_a_dict_by_sample_gets_the_schema_that_turns_it(kind, answer_of):
+    given = by_sample(61, answer_of)
+    warning = vote_and_warnings(given, kind=kind)[1][-1]
+    assert "61 models, such as q0, and 3 samples" in warning
+    vote, warnings = vote_and_warnings(
+        given, kind=kind, schema=literal_eval(warning.split("schema=")[1])
+    )
+    assert (vote.nodes, len(vote.answers), warnings) == ((*VOTES,), 61, [])
+
+
+def test_only_a_dict_of_dicts_with_over_twenty_models_a_sample_is_doubted(tmp_path):
+    def is_doubted(given):
+        return any("outer keys" in one for one in vote_and_warnings(given, kind="numbers")[1])
+
+    given = by_sample(61, lambda name, row: 9 * CHANCES[name][row])
+    (tmp_path / "votes.json").write_text(json.dumps(given))
+    assert is_doubted(tmp_path / "votes.json")
+    assert not is_doubted({key: [*votes.values()] for key, votes in given.items()})
+    del given["q0"]
+    assert not is_doubted(given)

@@ -11,7 +11,14 @@ import pandas as pd
 import pytest
 from PIL import Image
 
-from tests.runner.helpers.read_files import models_in, refusal_of, report_on, vote_and_warnings
+from tests.runner.helpers.read_files import (
+    models_in,
+    refusal_of,
+    report_on,
+    vote_and_warnings,
+    vote_on,
+)
+from tests.soaking import seed_range
 
 TRUE = np.random.default_rng(0).permutation(60) % 4
 LOGITS = np.random.default_rng(1).normal(size=(4, 60, 4)) + 2.5 * np.eye(4)[TRUE]
@@ -58,7 +65,9 @@ def test_a_confusion_matrix_changes_no_vote(form, scale, field, tmp_path):
 
 
 @FORMS
-@pytest.mark.parametrize("matrix", [[[1, 9], [48, 2]], [[0.6, 0.4], [0, 1]]])
+@pytest.mark.parametrize(
+    "matrix", [[[1, 9], [48, 2]], [[0.6, 0.4], [0, 1]], [[0.6, 0.4], [np.nan, np.nan]]]
+)
 def test_a_matrix_yields_to_a_list_of_probabilities(form, matrix, tmp_path):
     write(tmp_path, form, lambda own: {"cm": matrix, "prob": softmax(own)[:, 0]})
     assert report_on(tmp_path)["samples"] == 60
@@ -78,13 +87,30 @@ def test_a_few_scores_stay_scores(form, tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("size", "diagonal", "samples"), [(100, 0, 120), (101, 0, 101), (101, 9, 120)]
+    ("size", "diagonal", "samples"),
+    [(9, 0, 9), (100, 0, 100), (100, 3.5, 120), (101, 3.5, 101), (101, 9, 120)],
 )
 @pytest.mark.slow
-def test_a_large_square_yields_only_if_it_is_like_confusions(size, diagonal, samples, tmp_path):
+def test_a_square_yields_only_if_it_is_like_confusions(size, diagonal, samples, tmp_path):
     square = softmax(np.random.default_rng(0).normal(size=(size, size)) + diagonal * np.eye(size))
     write(tmp_path, "npz", lambda own: {"p": square, "y_pred": np.tile(own.argmax(axis=1), 2)})
     assert report_on(tmp_path)["samples"] == samples
+
+
+@FORMS
+@pytest.mark.parametrize("longer", [TRUE, LOGITS[0]], ids=["labels", "logits"])
+def test_square_logits_yield_to_nothing(form, longer, tmp_path):
+    rows = [TRUE.tolist().index(label) for label in range(4)]  # The diagonal has the best scores.
+    write(tmp_path, form, lambda own: {"logits": own[rows], "y_true": TRUE[rows], "train": longer})
+    report = report_on(tmp_path)
+    assert (report["samples"], report["labelled"], report["warnings"]) == (4, 4, [])
+
+
+def test_a_square_without_both_logits_and_labels_is_doubted(tmp_path):
+    half = 0.2 + 0.2 * np.eye(4)[[0, 1, 3, 2]]
+    for fields in {"p": half, "y_true": TRUE[:4]}, {"logits": half - 0.3}:
+        write(tmp_path, "npz", lambda _, fields=fields: {**fields, "seen": TRUE})
+        assert "4 samples, but seen has 60" in str(report_on(tmp_path)["warnings"])
 
 
 def test_a_longer_field_further_down_is_named(tmp_path):
@@ -116,6 +142,50 @@ def test_logits_under_images_are_read_as_probabilities_are(form, name, count, tm
     assert (first["samples"], first["input"]) == (count, second["input"])
 
 
+def rounded(seed, classes, hard):
+    """Return probabilities of 12 samples, of which only the last are ``hard`` enough to doubt."""
+    random = np.random.default_rng(seed)
+    said = np.tile(random.permutation(12) % classes, (4, 1))
+    said[0, 1] = (said[0, 1] + 1) % classes
+    ease = np.repeat([40, 1], [12 - hard, hard])[:, np.newaxis]
+    return softmax(random.normal(size=(4, 12, classes)) + ease * np.eye(classes)[said]).round(4)
+
+
+@pytest.mark.parametrize("classes", [2, 5])
+@pytest.mark.parametrize(
+    ("name", "hard", "total"),
+    [("{}.png", 0, 1), ("pred/{}.jpg", 6, 1), ("pred_{}", 6, 100), ("{1}{1}", 6, 1)],
+)
+def test_easy_samples_with_rounded_scores_are_kept(name, hard, total, classes):
+    for seed in seed_range(ci=2, soak=100):
+        scores = rounded(seed, classes, hard)
+        # Some programs write 1 for 1.0.
+        rows = [
+            [row if seed % 2 or (row % 1).any() else row.astype(int) for row in own]
+            for own in total * scores
+        ]
+        keys = [name.format(*pair) for pair in enumerate("abcdefghijkl")]
+        vote = vote_on(
+            {
+                model: dict(zip(keys, own, strict=True))
+                for model, own in zip("abcd", rows, strict=True)
+            }
+        )
+        assert vote.predictions.tolist() == scores.argmax(axis=2).tolist()
+
+
+@pytest.mark.parametrize(
+    ("key", "place", "header"), [("digit", 0, True), ("class", 12, True), ("", 0, False)]
+)
+@pytest.mark.slow
+def test_the_numbers_of_two_classes_are_no_easy_sample(key, place, header, tmp_path):
+    for name, own in zip("abcd", rounded(0, 2, 6), strict=True):
+        table = pd.DataFrame(under("s{}", own)).assign(weight=3.0)
+        table.insert(place, key, [0, 1])
+        table.to_csv(tmp_path / f"{name}.csv", index=False, header=header)
+    assert report_on(tmp_path)["samples"] == 12
+
+
 @pytest.mark.slow
 def test_logits_can_name_their_classes(tmp_path):
     def named(own):
@@ -145,6 +215,9 @@ def test_under_other_names_the_schema_is_offered(name, tmp_path):
         (lambda own: under("{}.png", softmax(own).T), 60),
         (lambda own: {"query": [*under("q{}", own)], **under("{}.png", own.T)}, 60),
         (lambda own: under("c{}", own[:4].T), 4),
+        (lambda own: under("class_{}", own[:3].T), 3),
+        (lambda own: under("p{}", own[:3].T), 3),
+        (lambda own: under("score_of_{}", own[:3].T), 3),
         (lambda own: under("c{}", softmax(own[:3]).T), 3),
         (lambda own: {"id": [*"xyz"], **under("c{}", own[:3].T)}, 3),
     ],

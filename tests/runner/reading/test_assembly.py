@@ -33,7 +33,7 @@ def in_layout(layout, folder):
         ("columns", "truth='y_gold'"),
         ("rows", "a column of their own"),
         ("file of rows", "a column of their own"),
-        ("files", "labels='y_gold.csv'"),
+        ("files", "schema={'labels': 'y_gold.csv'}"),
     ],
 )
 def test_the_remedy_for_a_voter_with_a_name_of_true_labels_fits_the_layout(

@@ -31,11 +31,12 @@ def tables(first_chance=0.3, others=AS_SCORES, **columns):
     ],
 )
 def test_a_field_has_decisions_by_its_name(name, is_named):
-    expected = (
-        f"the scores of ann vote, but the decisions in {name} differ from them, as with a tuned "
-        f"threshold; to let the decisions vote, use answer='{name}'"
-    )
-    assert warnings_on(tables(**{name: TUNED})) == [expected] * is_named
+    warnings = warnings_on(tables(**{name: TUNED}))
+    assert len(warnings) == is_named
+    for warning in warnings:
+        seen = f"the scores of ann vote, but the decisions in {name} differ from them, as with"
+        assert warning.startswith("the field label differs between" if name == "label" else seen)
+        assert warning.endswith(f"schema={ {'sample': 'id', 'answer': name} }")
 
 
 @pytest.mark.parametrize(

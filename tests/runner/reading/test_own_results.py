@@ -120,3 +120,28 @@ def test_the_picture_of_a_vote_is_no_mask():
         Image.fromarray(np.eye(8, k=number, dtype=np.uint8)).save(f"{name}.png")
     vote_on(".").save("out.png")
     assert vote_on(sorted(Path().glob("*.png")), kind="masks").nodes == (*MODELS,)
+    pictures = map(str, Path().glob("*.png"))
+    assert main(["evaluate", "--kind", "masks", "--exclude", "out", "--outputs", *pictures]) == 0
+
+
+@pytest.mark.parametrize(
+    ("place", "name"),
+    [
+        *(("out.npy", name) for name in ("out", "out.npy", "o*")),
+        *(("old/out.csv", name) for name in ("old", "old/out", "old/out.csv", "out.csv")),
+        ("out.svg", "out"),
+    ],
+)
+def test_exclude_can_name_a_result(place, name):
+    Path("old").mkdir()
+    vote_on(".").save(place)
+    report = report_on(".", "--exclude", f"{name},d")
+    assert (models_in(report), report["warnings"]) == (MODELS[:3], [])
+
+
+def test_exclude_names_only_models_and_unused_files():
+    for name in "labels", "y_true":
+        np.save(name, np.arange(40) % 3)
+    command = ".", "--labels", "y_true.npy", "--exclude"
+    assert models_in(report_on(*command, "labels")) == MODELS
+    assert "no node called 'y_true'" in refusal_of(*command, "y_true")

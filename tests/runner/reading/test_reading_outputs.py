@@ -50,9 +50,10 @@ def softmax(logits: NDArray[np.float64]) -> NDArray[np.float64]:
 
 
 def refusal(folder: Path) -> str:
-    with pytest.raises(ValueError, match=r"\A.*\Z") as refused:  # It has one line.
+    """Return the reason, which has one line; the list of the files can follow it."""
+    with pytest.raises(ValueError, match=r"\A.*(\Z|\n\nThese files)") as refused:
         vote_on(folder)
-    return str(refused.value)
+    return str(refused.value).splitlines()[0]
 
 
 def test_files_become_nodes_in_the_order_of_their_names_without_the_cross_validated_one(

@@ -10,8 +10,8 @@ import pandas as pd
 import pytest
 
 from poqi.main import main
-from poqi_runner.kinds.checks import chance_of, warnings_about_accuracy
-from tests.runner.helpers.read_files import report_on
+from poqi_runner.kinds.checks import chance_of, warnings_about_accuracy, warnings_about_vote
+from tests.runner.helpers.read_files import refusal_of, report_on, vote_and_warnings
 from tests.soaking import seed_range
 
 TRUE, OTHER = np.random.default_rng(0).integers(4, size=(2, 200))
@@ -35,7 +35,7 @@ def models(form="{}/logits", lead=2.5):
 
 
 def doubts(*words):
-    return [one for one in report_on(*words)["warnings"] if "--labels" in one]
+    return [one for one in report_on(*words)["warnings"] if "are taken from" in one]
 
 
 def spoiled(count):
@@ -67,7 +67,7 @@ def test_named_labels_may_have_another_order_or_lack_samples(kind):
         own.sample(frac=1, random_state=random).to_csv(f"{name}/labels.csv", index=False)
     command = [*(f"{name}/out.csv" for name in "abcd"), "--kind", kind]
     assert not doubts(*command)
-    labels.assign(label=WORDS[OTHER]).to_csv("a/labels.csv", index=False)
+    labels.assign(label=WORDS[TRUE[::-1]]).to_csv("a/labels.csv", index=False)
     (warning,) = doubts(*command)
     assert "they differ from b/labels.csv" in warning
     assert "fits the answers better" in warning
@@ -93,7 +93,8 @@ def test_a_lead_that_can_be_luck_is_not_named(mistakes, is_named):
     models("runs/{}", lead=9)
     save("runs/test_labels", spoiled(mistakes))
     save("runs/val_labels", TRUE)
-    assert len(doubts("runs")) == is_named
+    (warning,) = report_on("runs")["warnings"]
+    assert ("fits the answers better" in warning) == is_named
 
 
 def test_a_right_guess_beside_other_splits_gets_no_warning():
@@ -110,6 +111,44 @@ def test_a_right_guess_beside_other_splits_gets_no_warning():
     assert not report_on(*files)["warnings"]
 
 
+@pytest.mark.parametrize("other", [spoiled(1), OTHER, TRUE[:150]])
+@pytest.mark.parametrize("names", [("labels", "y_true"), ("test_labels", "y_test")])
+def test_a_second_file_of_true_labels_is_named_if_it_differs(names, other):
+    models("runs/{}")
+    first, second = (save(f"runs/{name}", TRUE) for name in names)
+    Path("runs/label.txt").write_text("\n".join(WORDS))
+    assert not doubts("runs")
+    np.save(second, other)
+    (warning,) = doubts("runs")
+    assert f"from {first}, but there are other labels in {second}; name" in warning
+
+
+@pytest.mark.parametrize(("lead", "is_advised"), [(2.5, False), (0.55, False), (0, True)])
+def test_the_vote_is_not_advised_against_labels_that_beat_chance(lead, is_advised):
+    random, true = np.random.default_rng(0), np.arange(1000) % 4
+    shared = random.normal(size=(1000, 4)) + lead * np.eye(4)[true]
+    files = [save(name, shared + random.normal(0, 0.3, (1000, 4))) for name in "abcd"]
+    save("labels", true)
+    save("pseudo_labels", shared.argmax(axis=1))
+    (warning,) = doubts(*files)
+    assert "pseudo_labels.npy fits the answers better" in warning
+    assert ("--labels" in warning, "own vote" not in warning) == (is_advised, is_advised)
+
+
+@pytest.mark.parametrize(("field", "shuffled"), [("labels", 4), ("y_true", 4), ("y_true", 1)])
+@pytest.mark.parametrize("has_ids", [False, True])
+def test_files_whose_own_labels_differ_may_be_in_different_orders(field, shuffled, has_ids):
+    random = np.random.default_rng(0)
+    ids = {"id": [f"q{row}" for row in range(200)]} if has_ids else {}
+    for model in range(4):
+        own = random.permutation(TRUE) if model < shuffled else TRUE
+        logits = random.normal(size=(200, 4)) + 2.5 * np.eye(4)[own]
+        np.savez("abcd"[model], logits=logits, **{field: own}, **ids)
+    said = refusal_of(".") if (field, shuffled) == ("y_true", 4) else report_on(".")["warnings"][0]
+    assert said.index("labels") < said.index("in different orders")
+    assert ("name the samples" not in said) == has_ids
+
+
 def test_predictions_are_no_rivals():
     files = models()
     save("a/labels", spoiled(60))
@@ -124,7 +163,7 @@ def test_beside_numbers_the_other_files_are_only_named(capsys):
     for name in "a", "b", "c", "y_test", "y_val":
         save(f"runs/{name}", TRUE + ord(name[0]) / 7)
     assert main(["evaluate", "--outputs", "runs", "--kind", "numbers"]) == 0
-    assert "from y_test.npy, and not from y_val.npy" in capsys.readouterr().err
+    assert "from runs/y_test.npy, and not from runs/y_val.npy" in capsys.readouterr().err
 
 
 def verdict(given, true, classes):
@@ -175,3 +214,39 @@ def test_one_answer_to_all_is_chance_unless_the_labels_hardly_vary():
     for rare, is_named in (0, False), (9, False), (10, True):
         true = (np.arange(200) < rare).astype(int)
         assert ("by chance" in verdict(0 * true, true, 2)) == is_named
+
+
+@pytest.mark.parametrize(
+    ("samples", "right", "is_named"),
+    [(29, 14, False), (30, 19, True), (30, 20, False), (100, 61, True), (100, 62, False)],
+)
+def test_a_unanimous_vote_at_chance_is_named_from_30_labels(samples, right, is_named):
+    true = np.arange(110) % 2
+    votes = np.tile(np.where(np.arange(110) < right, true, 1 - true), (3, 1))
+    true[samples:] = -1
+    said = "".join(warnings_about_vote(votes, true, 2))
+    assert (f"only {right} of {samples} compared" in said, bool(said)) == (is_named, is_named)
+
+
+@pytest.mark.parametrize(("samples", "classes"), [(30, 4), (60, 2), (90, 10)])
+def test_shifted_labels_are_named_only_if_the_models_agree(samples, classes):
+    named = []
+    for seed in seed_range(ci=50, soak=2000):
+        random = np.random.default_rng(seed)
+        true, *noise = random.integers(classes, size=(6, samples))
+        votes = np.where(random.random((5, samples)) < 0.75, true, noise)
+        assert not warnings_about_vote(votes, true, classes)
+        assert not warnings_about_vote(np.array(noise), true, classes)
+        named.append(bool(warnings_about_vote(votes, np.roll(true, 1), classes)))
+    assert np.mean(named) > 0.9
+
+
+def test_the_vote_is_named_unless_all_models_are():
+    files = models()
+    labels = "--labels", save("shifted", np.roll(TRUE, 2))
+    (warning,) = report_on(*files, *labels, "--samples", 40)["warnings"]
+    assert warning.startswith("the models agree well")
+    (warning,) = report_on(*files, *labels)["warnings"]
+    assert "no more often than by chance" in warning
+    votes = {name: np.load(name).argmax(axis=1) for name in files}
+    assert "agree well" in vote_and_warnings({**votes, "y": OTHER}, truth="y")[1][0]

@@ -45,7 +45,9 @@ def boxes_in_files(
             files.leave_out(tables[0].path, reason)
         else:
             models[name] = tables
-    chosen, warnings = choose_nodes([*models], request.wanted, request.unwanted, paths[0])
+    chosen, warnings = choose_nodes(
+        [*models], request.wanted, request.unwanted, paths[0], unused=files.unused
+    )
     if len(chosen) < 2:
         raise DataError(
             f"{paths[0]} contains the boxes of only one model; name a file for each model"

@@ -6,6 +6,7 @@ For example, a model for a rare class decides at a probability of 0.2, and its s
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 
 import numpy as np
 
@@ -13,7 +14,7 @@ from poqi_common.words import first_of
 from poqi_runner.errors import setting
 from poqi_runner.formats.coded import Coded, Indices, text_of
 from poqi_runner.kinds.encoding import Encoding
-from poqi_runner.kinds.truth import TruthSearch
+from poqi_runner.kinds.truth import TrueLabels, TruthSearch, about_other_orders
 from poqi_runner.reading.align import column_beside
 from poqi_runner.reading.answers import ModelAnswers
 from poqi_runner.reading.names import (
@@ -27,6 +28,7 @@ from poqi_runner.reading.names import (
     words_of,
 )
 from poqi_runner.reading.paths import path_of
+from poqi_runner.reading.schema import Schema, as_argument
 from poqi_runner.reading.spelling import classes_of_labels
 from poqi_runner.votes import NodeAnswers, SparseVotes
 
@@ -38,7 +40,7 @@ _MOST_COMPARED = 100
 
 
 def warnings_about_decisions(
-    job: Encoding, search: TruthSearch, answers: NodeAnswers, classes: int
+    job: Encoding, search: TruthSearch, answers: NodeAnswers, classes: int, truth: TrueLabels | None
 ) -> Iterator[str]:
     """Yield a warning if unused fields have the models' decisions, and the votes are others."""
     used = search.used
@@ -61,13 +63,38 @@ def warnings_about_decisions(
         # Beside a field that says the same as the scores, another may be the second choice.
         if differs and all(differs.values()):
             dropped[model.name] = next(iter(differs))
-    if dropped:
-        names = [*dict.fromkeys(dropped.values())]
+    if not dropped:
+        return
+    names, voters = [*dict.fromkeys(dropped.values())], first_of([*dropped], 5)
+    is_one_field = len(names) == 1 and not are_side_by_side
+    remedy = (
+        as_argument(_schema_for(names[0], search, truth)) if is_one_field else setting("answer")
+    )
+    if truth is None and (labels := called_true(names)):
         yield (
-            f"the scores of {first_of([*dropped], 5)} vote, but the decisions in "
-            f"{first_of(names, 5)} differ from them, as with a tuned threshold; to let the "
-            f"decisions vote, use {setting('answer', None if names[1:] else path_of(names[0]))}"
+            f"the field {labels[0]} differs between the models, and from the scores of {voters}, "
+            f"which vote; if it has the true labels, {about_other_orders(search)}; if it has the "
+            f"models' decisions, let them vote with {remedy}"
         )
+    else:
+        yield (
+            f"the scores of {voters} vote, but the decisions in {first_of(names, 5)} differ from "
+            f"them, as with a tuned threshold; to let the decisions vote, use {remedy}"
+        )
+
+
+def _schema_for(field: str, search: TruthSearch, truth: TrueLabels | None) -> Schema:
+    """Return the keys that let a field vote.  They end the guess, so they repeat what it found."""
+    guess, files = search.schema, search.files
+    schema = Schema(sample=guess.sample, model=guess.model, answer=(path_of(field),))
+    if len(files.tables) > len(search.models):  # Some tables are parts of a model, or no model.
+        schema = schema._replace(files=guess.files, sheet=guess.sheet, ignore=(*files.left_out,))
+    said = search.request.parts[0]
+    if truth is None or search.request.truth or said.truth or said.labels:
+        return schema
+    if any(truth.path == (model.path or Path(model.name)) for model in search.models):
+        return schema._replace(truth=path_of(truth.column))
+    return schema._replace(labels=files.place_of(truth.path))
 
 
 def _is_called_a_decision(name: str) -> bool:

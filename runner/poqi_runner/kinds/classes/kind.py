@@ -15,6 +15,7 @@ from poqi_runner.kinds.checks import (
     agreeing_by_chance,
     warnings_about_accuracy,
     warnings_about_numbers,
+    warnings_about_vote,
 )
 from poqi_runner.kinds.classes.decisions import warnings_about_decisions
 from poqi_runner.kinds.classes.encoding import Encoded, encoded
@@ -65,7 +66,7 @@ def read(aligned: AlignedAnswers) -> LoadedAnswers:
     if truth is not None:
         count = max(count + len(truth.never_predicted), int(truth.values.max()) + 1)
     if search.find is not None and not search.request.usecols:
-        job.complaints.warn(*warnings_about_decisions(job, search, answers, count))
+        job.complaints.warn(*warnings_about_decisions(job, search, answers, count, truth))
     return LoadedAnswers(answers, sources, count, truth)
 
 
@@ -131,8 +132,10 @@ def warnings_about_models(reading: LoadedAnswers) -> tuple[str, ...]:
     """Return warnings about unclear texts, and about models that seem to swap classes or guess."""
     answers, truth = reading.answers, reading.truth
     unread = (about_unread(answers.unreadable),) if answers.unreadable else ()
-    if truth is None or isinstance(answers.votes, SparseVotes):
+    if truth is None:
         return unread
+    if isinstance(answers.votes, SparseVotes):
+        return (*unread, *warnings_about_vote(answers.votes, truth.values, reading.classes))
     # Among the many voters who answer few samples, some would be wrong by bad luck.
     is_answered = answers.votes != ABSTAINS
     with_same_gaps: dict[bytes, list[int]] = {}
@@ -158,6 +161,7 @@ def warnings_about_models(reading: LoadedAnswers) -> tuple[str, ...]:
         warnings += warnings_about_accuracy(
             names, answers.votes[models], true, classes, answers.classes, label_names=labels
         )
+    warnings += warnings_about_vote(answers.votes, values, classes, models_are_named=bool(warnings))
     if answers.key_columns or any(schema.sample for schema in reading.schemas):
         warnings = [warning.removesuffix(_ORDER_OF_LABELS) for warning in warnings]
     return (*unread, *warnings)

@@ -60,7 +60,11 @@ def read(given: GivenPictures) -> LoadedAnswers:
             true = pictures_in(request.truth)
         names = [name for name in files if files[name] != true]
         if names:
-            names, about_names = choose_nodes(names, request.wanted, request.unwanted, paths[0])
+            entries = paths[0].iterdir() if len(paths) == 1 and paths[0].is_dir() else paths
+            unused = [path.name for path in entries if request.unwanted and not pictures_in(path)]
+            names, about_names = choose_nodes(
+                names, request.wanted, request.unwanted, paths[0], unused=unused
+            )
         models = {name: files[name] for name in names}
     else:
         models, samples, are_named = given.by_model()
