@@ -12,12 +12,13 @@ from poqi.arguments.calls import call_from_python, warn_at_call
 from poqi.arguments.readings import GivenReadings, list_readings
 from poqi.evaluating.certificates import certify_profile, load_scenario
 from poqi.evaluating.certification import about_other_f, as_estimate, certified_answer
+from poqi.evaluating.given_truth import Truth
 from poqi.evaluating.measurement import measure_robustness
 from poqi.evaluating.report import list_bundled_classes, vote_without_liars
 from poqi.evaluating.requests import CertifyRequest, RobustnessRequest, WitnessRequest
 from poqi.evaluating.robustness import Robustness
 from poqi.evaluating.rule_certificates import load_rule
-from poqi.evaluating.source import AnswerOptions, Truth, build_source, list_names
+from poqi.evaluating.source import AnswerOptions, build_source, list_names
 from poqi.evaluating.witness import SampleWitness, Witnesses
 from poqi_common.words import joined, percent_at_least
 from poqi_runner.agreement.export import Results, save
@@ -142,8 +143,7 @@ def certify(
 
     Args:
         answers: the answers of each model, as for :func:`poqi.agree`; None for the bundled ones.
-        truth: the true label of each sample, the name of their column, or the path of their file.
-            By default they are looked for beside the answers.
+        truth: the true labels, their column or their file, as for :func:`poqi.evaluate`.
         faults: f, the number of models that lie, and that the vote tolerates.  The result covers
             every choice of f models.
         profile: the protocol, ``hardened``, ``synchronous`` or ``paper``.
@@ -291,8 +291,7 @@ def robustness(
 
     Args:
         answers: the answers of each model, as for :func:`poqi.agree`; at least three models.
-        truth: the true label of each sample, the name of their column, or the path of their file.
-            By default they are looked for beside the answers.
+        truth: the true labels, their column or their file, as for :func:`poqi.evaluate`.
         readings: changes to the rules of ``hardened``, such as ``{"outcome": "vote"}``.
         kind: ``votes``, ``probabilities``, ``logits``, or None to infer it.
         classes: the names of the classes; empty if the answers contain them.

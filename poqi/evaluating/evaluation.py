@@ -13,10 +13,11 @@ from poqi.arguments.values import unwrap_scalar
 from poqi.evaluating.evaluator import Evaluator, load_evaluator
 from poqi.evaluating.explanation import format_explanation
 from poqi.evaluating.fields import AccuracyFields, list_accuracies
+from poqi.evaluating.given_truth import Truth
 from poqi.evaluating.report import with_warnings
 from poqi.evaluating.requests import EvaluateRequest
 from poqi.evaluating.sample_run import EvaluatedSample
-from poqi.evaluating.source import ONLY_FOR_EVALUATE, AnswerOptions, Truth, build_source, list_names
+from poqi.evaluating.source import ONLY_FOR_EVALUATE, AnswerOptions, build_source, list_names
 from poqi.evaluating.text import format_for_python
 from poqi_common.fileio import write_file
 from poqi_runner.agreement.export import Results, save

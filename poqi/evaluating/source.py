@@ -8,9 +8,10 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeAlias, TypedDict, cast
+from typing import TYPE_CHECKING, TypedDict, cast
 
 from poqi.arguments.values import check_choice, check_optional_integer, plain_value, unwrap_scalar
+from poqi.evaluating.given_truth import Truth, read_truth
 from poqi_common.arguments import spell_argument, spell_either
 from poqi_common.errors import CommandError
 from poqi_runner.errors import DataError
@@ -24,6 +25,7 @@ from poqi_runner.reading.containers import as_cells
 from poqi_runner.reading.models import names_in
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import FORMS, GivenSchema, Schema, schemas_of
+from poqi_runner.reading.truth_keys import TruthKeys
 
 if TYPE_CHECKING:
     from poqi_runner.models.inputs.input_set import InputSet
@@ -33,9 +35,6 @@ ONLY_FOR_EVALUATE = ("masks", "numbers", "multilabel", "boxes", *FORMS)
 
 KINDS = (*KINDS_OF_SCORES, "votes", "texts", *ONLY_FOR_EVALUATE)
 """All kinds of answers that a user can name."""
-
-Truth: TypeAlias = Iterable[Hashable] | str | Path | None
-"""True labels: one for each sample, the name of their column, or the path of their file."""
 
 
 class AnswerOptions(TypedDict, total=False):
@@ -86,6 +85,7 @@ class AnswerSource:
         answers: a tuple of files and folders, or objects; None for the bundled ``data_set``, and
             while ``models`` have still to be asked.
         truth: the true labels, or their file; None to look for them beside the answers.
+        truth_keys: the keys or the index of ``truth``, if it was a dict or a Series.
         inputs: the files of the samples themselves, for ``models`` and for the report.
         previews: the ``inputs``, once they have been read.
         schemas: where things are in the tables; empty to infer that.
@@ -93,6 +93,7 @@ class AnswerSource:
 
     answers: Networks | None = None
     truth: Path | tuple[Hashable, ...] | None = None
+    truth_keys: TruthKeys | None = None
     data_set: str | None = None
     inputs: tuple[Path, ...] | None = None
     models: ModelsToAsk = field(default_factory=ModelsToAsk)
@@ -200,6 +201,7 @@ class AnswerSource:
             samples=self.sample_names or (),
             first=self.samples,
             truth=self.truth,
+            truth_keys=self.truth_keys,
             text_type=self.text_type,
         )
 
@@ -221,13 +223,12 @@ def build_source(
     """
     if unknown := sorted(options.keys() - AnswerOptions.__optional_keys__):
         raise TypeError(f"got an unexpected keyword argument {unknown[0]!r}")
-    label_col = options.get("label_col")
-    if isinstance(truth, str) and not (Path(truth).suffix and Path(truth).is_file()):
-        label_col = truth
-        truth = None
+    given = read_truth(truth)
+    label_col = options.get("label_col") if given.column is None else given.column
     return AnswerSource(
         answers=_list_paths(answers) or answers,
-        truth=_collect_cells(truth),
+        truth=given.labels,
+        truth_keys=given.keys,
         data_set=options.get("data_set"),
         samples=options.get("samples"),
         nodes=list_names(options.get("nodes")),
@@ -292,7 +293,9 @@ def _list_paths(answers: object) -> tuple[Path, ...]:
     return ()
 
 
-def _collect_cells(given: Truth) -> Path | tuple[Hashable, ...] | None:
+def _collect_cells(
+    given: Iterable[Hashable] | str | Path | None,
+) -> Path | tuple[Hashable, ...] | None:
     """Return the value of each sample, or the path of the file that has these values."""
     if given is None:
         return None

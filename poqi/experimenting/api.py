@@ -7,7 +7,8 @@ from typing import TypeAlias, Unpack
 from numpy.typing import ArrayLike
 
 from poqi.arguments.calls import call_from_python, warn_at_call
-from poqi.evaluating.source import AnswerOptions, Truth, build_source
+from poqi.evaluating.given_truth import Truth
+from poqi.evaluating.source import AnswerOptions, build_source
 from poqi.experimenting.preparation import conduct_experiment
 from poqi.experimenting.request import (
     DEFAULT_ATTACKS,

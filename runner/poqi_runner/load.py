@@ -185,6 +185,7 @@ def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:
     )
     files = GivenFiles(models={name: [table] for name, table in tables.items()}, failed=failed)
     files.warnings += warnings_about_names(source)
+    files.open_named_truth(request, {table.rows for table in files.tables})
     if not are_named:
         reading = read_tables(files, request)
         return replace(reading, answers=reading.answers._replace(nodes=()))
@@ -204,4 +205,6 @@ def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:
 def _read_table(table: Table, request: ReadRequest) -> LoadedAnswers:
     """Read one table from Python that has the answers of all models."""
     place = str(table.path)
-    return read_tables(GivenFiles(models={place: [table._replace(place=place)]}), request)
+    files = GivenFiles(models={place: [table._replace(place=place)]})
+    files.open_named_truth(request, {table.rows})
+    return read_tables(files, request)

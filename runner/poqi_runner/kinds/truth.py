@@ -40,7 +40,9 @@ from poqi_runner.reading.spelling import (
     are_consecutive_in_any_order,
     classes_of_labels,
     same_samples,
+    samples_in_common,
 )
+from poqi_runner.reading.truth_keys import match_keys
 from poqi_runner.votes import NodeAnswers, SparseVotes
 
 LabelNumbers: TypeAlias = NDArray[np.int64]
@@ -226,32 +228,49 @@ def true_labels(search: TruthSearch, known: Known) -> TrueLabels | None:
     if search.find and (found := search.find(search, known)):
         return found
     if column is not None:
+        is_lost_file = Path(column).suffix and not Path(column).exists()
         raise DataError(
             f"{setting('truth', column)}: {search.files.tables[0].path} has no such column"
+            + (", and there is no such file" if is_lost_file else "")
         )
     return None
 
 
 def _given_labels(given: Sequence[object], search: TruthSearch, known: Known) -> TrueLabels:
-    """Match a list of true labels from Python to the classes.
+    """Match true labels from Python to the samples and the classes.
 
     Raises:
-        DataError: a label is missing, or the numbers of labels and samples differ.
+        DataError: they do not fit.
     """
-    texts = [*map(text_of, given)]
+    path, texts = Path("truth"), [*map(text_of, given)]
+    order, rows = _match_given_rows(texts, search)
+    if not known.classes and not known.are_texts and "".join(texts).isdecimal():
+        values = np.array([int(text or ABSTAINS) for text in texts])
+        is_given = values != ABSTAINS
+        # Unlike those in a file, these numbers may have classes that no model scores.
+        found = _meaning_of_numbers(values[is_given], known, is_open=known.are_votes)
+        meaning, values[is_given] = found or ("", values[is_given])
+        return TrueLabels(path, np.where(rows < 0, ABSTAINS, values[rows]), meaning=meaning)
+    table = Table(path, (Column("truth", column_of_text(texts)),))
+    known = known._replace(are_votes=bool(known.classes) or known.are_votes)
+    return _choose_labels(table, _candidates(table, None, known), {order: rows}, search, known)
+
+
+def _match_given_rows(texts: Sequence[str], search: TruthSearch) -> tuple[str, LabelNumbers]:
+    """Return how labels from Python are matched to the samples, as :func:`_orders` does.
+
+    Raises:
+        DataError: their keys do not fit; or they go by position, and not each sample has one.
+    """
+    if (keys := search.request.truth_keys) is not None:
+        samples = search.axis.names or range(search.total)
+        if (rows := match_keys(keys, texts, samples, search.files.warnings)) is not None:
+            return " by name", rows
     if len(texts) != search.total:
         raise DataError(f"there are {search.total} samples, but {len(texts)} labels")
     if "" in texts:
         raise DataError(f"the true label of sample {texts.index('')} is missing")
-    if not known.classes and not known.are_texts and all(map(str.isdecimal, texts)):
-        return TrueLabels(Path("truth"), np.array([*map(int, texts)]))
-    table = Table(Path("truth"), (Column("truth", column_of_text(texts)),))
-    return labels_in(
-        table,
-        search._replace(axis=search.axis._replace(names=(), ordered=True)),
-        known._replace(are_votes=bool(known.classes) or known.are_votes),
-        None,
-    )
+    return "", np.arange(search.total)
 
 
 def labels_in_column(
@@ -332,6 +351,21 @@ def labels_in(table: Table, search: TruthSearch, known: Known, column: str | Non
             "be whole numbers or names, one for each sample, or one-hot vectors"
         )
     orders = _ways_to_match_rows(table, candidates, search, known)
+    return _choose_labels(table, candidates, orders, search, known)
+
+
+def _choose_labels(
+    table: Table,
+    candidates: Mapping[str, AnyArray],
+    orders: Mapping[str, LabelNumbers],
+    search: TruthSearch,
+    known: Known,
+) -> TrueLabels:
+    """Choose among the columns that can have the labels, and among the ways to match the rows.
+
+    Raises:
+        DataError: the labels do not match the classes, or the choice is open.
+    """
     candidates = {name: _with_blanks(one, search.schema, known) for name, one in candidates.items()}
     found = _interpretations(orders, candidates, known)
     if not found:
@@ -481,8 +515,9 @@ def _order_of_rows(table: Table, search: TruthSearch, *, are_row_numbers: bool) 
     """
     ours = [*map(text_of, search.axis.names)]
     has_all = table.rows == search.total
+    is_bare_list = [column.name for column in table.columns] == [""]
     # If both sides name their samples, and the names do not match, these are other samples.
-    is_unnamed = not ours or not any(map(_has_names_of_samples, table.columns))
+    is_unnamed = not ours or is_bare_list or not any(map(_has_names_of_samples, table.columns))
     if (has_all and is_unnamed) or (are_row_numbers and table.rows >= search.total):
         if not search.axis.ordered:
             raise DataError(
@@ -517,7 +552,9 @@ def _partial_orders(table: Table, search: TruthSearch) -> Iterator[tuple[str, La
     samples = len({*ours})
     for one in table.scalars.values():
         theirs = as_text(one.cells)
-        if not _can_be_key(one.name, theirs, search) or not (names := _names_met(ours, theirs)):
+        if not _can_be_key(one.name, theirs, search) or not (
+            names := samples_in_common(ours, theirs)
+        ):
             continue
         strangers = [name for name in theirs if name not in names]
         if strangers and search.axis.size == search.total:
@@ -537,16 +574,6 @@ def _can_be_key(column: str, cells: list[str], search: TruthSearch) -> bool:
     # Any numbers, such as those of the rows, meet samples that are called by numbers.
     is_key = search.used.get(column) == "sample" or names_samples(column)
     return is_key or not all(map(str.isdecimal, cells))
-
-
-def _names_met(ours: list[str], theirs: list[str]) -> dict[str, str]:
-    """Return those of ``theirs`` that are samples -> our name; none if too few of them meet."""
-    unique = dict.fromkeys(ours)
-    names = same_samples(theirs, [*unique]) or {name: name for name in theirs if name in unique}
-    # One side counts from 0 and the other from 1, so that every match is off by one.
-    is_shifted = len(theirs) - len(names) == 1 and are_consecutive(ours) and are_consecutive(theirs)
-    is_enough = 2 * len(names) >= min(len(theirs), len(unique))
-    return names if is_enough and not is_shifted else {}
 
 
 def _unknown_order_error(table: Table, search: TruthSearch, known: Known) -> DataError:
@@ -587,7 +614,7 @@ def _candidates(table: Table, column: str | None, known: Known) -> dict[str, Any
             continue
         cells = one.cells[:, 0] if one.cells.shape[1:] == (1,) else one.cells
         if cells.ndim > 1:
-            if _are_one_hot(cells):
+            if are_one_hot(cells):
                 found[one.name] = cells.argmax(axis=1).astype(str)
             continue
         texts = as_text(cells)
@@ -597,7 +624,7 @@ def _candidates(table: Table, column: str | None, known: Known) -> dict[str, Any
         if column or len(table.columns) == 1 or _look_like_labels(one.name, texts, known):
             found[one.name] = column_of_text(texts)
     marks = np.array([*one_hot.values()]).T
-    if len(one_hot) > 1 and _are_one_hot(marks):
+    if len(one_hot) > 1 and are_one_hot(marks):
         return {"columns": np.array([*one_hot])[marks.argmax(axis=1)]}
     return _best_named(found)
 
@@ -612,7 +639,8 @@ def _may_hold_labels(one: Column, named: str | None) -> bool:
     return role_by_name(one.name) is not ColumnRole.PREDICTION or one.name == "answer"
 
 
-def _are_one_hot(cells: "AnyArray | NDArray[np.bool_]") -> bool:
+def are_one_hot(cells: "AnyArray | NDArray[np.bool_]") -> bool:
+    """Return whether each row has a single 1, and otherwise zeros."""
     return bool(np.isin(cells, (0, 1)).all() and (cells.sum(axis=-1) == 1).all())
 
 

@@ -132,6 +132,27 @@ class GivenFiles:
         """Return the way from the root to a file."""
         return Path(os.path.relpath(path, self.root)).as_posix()
 
+    def find_named_truth(self, request: ReadRequest) -> Path | None:
+        """Return the file of true labels that the user names, by itself or in the schema."""
+        if isinstance(request.truth, Path):
+            return request.truth
+        labels = request.parts[0].labels
+        return None if labels is None else self.root / labels
+
+    def open_named_truth(self, request: ReadRequest, sample_counts: set[int]) -> None:
+        """Read the file of true labels that the user names, wherever the answers come from.
+
+        ``sample_counts`` settles whether an ambiguous first row is a header.
+
+        Raises:
+            DataError: the file is missing or damaged.
+        """
+        path = self.find_named_truth(request)
+        if path is not None and request.truth is not False:
+            protect(path)
+            dialect = request.parts[0].dialect._replace(header=None)
+            self.truth = table_in(path, dialect, sample_counts)
+
     def leave_out(self, path: Path, reason: str) -> None:
         """Leave out a file, and say why in a warning, unless the user excludes it too."""
         place = self.place_of(path)
@@ -214,9 +235,7 @@ def files_in(given: Sequence[Path], request: ReadRequest, progress: ReadProgress
             raise RequestError(f"there is no folder {path}, nor a file of that name")
     found = GivenFiles(root_of(given), in_folder=len(given) == 1 and given[0].is_dir())
     found.unwanted = request.unwanted or ()
-    true = request.truth if isinstance(request.truth, Path) else None
-    if true is None and schemas[0].labels is not None:
-        true = found.root / schemas[0].labels
+    true = found.find_named_truth(request)
     labels: list[Path] = []
     without_results = partial(_without_results, true=true, request=request, found=found)
     if any(one.files for one in schemas):
@@ -243,9 +262,7 @@ def files_in(given: Sequence[Path], request: ReadRequest, progress: ReadProgress
     found.warnings += admit_results(paths, request)
     _open(paths, request, found, progress)
     sample_counts = settle_first_rows(found.models, schemas[0].dialect, found.warnings)
-    if true is not None and request.truth is not False:
-        protect(true)
-        found.truth = table_in(true, schemas[0].dialect._replace(header=None), sample_counts)
+    found.open_named_truth(request, sample_counts)
     for path in labels:
         if true is None:
             _take_labels(path, found, schemas[0].dialect, sample_counts)

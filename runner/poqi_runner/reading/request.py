@@ -6,6 +6,7 @@ from types import MappingProxyType
 from typing import NamedTuple, TypeAlias
 
 from poqi_runner.reading.schema import FORMS, KIND_OF_ROLE, Schema
+from poqi_runner.reading.truth_keys import TruthKeys
 
 Options: TypeAlias = Sequence[str] | Sequence[Sequence[str]] | Mapping[Hashable, Sequence[str]]
 """Possible answers: one list shared by all questions, or one list per question (in question order,
@@ -51,6 +52,7 @@ class ReadRequest(NamedTuple):
         hashes: gives the hash of each input by its name, if the user gives the inputs.
         file_names: a file or folder -> the name of its model, if the user gives them in a dict.
         keeps_probabilities: True to leave a row as it is if it sums to 1 but for rounding.
+        truth_keys: the key of each label in ``truth``; None if the labels go by position.
     """
 
     schemas: tuple[Schema, ...] = ()
@@ -73,6 +75,7 @@ class ReadRequest(NamedTuple):
     hashes: Callable[[], Mapping[str, bytes]] | None = None
     file_names: Mapping[Path, str] = MappingProxyType({})
     keeps_probabilities: bool = False
+    truth_keys: TruthKeys | None = None
 
     @property
     def parts(self) -> tuple[Schema, ...]:

@@ -72,6 +72,16 @@ def same_samples(ours: Sequence[str], theirs: Sequence[str]) -> dict[str, str] |
     return {name: ends[name] for name in ours} if {*ours} <= ends.keys() else None
 
 
+def samples_in_common(ours: Sequence[str], theirs: Sequence[str]) -> dict[str, str]:
+    """Return those of ``theirs`` that are samples -> our name; none if too few of them meet."""
+    unique = dict.fromkeys(ours)
+    names = same_samples(theirs, [*unique]) or {name: name for name in theirs if name in unique}
+    # One side counts from 0 and the other from 1, so that every match is off by one.
+    is_shifted = len(theirs) - len(names) == 1 and are_consecutive(ours) and are_consecutive(theirs)
+    is_enough = 2 * len(names) >= min(len(theirs), len(unique))
+    return names if is_enough and not is_shifted else {}
+
+
 def _known_end(name: str, known: Mapping[str, str]) -> str:
     """Return the longest suffix of ``name`` that is in ``known``: ``cat`` for ``1a2b-cat``.
 

@@ -15,7 +15,6 @@ from poqi_runner.errors import setting
 from poqi_runner.formats.cells import as_text
 from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.numpy import read_arrays, table_of_arrays
-from poqi_runner.formats.registry import table_in
 from poqi_runner.formats.table import Table, TableOptions
 from poqi_runner.kinds.classes.scores import KINDS_OF_SCORES
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -90,9 +89,7 @@ def files_of(
     files.later = inputs.later
     for name, path in paths.items():
         files.models[name] = [table_of_arrays(path, held[name])._replace(place=path.name)]
-    if isinstance(request.truth, Path):
-        dialect = request.parts[0].dialect._replace(header=None)
-        files.truth = table_in(request.truth, dialect, {len(inputs) + len(files.later)})
+    files.open_named_truth(request, {len(inputs) + len(files.later)})
     return files
 
 
