@@ -5,6 +5,7 @@
     python benchmarks/evaluate.py --attacks       # only `poqi evaluate`, with every kind of attack
     python benchmarks/evaluate.py --sparse        # only reading five million votes, beside pandas
     python benchmarks/evaluate.py --explain       # only explaining the last sample, beside all
+    python benchmarks/evaluate.py --table         # only the table of samples, beside its evaluation
     python benchmarks/evaluate.py --beside PYTHON # only evaluations, beside another installation
 
 The simple vote is a plurality vote in NumPy.  All times are CPU times.
@@ -36,7 +37,7 @@ from poqi_runner.simulation.network import NETWORKS
 COMMANDS = ("evaluate --profile hardened", "evaluate", "robustness", "certify -f 1")
 
 EXPLAINED = ("evaluate --profile hardened", "evaluate", "evaluate --faulty-nodes 6")
-"""The evaluations to measure with ``--explain``."""
+"""The evaluations to measure with ``--explain`` and ``--table``."""
 
 COMPARED = (
     *EXPLAINED,
@@ -163,14 +164,13 @@ def sparse(path: Path) -> None:
             )
 
 
-def explaining(trace: Path) -> None:
-    """Print the best of three times for an evaluation, and for the trace of its last sample."""
-    print(f"{'':<58}{'seconds':>8}{'explain':>9}{'ratio':>7}")
+def adding(*options: str) -> None:
+    """Print the best of three times for each evaluation, without the options and with them."""
+    print(f"{'':<58}{'seconds':>8}{options[0]:>14}{'ratio':>7}")
     for command in EXPLAINED:
-        options = (), ("--explain", "9999", "--trace", str(trace))
-        times = [running(command, *words)[0] for words in options * 3]
-        whole, last = min(times[::2]), min(times[1::2])
-        print(f"{command:<58}{whole:>8.2f}{last:>9.2f}{last / whole:>7.2f}", flush=True)
+        times = [running(command, *words)[0] for words in ((), options) * 3]
+        plain, added = min(times[::2]), min(times[1::2])
+        print(f"{command:<58}{plain:>8.2f}{added:>14.2f}{added / plain:>7.2f}", flush=True)
 
 
 def comparing(other: str) -> None:
@@ -197,6 +197,7 @@ def main() -> None:
     )
     parser.add_argument("--sparse", action="store_true", help="only reading a long table of votes")
     parser.add_argument("--explain", action="store_true", help="only explaining the last sample")
+    parser.add_argument("--table", action="store_true", help="only the table of samples")
     parser.add_argument("--beside", metavar="PYTHON", help="the Python of another installation")
     arguments = parser.parse_args()
     if arguments.sparse:
@@ -212,7 +213,11 @@ def main() -> None:
         return
     if arguments.explain:
         with tempfile.TemporaryDirectory() as folder:
-            explaining(Path(folder, "last.itf.json"))
+            adding("--explain", "9999", "--trace", str(Path(folder, "last.itf.json")))
+        return
+    if arguments.table:
+        with tempfile.TemporaryDirectory() as folder:
+            adding("--per-sample", str(Path(folder, "samples.csv")))
         return
     print(f"{'':<58}{'seconds':>8}{'MiB':>7}{'numpy, s':>9}{'ratio':>9}")
     outputs = read_outputs(shipped_outputs("cifar10")).vectors.astype(np.float64)

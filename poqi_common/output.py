@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from enum import Enum
 from pathlib import Path
-from typing import TextIO
+from typing import NamedTuple, TextIO
 
 from poqi_common.errors import CommandError, Exit
 from poqi_common.fileio import redirected_descriptor, write_file
@@ -32,6 +32,9 @@ AGREED_NUMBERS = ("sample", "agreed_number", "lowest", "highest")
 EXPERIMENT_ROWS = ("method", "attack", "liars", "accuracy")
 """Names of the first columns in the table of an experiment."""
 
+SAMPLE_OUTCOMES = ("decided_by", "given_up", "left_behind")
+"""Columns that follow the labels in an evaluation's table of samples."""
+
 MARK = "Created by PoQI"
 """Marker in every trace, certificate, page and picture that PoQI writes.  It identifies PoQI's own
 files, which are the only ones that PoQI overwrites."""
@@ -39,26 +42,61 @@ files, which are the only ones that PoQI overwrites."""
 AGREEING_MODELS = "agreeing_models"
 """Field in a file of agreed boxes: the number of models that detected the box."""
 
-_MARKS = re.compile(
-    "|".join(
-        [
-            MARK,
-            AGREEING_MODELS,
-            "holds_if_one_lies.npy",
-            "\n— poqi/",  # A signature on the head of a cluster's history.
-            *(
-                pattern
-                for names in (AGREED_LABELS, AGREED_SETS, AGREED_NUMBERS, EXPERIMENT_ROWS)
-                for pattern in ("[,\t]".join(names), '": [^{}]*"'.join(names) + '":')
-            ),
-        ]
-    ).encode()
+
+class ResultKind(NamedTuple):
+    """How PoQI recognises one kind of the files that it writes.
+
+    A file that the user names as an output is replaced if one of the :attr:`signs` is near its
+    ends.  An input is left out only for its ``columns`` or its ``opening``, since a model's answer
+    can quote a sign (:mod:`poqi_common.result_files`).
+
+    Attributes:
+        columns: names that follow each other in the header of such a table.
+        opening: a pattern that matches such a file from its first byte.
+        mark: a pattern that such a file has near one of its ends.
+    """
+
+    columns: tuple[str, ...] = ()
+    opening: str = ""
+    mark: str = ""
+
+    @property
+    def signs(self) -> list[str]:
+        """Patterns for the mark, and for the columns in CSV and in JSON."""
+        signs = [self.mark] if self.mark else []
+        if self.columns:
+            signs += ["[,\t]".join(self.columns), '": [^{}]*"'.join(self.columns) + '":']
+        return signs
+
+
+RESULT_KINDS = {
+    "agreed labels": ResultKind(AGREED_LABELS),
+    "agreed tags": ResultKind(AGREED_SETS),
+    "agreed numbers": ResultKind(AGREED_NUMBERS),
+    "agreed boxes": ResultKind((AGREEING_MODELS,)),
+    "samples of an evaluation": ResultKind(SAMPLE_OUTCOMES),
+    "rows of an experiment": ResultKind(EXPERIMENT_ROWS),
+    "output of --json": ResultKind(opening=r'\{\s*"schema": \d+,\s*"poqi": "'),
+    "trace": ResultKind(
+        opening=rf'\{{\s*"#meta":\s*\{{[^{{}}]*"description":\s*"{MARK}', mark=MARK
+    ),
+    "other JSON": ResultKind(opening=rf'\{{"created": "{MARK}"', mark=MARK),
+    "arrays": ResultKind(opening=rf"(.NUMPY|PK\x03\x04).*{MARK}\Z", mark=MARK),
+    "arrays without the marker": ResultKind(mark="holds_if_one_lies.npy"),
+    # The marker is the value of the empty key in Parquet's metadata.
+    "Parquet": ResultKind(opening=rf"PAR1.*\x18\x00\x18.{MARK}", mark=MARK),
+    "page or picture": ResultKind(mark=MARK),
+    "signed head of a cluster's history": ResultKind(mark="\n— poqi/"),
+}
+"""All kinds of files that PoQI writes as results."""
+
+_SIGNS = re.compile(
+    "|".join(sign for kind in RESULT_KINDS.values() for sign in kind.signs).encode()
 )
-"""What identifies a file as written by PoQI, and so as safe to overwrite: a marker, or the columns
-of a result in CSV or JSON."""
+"""What identifies a file as written by PoQI, and so as safe to overwrite."""
 
 _NEAR = 1000
-"""Number of bytes at each end of a file that are searched for ``_MARKS``."""
+"""Number of bytes at each end of a file that are searched for ``_SIGNS``."""
 
 
 class FileKind(Enum):
@@ -172,7 +210,7 @@ def check_writable(path: Path | None, kind: FileKind | None = None) -> None:
         read = read_ends(path)
     except OSError as error:
         raise CommandError(f"cannot write {path}: {error.strerror}") from None
-    if read and not _MARKS.search(read):
+    if read and not _SIGNS.search(read):
         raise CommandError(
             f"{path} exists, and PoQI overwrites only its own traces and reports; remove it, or "
             "name another file"

@@ -9,32 +9,15 @@ import os
 import re
 from pathlib import Path
 
-from poqi_common.output import (
-    AGREED_LABELS,
-    AGREED_NUMBERS,
-    AGREED_SETS,
-    AGREEING_MODELS,
-    EXPERIMENT_ROWS,
-    MARK,
-    read_ends,
-)
+from poqi_common.output import MARK, RESULT_KINDS, read_ends
 
-_COLUMNS = AGREED_LABELS, AGREED_SETS, AGREED_NUMBERS, EXPERIMENT_ROWS, (AGREEING_MODELS,)
+_COLUMNS = [kind.columns for kind in RESULT_KINDS.values() if kind.columns]
 
 _DRAWN = ".html", ".svg", ".png", ".pdf", ".md", ".tex"
 """Endings of pages, pictures and printed tables."""
 
-_MARKED = re.compile(
-    "|".join(
-        [
-            r'\{\s*"schema": \d+,\s*"poqi": "',  # What --json prints.
-            rf'\{{\s*"#meta":\s*\{{[^{{}}]*"description":\s*"{MARK}',
-            rf'\{{"created": "{MARK}"',
-            rf"(.NUMPY|PK\x03\x04).*{MARK}\Z",
-            rf"PAR1.*\x18\x00\x18.{MARK}",  # The value of the empty key in Parquet's metadata.
-        ]
-    ).encode(),
-    re.S,
+_OPENINGS = re.compile(
+    "|".join(kind.opening for kind in RESULT_KINDS.values() if kind.opening).encode(), re.S
 )
 
 _LONGEST_ROW = 1 << 16
@@ -51,7 +34,7 @@ def is_result(path: Path) -> bool:
         if path.suffix.lower() in _DRAWN:
             return MARK.encode() in ends
         names = {*read_column_names(path)}
-        return bool(_MARKED.match(ends)) or any(map(names.issuperset, _COLUMNS))
+        return bool(_OPENINGS.match(ends)) or any(map(names.issuperset, _COLUMNS))
     except OSError:
         return False  # Whoever reads the file will say what is wrong with it.
 

@@ -1,7 +1,7 @@
 """Running the models that a command names with ``--model``, and telling the user about it."""
 
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
@@ -32,7 +32,7 @@ def ask_models(
     command: str,
     *,
     needs_truth: bool = False,
-    result_file: Path | None = None,
+    result_files: Sequence[Path | None] = (),
 ) -> AnswerSource:
     """Read the source's inputs, run its models, and return the source of their saved answers.
 
@@ -40,7 +40,7 @@ def ask_models(
         source: what the user has named; it is returned as it is if it has no inputs.
         command: the name of the command, for its warnings.
         needs_truth: True to refuse inputs without true labels, before any model runs.
-        result_file: a file that the command writes, which is not a part of any model.
+        result_files: the files that the command writes, which are not a part of any model.
 
     Raises:
         CommandError: a model or the inputs cannot be used.
@@ -60,7 +60,7 @@ def ask_models(
     if source.schemas and (request.parts[0].role or source.schemas[1:]):
         raise CommandError("with --model, --schema takes only keys such as extract; leave it out")
     with _as_command_errors():
-        job = _build_job(source, request, result_file)
+        job = _build_job(source, request, result_files)
 
         def read(needs: "ColumnNeeds") -> "InputSet":
             inputs = _read_inputs(source, request, job, needs)
@@ -114,7 +114,9 @@ def _as_command_errors() -> Iterator[None]:
         raise CommandError(f"images need Pillow; {install_hint('models')}") from None
 
 
-def _build_job(source: AnswerSource, request: ReadRequest, result_file: Path | None) -> "Job":
+def _build_job(
+    source: AnswerSource, request: ReadRequest, result_files: Sequence[Path | None]
+) -> "Job":
     """Collect the options for all models.
 
     Raises:
@@ -133,7 +135,7 @@ def _build_job(source: AnswerSource, request: ReadRequest, result_file: Path | N
     labels = None
     if truth_file is not None and has_classes:
         labels = labels_in(truth_file, request.settings.dialect, classes)
-    files = [*(source.inputs or ()), truth_file, result_file]
+    files = [*(source.inputs or ()), truth_file, *result_files]
     prepare = dict(models.prepare or {})
     return Job(
         RunOptions(classes, models.device, prepare, models.prompt or "", models.system or ""),

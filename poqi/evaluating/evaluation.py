@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from os import PathLike
 from pathlib import Path
-from typing import Unpack
+from typing import TYPE_CHECKING, Unpack
 
 from poqi.arguments.calls import call_from_python, warn_at_call
 from poqi.arguments.readings import GivenReadings, list_readings
@@ -17,6 +17,7 @@ from poqi.evaluating.given_truth import Truth
 from poqi.evaluating.report import with_warnings
 from poqi.evaluating.requests import EvaluateRequest
 from poqi.evaluating.sample_run import EvaluatedSample
+from poqi.evaluating.sample_table import build_sample_table, list_sample_columns
 from poqi.evaluating.source import ONLY_FOR_EVALUATE, AnswerOptions, build_source, list_names
 from poqi.evaluating.text import format_for_python
 from poqi_common.fileio import write_file
@@ -32,8 +33,12 @@ from poqi_runner.report.verdicts import name_of_sample
 from poqi_runner.report.vote import vote_report
 from poqi_runner.simulation.verdicts import RunVerdicts, judge_run
 from poqi_runner.votes import SparseVotes
+from poqi_runner.voting.table import make_frame
 from poqi_runner.voting.tally import Integers
 from poqi_runner.voting.weights import Floats, GivenWeights
+
+if TYPE_CHECKING:
+    from pandas import DataFrame
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -82,9 +87,36 @@ class Evaluation:
             number = self._evaluator.find_sample(str(unwrap_scalar(sample)))
             return Explanation(self._evaluator.explain(number))
 
+    def to_frame(self, package: str = "pandas") -> "DataFrame":
+        """Return a table with a row for each sample, as ``--per-sample`` writes it.
+
+        Each call repeats the run.  The index is ``sample``, and the columns are:
+
+        - ``poqi``: the label that all honest nodes have, or None.  With true labels there is also
+          ``truth``, and such a label for each baseline, under its key in ``accuracy``.
+        - ``decided_by``, ``given_up`` and ``left_behind``: how the sample has ended.
+        - ``decision_NAME`` for each honest node, if messages were simulated.
+        - ``views``, ``messages``, and ``reward_NAME`` for each node, in the published protocol.
+          The views, and the rewards after the sample, are those of the first honest node.
+
+        Args:
+            package: ``pandas`` or ``polars``.
+
+        Raises:
+            ValueError: the package is not supported, or the rules have changed since the run.
+        """
+        with call_from_python():
+            columns = list_sample_columns(self._evaluator, self.vote)
+        return make_frame(package, self.vote.samples, columns)
+
     def save(self, path: str | Path) -> None:
-        """Write the page to an ``.html`` file."""
-        save(Path(path), Results(report=self._report))
+        """Write the page to an ``.html`` file, or the table of :meth:`to_frame` to a ``.csv`` file.
+
+        The table needs no pandas, and can also be ``.tsv``, ``.json``, ``.jsonl`` or ``.parquet``.
+        """
+        table = partial(build_sample_table, self._evaluator, self.vote)
+        with call_from_python():
+            save(Path(path), Results(table, report=self._report))
 
     def _report(self) -> Report:
         return with_warnings(vote_report(self.vote), self._warnings)

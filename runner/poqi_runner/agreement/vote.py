@@ -16,6 +16,7 @@ from poqi_runner.errors import setting
 from poqi_runner.simulation.attacks import ATTACKS, Attack
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import NodeRun, Simulation
+from poqi_runner.simulation.sample_log import SampleLog
 from poqi_runner.votes import NodeAnswers, VoteScores, scores_of_votes
 from poqi_runner.voting.blocs import choose_bloc, without_models
 from poqi_runner.voting.certainty import Evidence, evidence_of_nodes
@@ -222,7 +223,7 @@ def _scores_of(answers: NodeAnswers, rules: Rules) -> VoteScores:
     return scores_of_votes(labels.reshape(len(labels), -1))
 
 
-def create_simulation(scores: VoteScores, rules: Rules) -> Simulation:
+def create_simulation(scores: VoteScores, rules: Rules, log: SampleLog | None = None) -> Simulation:
     """Return the nodes, liars and network that ``rules`` ask for, before the first sample.
 
     Raises:
@@ -231,7 +232,7 @@ def create_simulation(scores: VoteScores, rules: Rules) -> Simulation:
     kind = Attack if rules.attack is None else ATTACKS[rules.attack]
     attack = kind(rules.faulty, rules.seed, rules.amplitude)
     config, network = rules.config(len(scores.vectors)), NETWORKS[rules.network](rules.seed)
-    return Simulation(config, scores.vectors, attack, network)
+    return Simulation(config, scores.vectors, attack, network, sample_log=log)
 
 
 def mixes_samples(config: Config) -> bool:
@@ -245,10 +246,11 @@ def simulate(
     rules: Rules,
     watch: Callable[["slice[int, int, None]", Floats], object] = lambda here, lies: None,
     progress: Callable[[int], object] = lambda done: None,
+    log: SampleLog | None = None,
 ) -> Agreement:
     """Simulate all messages between nodes that send ``scores``, the form of their ``answers``.
 
-    ``watch`` and ``progress`` are those of :meth:`.Simulation.run`.
+    ``watch`` and ``progress`` are those of :meth:`.Simulation.run`, which fills the ``log``.
 
     Raises:
         ConfigError: there are too few nodes for f or for the readings.
@@ -260,7 +262,7 @@ def simulate(
             f"simulated nodes have one f; give it, such as {setting('faults', 1)}, or count the "
             f"votes with {setting('profile', 'hardened')} and no liars"
         )
-    simulation = create_simulation(scores, rules)
+    simulation = create_simulation(scores, rules, log)
     run = simulation.run(watch, progress)
     labels, decided_by = run.agreed
     undecided = np.flatnonzero(labels == UNDECIDED)

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from pathlib import Path
 
-from poqi_common.output import AGREED_LABELS, protect
+from poqi_common.output import AGREED_LABELS, SAMPLE_OUTCOMES, protect
 from poqi_common.result_files import is_result, read_column_names
 from poqi_runner.formats.registry import stem_of
 from poqi_runner.formats.table import Table
@@ -15,7 +15,8 @@ IS_RESULT = "PoQI has written it as a result"
 
 def has_agreed_labels(table: Table) -> bool:
     """Return whether a table is one of agreed labels, even if it was saved in another format."""
-    return {*(one.name for one in table.columns), *table.skipped}.issuperset(AGREED_LABELS)
+    names = {*(one.name for one in table.columns), *table.skipped}
+    return names.issuperset(AGREED_LABELS) or names.issuperset(SAMPLE_OUTCOMES)
 
 
 def is_unwanted_result(path: Path, request: ReadRequest) -> bool:

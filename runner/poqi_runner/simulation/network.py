@@ -157,6 +157,8 @@ class SampleResult(NamedTuple):
     sent: SentCounts
     is_given_up: bool
     """True if the simulation gave up the sample, because a node was stuck."""
+    views: int
+    """The result of :func:`count_views` for the first honest node."""
 
 
 class MessageExchange:
@@ -167,6 +169,7 @@ class MessageExchange:
         books: the rewards and decisions of each honest node.
         sent: the message counts so far.
         interventions: the samples that the simulation gave up, because a node was stuck.
+        latest_views: :func:`count_views` for the first honest node and the latest sample.
     """
 
     def __init__(self, config: Config, faulty: Sequence[int], network: SendingOrder) -> None:
@@ -189,6 +192,7 @@ class MessageExchange:
         self.sent: SentCounts = Counter()
         self._sent_for_sample: SentCounts = Counter()
         self.interventions: list[int] = []
+        self.latest_views = 0
 
     def start_at(self, sample: int, view: int, rewards: tuple[Fraction, ...]) -> None:
         """Set all nodes to the same state, in which they wait for ``sample`` in ``view``."""
@@ -286,6 +290,7 @@ class MessageExchange:
         for books, entries in zip(self.books, result.entries, strict=True):
             books.record(entries, numbers, changes)
         self.sent.update(result.sent)
+        self.latest_views = result.views
         if result.is_given_up:
             self.interventions.append(sample)
 
@@ -348,6 +353,7 @@ class MessageExchange:
     def _simulate_messages(self, sample: int, labels: Sequence[int]) -> SampleResult:
         """Deliver messages and fire timers for a sample until nothing has an effect any more."""
         self._sent_for_sample = Counter()
+        before = self._honest[0].cached.state
         inputs = [
             (node, self._steps.input(sample, label))
             for node, label in zip(self._all, labels, strict=True)
@@ -363,6 +369,7 @@ class MessageExchange:
         self._deliver(arriving)
         while self._run_out_timers(sample):
             self._deliver(len(self._network))
+        views = count_views(before, self._honest[0].cached.state, sample)
         is_given_up = any(is_undecided(node.cached.state, sample) for node in self._honest)
         if is_given_up:
             view = max(node.cached.state.view for node in self._honest) + 1
@@ -374,6 +381,7 @@ class MessageExchange:
             entries=tuple(node.entries for node in self._honest),
             sent=self._sent_for_sample,
             is_given_up=is_given_up,
+            views=views,
         )
 
     def _deliver(self, arriving: int) -> None:
@@ -455,3 +463,11 @@ def is_undecided(state: NodeState, sample: int) -> bool:
 def next_view(state: NodeState) -> int:
     """Return the view in which a node will begin its next sample."""
     return state.view + 1 if state.decided else state.view
+
+
+def count_views(before: NodeState, after: NodeState, sample: int) -> int:
+    """Count the views that a node has ended during a sample, and the one in which it is stuck.
+
+    ``after`` is its state before the sample is given up, as that can make it skip views.
+    """
+    return next_view(after) - next_view(before) + is_undecided(after, sample)

@@ -20,6 +20,7 @@ from poqi_runner.simulation.network import (
     NodeCopy,
     SendingOrder,
     SentCounts,
+    count_views,
     is_undecided,
     next_view,
 )
@@ -52,6 +53,7 @@ class PlainExchange:
         honest: the honest nodes, in ascending order.
         sent: the message counts so far.
         interventions: the samples that were given up, because a node was stuck.
+        latest_views: :func:`.count_views` for the first honest node and the latest sample.
         steps: a list to which the steps of honest nodes are added, if the caller sets one.
     """
 
@@ -67,6 +69,7 @@ class PlainExchange:
         self.honest = [node for node in self._all if node.receiver is None]
         self.sent: SentCounts = Counter()
         self.interventions: list[int] = []
+        self.latest_views = 0
         self.steps: list[TakenStep] | None = None
         # With edited rules a sample may never end.  The shipped ones stay far below these limits.
         self._most_timeouts = 4 * (config.nodes + config.conflict_after)
@@ -80,6 +83,7 @@ class PlainExchange:
         Raises:
             DataError: the nodes answer each other without end.
         """
+        before = self.honest[0].state
         view = max(next_view(node.state) for node in self.honest)
         for node in self._all:
             if node.receiver is not None:
@@ -96,6 +100,7 @@ class PlainExchange:
             if not self._expire_timers(sample):
                 break
             self._deliver(len(self._network))
+        self.latest_views = count_views(before, self.honest[0].state, sample)
         if any(is_undecided(node.state, sample) for node in self.honest):
             self._give_up(sample)
 

@@ -47,6 +47,7 @@ from poqi_runner.simulation.network import (
     initial_copies,
 )
 from poqi_runner.simulation.plain import PlainExchange
+from poqi_runner.simulation.sample_log import SampleLog
 from poqi_runner.simulation.spot_checks import CacheDiffersError, SampleChoice, SpotCheck
 from poqi_runner.votes import labels_or_abstentions
 
@@ -243,11 +244,13 @@ class Simulation:
         attack: Attack,
         network: SendingOrder,
         log: EvidenceLog | None = None,
+        sample_log: SampleLog | None = None,
     ) -> None:
         """Create the nodes.
 
         ``config.keep_early`` must be True, and ``network`` must be empty.  ``vectors`` contains the
-        softmax outputs, shape (nodes, samples, classes).  The run fills ``log``, if there is one.
+        softmax outputs, shape (nodes, samples, classes).  The run fills the logs that it gets;
+        ``sample_log`` is only for the published protocol, in which no sample is skipped.
         """
         # Without a known last sample, nodes treat all samples alike, which the caches rely on.
         self.config = replace(config, samples=None)
@@ -258,6 +261,7 @@ class Simulation:
         self.is_cached = True
         self.network = network
         self._log = log
+        self._sample_log = sample_log
         self._samples: int = vectors.shape[1]
         """The number of samples to decide."""
         self._at_the_start = deepcopy(attack), network.twin()
@@ -315,6 +319,7 @@ class Simulation:
             plain.simulate_sample(sample, self.predictions[:, sample].tolist(), claimed)
             if self._log is not None:
                 self._log.record(sample, [node.settled for node in plain.honest])
+            self._log_sample(sample, plain, plain.honest[0].state.rewards)
 
         self._each_sample(decide, lambda: plain.honest[0].state.rewards, watch, progress)
         nodes = [
@@ -462,8 +467,15 @@ class Simulation:
             self._exchange.simulate_sample(sample, self.signed[:, sample].tolist(), claimed)
             if self._log is not None:
                 self._log.record(sample, self._exchange.evidence_by_node())
+            self._log_sample(sample, self._exchange, self._rewards())
             self._first_skipped = sample + 1
             self._can_skip = self._are_in_same_state()
+
+    def _log_sample(
+        self, sample: int, exchange: MessageExchange | PlainExchange, rewards: Sequence[Fraction]
+    ) -> None:
+        if self._sample_log is not None:
+            self._sample_log.record(sample, exchange.latest_views, exchange.sent.total(), rewards)
 
     def _result(
         self,

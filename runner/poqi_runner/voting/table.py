@@ -85,7 +85,7 @@ def table_of_differences(agreement: VoteFindings) -> str:
         right, wrong, times = confusions[model]
         often, share = "", "-"
         if times:
-            given, instead = _named(agreement.classes, np.array([wrong, right]))
+            given, instead = name_labels(agreement.classes, np.array([wrong, right]))
             own = labels_of(agreement.votes, np.array([model]))[0]
             asked = np.count_nonzero((agreed == right) & (own != ABSTAINS))
             often = f"{given} instead of {instead}: {times:,} of {asked:,}"
@@ -252,7 +252,9 @@ def rows_of(agreement: VoteFindings) -> Iterator[list[str]]:
     ]
     yield ["sample", "agreed", "votes", *nodes]
     for place, (index, labels) in enumerate(zip(first, labels_of(given, shown).T, strict=True)):
-        agreed, *predictions = _named(agreement.classes, np.append(agreement.labels[index], labels))
+        agreed, *predictions = name_labels(
+            agreement.classes, np.append(agreement.labels[index], labels)
+        )
         sample = agreement.samples[index[0]] if agreement.samples else index[0]
         inside = [agreement.labels_of_sets[index[1]]] if agreement.labels_of_sets else index[1:]
         votes = f"{agreement.support[index]} of {agreement.cast[index]}"
@@ -301,7 +303,7 @@ def columns_of_table(
         )
     classes = () if agreement.keeps_numbers else agreement.classes
     columns: dict[str, Sequence[object]] = {
-        "agreed_label": _named(classes, agreement.labels),
+        "agreed_label": name_labels(classes, agreement.labels),
         "decided_by": [*agreement.decided_by],
         "support": agreement.support.tolist(),
         "tied": agreement.tied.tolist(),
@@ -314,7 +316,7 @@ def columns_of_table(
     if with_models and not isinstance(agreement.votes, SparseVotes):
         names = apart_from([*columns, *last], agreement.node_names, "model")
         for name, labels in zip(names, agreement.votes, strict=True):
-            columns[name] = _named(classes, labels)
+            columns[name] = name_labels(classes, labels)
     return columns | last
 
 
@@ -363,7 +365,9 @@ def make_frame(
     return DataFrame(held, index)
 
 
-def _named(classes: Sequence[Hashable], labels: NDArray[np.int64]) -> list[Hashable]:
+def name_labels(classes: Sequence[Hashable], labels: NDArray[np.int64]) -> list[Hashable]:
     """Convert class numbers to class names; -1 (no answer) becomes None."""
-    names = classes or range(labels.max(initial=0) + 1)
+    numbers = range(labels.max(initial=0) + 1)
+    # Simulated liars can send a class that no model has named.
+    names = [*classes, *(f"label {n}" for n in numbers[len(classes) :])] if classes else numbers
     return [None if label == UNDECIDED else names[label] for label in labels.tolist()]

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from dataclasses import replace
 from time import perf_counter
+from typing import NamedTuple
 
 import numpy as np
 
@@ -12,15 +13,30 @@ from poqi_runner.agreement.vote import simulate, vote_on
 from poqi_runner.arrays import row_slices
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.simulation.attacks import ATTACKS
+from poqi_runner.simulation.sample_log import SampleLog
 from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.accuracy import METHODS, accuracy_of, accuracy_of_models
 from poqi_runner.voting.baselines import Baselines, received
 from poqi_runner.voting.decisions import UNDECIDED, Gate, decide
+from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers, find_unanswered
 from poqi_runner.voting.weights import Floats
 
 _BASELINES = METHODS[:-1]
+
+
+class SimulatedLabels(NamedTuple):
+    """A simulated vote beside the baselines.
+
+    Attributes:
+        decided: the labels of each of :data:`.METHODS`; shape (methods, honest nodes, samples).
+        seconds: the time of the vote, without that of the baselines.
+    """
+
+    agreement: Agreement
+    decided: Integers
+    seconds: float
 
 
 def needs_no_messages(rules: Rules, nodes: int) -> bool:
@@ -43,18 +59,45 @@ def evaluate_by_counting(reading: LoadedAnswers, rules: Rules) -> Agreement:
     agreement = vote_on(answers, rules)
     seconds = perf_counter() - began
     wanted, of_models = _standards(reading)
-    decided = np.tile(agreement.labels, (len(METHODS), 1, 1))
-    if reading.truth is not None:  # Without it, nothing is reported of the baselines.
-        decided[:-1, 0] = _baselines(answers, np.nan_to_num(of_models), agreement.faults)
-    decided[..., find_unanswered(answers.votes)] = UNDECIDED
+    decided = label_by_counting(reading, agreement, of_models)
     accuracy = accuracy_of(decided, wanted, [*agreement.histories], of_models, seconds)
     return replace(agreement, accuracy=accuracy)
+
+
+def label_by_counting(reading: LoadedAnswers, vote: VoteFindings, of_models: Floats) -> Integers:
+    """Return the labels of each of :data:`.METHODS` in a counted vote; shape (methods, 1, samples).
+
+    ``of_models`` has the accuracy of each model, for the weighted average.
+    """
+    decided = np.tile(vote.labels, (len(METHODS), 1, 1))
+    if reading.truth is not None:  # Without it, nothing is reported of the baselines.
+        decided[:-1, 0] = _baselines(reading.answers, np.nan_to_num(of_models), vote.faults)
+    decided[..., find_unanswered(reading.answers.votes)] = UNDECIDED
+    return decided
 
 
 def evaluate_by_simulation(
     reading: LoadedAnswers, rules: Rules, progress: Callable[[int], object] = lambda done: None
 ) -> Agreement:
     """Simulate all messages, and add the accuracy; ``progress`` gets the finished samples.
+
+    Raises:
+        ValueError: the rules do not fit the models, or the scores would need too much memory.
+    """
+    wanted, of_models = _standards(reading)
+    agreement, decided, seconds = label_by_simulation(reading, rules, of_models, progress)
+    accuracy = accuracy_of(decided, wanted, [*agreement.histories], of_models, seconds)
+    return replace(agreement, accuracy=accuracy)
+
+
+def label_by_simulation(
+    reading: LoadedAnswers,
+    rules: Rules,
+    of_models: Floats,
+    progress: Callable[[int], object],
+    log: SampleLog | None = None,
+) -> SimulatedLabels:
+    """Simulate all messages, and fill the ``log``; ``of_models`` has each model's accuracy.
 
     For the baselines, each honest node aggregates what it has received.
 
@@ -63,7 +106,6 @@ def evaluate_by_simulation(
     """
     nodes, scores = len(reading.sources), reading.scores()
     rules.check(nodes)
-    wanted, of_models = _standards(reading)
     are_votes = reading.answers.scores is None
     baselines = Baselines(np.nan_to_num(of_models), rules.config(nodes).faults, are_votes)
     honest = [node for node in range(nodes) if node not in rules.faulty]
@@ -82,13 +124,12 @@ def evaluate_by_simulation(
         aggregating += perf_counter() - started
 
     began = perf_counter()
-    agreement = simulate(reading.answers, scores, rules, aggregate, progress)
+    agreement = simulate(reading.answers, scores, rules, aggregate, progress, log)
     seconds = perf_counter() - began - aggregating
     assert agreement.run is not None
     decided[-1] = agreement.run.labels
     decided[..., find_unanswered(reading.answers.votes)] = UNDECIDED
-    accuracy = accuracy_of(scores.classes_at(decided), wanted, honest, of_models, seconds)
-    return replace(agreement, accuracy=accuracy)
+    return SimulatedLabels(agreement, scores.classes_at(decided), seconds)
 
 
 def _standards(reading: LoadedAnswers) -> tuple[Integers, Floats]:

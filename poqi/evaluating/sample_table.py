@@ -1,0 +1,97 @@
+"""An evaluation as a table with a row for each sample: ``to_frame`` and ``--per-sample``.
+
+An evaluation keeps only sums of the baselines, messages and rewards, so the table repeats its run.
+"""
+
+from collections.abc import Iterable, Sequence
+
+import numpy as np
+
+from poqi.evaluating.evaluator import Evaluator
+from poqi_common.errors import CommandError
+from poqi_common.output import SAMPLE_OUTCOMES
+from poqi_common.progress import StepProgress
+from poqi_runner.agreement.export import Columns
+from poqi_runner.kinds.classes.evaluation import label_by_counting, label_by_simulation
+from poqi_runner.simulation.run import SimulatedRun
+from poqi_runner.simulation.sample_log import SampleLog
+from poqi_runner.simulation.verdicts import judge_run
+from poqi_runner.voting.accuracy import METHODS
+from poqi_runner.voting.decisions import UNDECIDED
+from poqi_runner.voting.findings import VoteFindings
+from poqi_runner.voting.table import SAMPLE, name_labels
+from poqi_runner.voting.tally import Integers
+from poqi_runner.voting.weights import Floats
+
+
+def build_sample_table(evaluator: Evaluator, vote: VoteFindings) -> Columns:
+    """Return the table for a file: the names of the samples, and :func:`list_sample_columns`."""
+    return {SAMPLE: vote.samples or range(len(vote.labels)), **list_sample_columns(evaluator, vote)}
+
+
+def list_sample_columns(evaluator: Evaluator, vote: VoteFindings) -> Columns:
+    """Return the columns for the ``vote`` that the evaluator has made.
+
+    Raises:
+        CommandError: the run cannot be repeated.
+    """
+    assert vote.accuracy is not None
+    run, of_models = vote.run, np.array(vote.accuracy.of_models)
+    if run is None or run.settings is None:
+        return _list_common_columns(vote, label_by_counting(evaluator.reading, vote, of_models))
+    nodes = vote.nodes or range(len(vote.node_names))
+    log = None if run.settings.config.uses_evidence else SampleLog(len(nodes), len(vote.labels))
+    decided = _repeat_run(evaluator, run, of_models, log)
+    columns = _list_common_columns(vote, decided)
+    for honest, labels in zip(run.honest, decided[METHODS.index("poqi")], strict=True):
+        columns[f"decision_{nodes[honest.node]}"] = _name_classes(vote, labels)
+    if log is not None:
+        columns["views"] = log.views.tolist()
+        columns["messages"] = log.messages.tolist()
+        for node, rewards in zip(nodes, log.rewards.T, strict=True):
+            columns[f"reward_{node}"] = rewards.tolist()
+    return columns
+
+
+def _repeat_run(
+    evaluator: Evaluator, run: SimulatedRun, of_models: Floats, log: SampleLog | None
+) -> Integers:
+    """Fill the log, and return the labels of all methods; shape (methods, honest nodes, samples).
+
+    Raises:
+        CommandError: the run ends otherwise, as that of a stored evaluation can.
+    """
+    with StepProgress(evaluator.reading.samples, "samples for the table") as progress:
+        vote, decided, _ = label_by_simulation(
+            evaluator.reading, evaluator.rules, of_models, progress, log
+        )
+    assert vote.run is not None
+    if (vote.run.honest, vote.run.sent_by_kind) != (run.honest, run.sent_by_kind):
+        raise CommandError(
+            "the table repeats the run, which now ends otherwise; the rules or PoQI may have "
+            "changed since the evaluation, so evaluate the answers again"
+        )
+    return decided
+
+
+def _list_common_columns(vote: VoteFindings, decided: Integers) -> dict[str, Sequence[object]]:
+    """Return the columns that counted votes have too."""
+    is_shared = (decided == decided[:, :1]).all(axis=1)
+    shared = dict(zip(METHODS, np.where(is_shared, decided[:, 0], UNDECIDED), strict=True))
+    labels = {"poqi": shared.pop("poqi")}
+    if vote.truth is not None:
+        labels |= {"truth": vote.truth, **shared}
+    given_up = _mark_samples(vote, vote.run.interventions if vote.run else ())
+    left_behind = _mark_samples(vote, judge_run(vote.run).left_behind if vote.run else ())
+    columns = {name: _name_classes(vote, own) for name, own in labels.items()}
+    columns.update(zip(SAMPLE_OUTCOMES, ([*vote.decided_by], given_up, left_behind), strict=True))
+    return columns
+
+
+def _mark_samples(vote: VoteFindings, samples: Iterable[int]) -> list[bool]:
+    marked = {*samples}
+    return [sample in marked for sample in range(len(vote.labels))]
+
+
+def _name_classes(vote: VoteFindings, labels: Integers) -> Sequence[object]:
+    return name_labels(() if vote.keeps_numbers else vote.classes, labels)
