@@ -27,6 +27,7 @@ from poqi_runner.kinds.classes.known import KnownAnswers
 from poqi_runner.kinds.classes.numbering import GivenClasses
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.load import Networks
+from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.reading.schema import GivenSchema
 from poqi_runner.report.page import Report
 from poqi_runner.report.verdicts import name_of_sample
@@ -35,7 +36,7 @@ from poqi_runner.simulation.verdicts import RunVerdicts, judge_run
 from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.table import make_frame
 from poqi_runner.voting.tally import Integers
-from poqi_runner.voting.weights import Floats, GivenWeights
+from poqi_runner.voting.weights import Floats, GivenWeights, weights_of
 
 if TYPE_CHECKING:
     from pandas import DataFrame
@@ -66,6 +67,8 @@ class Explanation:
 @dataclass(frozen=True, eq=False, repr=False)
 class Evaluation:
     """Result of :func:`poqi.evaluate`.  ``print`` shows the report, and a notebook the page.
+
+    It has its own copy of the answers, and can be pickled.
 
     Attributes:
         accuracy: as in ``--json``, with shares for ``poqi`` and each baseline; None without truth.
@@ -149,12 +152,53 @@ def evaluate(
 ) -> Evaluation:
     """Run the protocol on votes or scores, and compare it with other votes.
 
-    The arguments are the options of ``poqi evaluate``, with the same defaults and warnings;
-    ``faults`` is ``-f``.  Give answers and truth as for :func:`poqi.certify`, ``readings`` as for
-    :func:`poqi.check`, and ``weights`` and ``known`` as for :func:`poqi.agree`.
+    Each model is a node of the protocol.  The command ``poqi evaluate`` does the same, with the
+    same defaults and warnings.
+
+    Args:
+        answers: scores of shape (models, samples, classes); a list or dict with the scores or votes
+            of each model; one table for all; a file or folder; or the result of :func:`poqi.ask`.
+            None for the bundled outputs of seven networks on CIFAR-10.
+        truth: the true label of each sample, the path of their file, or the name of their column.
+            A dict is matched by its keys.  A Series is matched by its index if that has the names
+            of all samples, and otherwise by position.  By default the labels are looked for beside
+            the answers.
+        faults: f, the number of liars that the protocol tolerates; by default (N-1)/3 for N models,
+            or (N-1)/2 for the profile ``experiments``.
+        faulty_nodes: the models that lie, by name or by number from 0.
+        attack: how they lie: ``random`` (the default), ``colluding``, ``equivocating`` or
+            ``experts``.
+        profile: the published protocol, as ``paper``, ``literal`` or ``experiments``; or a repaired
+            one, ``hardened`` or ``synchronous``.  The default is ``paper`` for scores and with
+            ``readings``, and ``hardened`` for votes and with ``weights`` or ``known``.
+        readings: changes to the rules of the profile, such as ``{"quorum": "majority"}``.
+        weights: a number for each model, in a list or in a dict by name; or ``"learned"``.
+        known: true labels that the vote may use to expose liars: a dict by sample, or its file.
+            The accuracy leaves these samples out.
+        network: ``rounds`` to deliver messages in the order of sending, or ``asynchronous`` for a
+            random order.
+        amplitude: the sum of the scores that a liar sends for a sample.
+        seed: the seed of random lies and delays.
+        kind: ``votes``, ``texts``, ``probabilities``, ``logits``, or None to infer it.
+        classes: the names of the classes; empty if the answers contain them.
+        schema: where things are in tables, as for :func:`poqi.agree`.
+        **options: the command's other options about the answers, such as ``samples=100``,
+            ``exclude=["vgg*"]`` or ``data_set="fashion_mnist"``.
 
     Raises:
         ValueError: an argument is invalid, or the answers are not classes.
+
+    Example:
+        The primary of the second sample is alone with its label, so the nodes change the view:
+
+        >>> import poqi
+        >>> truth = ["cat", "dog"]
+        >>> votes = {"ann": truth, "bob": ["cat", "fox"], "eve": truth, "joe": truth}
+        >>> result = poqi.evaluate(votes, truth, profile="paper")
+        >>> result.accuracy["poqi"]
+        1.0
+        >>> result.to_frame()["views"].tolist()
+        [1, 2]
     """
     with call_from_python():
         source = build_source(
@@ -184,6 +228,8 @@ def _evaluate(evaluator: Evaluator) -> Evaluation:
         raise _not_classes(reading.kind)
     for warning in evaluator.warnings_about_time(reading.samples):
         warn_at_call(warning)
+    if isinstance(reading.previews, InputSet):
+        reading = replace(reading, previews=reading.previews.for_previews())
     evaluator = replace(evaluator, reading=_with_own_scores(reading))
     comparison = evaluator.compare()
     warnings = (*comparison.warnings, *evaluator.warnings_about_rules())
@@ -200,9 +246,24 @@ def _evaluate(evaluator: Evaluator) -> Evaluation:
         {name: named(samples) for name, samples in verdicts.failed_samples.items()},
         named(vote.run.interventions if vote.run else ()),
         vote,
-        evaluator,
+        _without_arguments(evaluator),
         (*reading.answers.warnings, *warnings),
     )
+
+
+def _without_arguments(evaluator: Evaluator) -> Evaluator:
+    """Drop the caller's objects, which the reading and the rules have replaced.
+
+    A tensor would keep the memory of its device, and a generator cannot be pickled.
+    """
+    request, reading, rules = evaluator.request, evaluator.reading, evaluator.rules
+    source = request.source
+    if not source.is_bundled:
+        source = replace(source, answers=source.paths)
+    if not isinstance(rules.weights, str | None):
+        weights = weights_of(rules.weights, reading.answers.votes, reading.names)
+        rules = rules._replace(weights=weights.of_models)
+    return Evaluator(replace(request, source=source, weights=None, known=None), reading, rules)
 
 
 def _with_own_scores(reading: LoadedAnswers) -> LoadedAnswers:
@@ -213,6 +274,7 @@ def _with_own_scores(reading: LoadedAnswers) -> LoadedAnswers:
     return replace(reading, answers=answers._replace(scores=partial(_select_samples, vectors)))
 
 
+# Pickled evaluations refer to this function by its module and name.
 def _select_samples(vectors: Floats, samples: "Integers | slice[int | None]") -> Floats:
     return vectors[:, samples]
 

@@ -3,11 +3,17 @@
 The function is in :mod:`poqi.evaluating.evaluation`.
 """
 
+import doctest
+import gc
+import inspect
 import json
 import pickle
 import re
+import weakref
+from collections import defaultdict
 from contextlib import nullcontext
 from pathlib import Path
+from types import MappingProxyType
 
 import numpy as np
 import pytest
@@ -143,3 +149,78 @@ def test_gold_labels_do_not_also_vote(tmp_path) -> None:
         (tmp_path / f"{name}.txt").write_text("\n".join(votes))
     with pytest.raises(ValueError, match="was also read as a model"):
         poqi.evaluate(tmp_path, known=tmp_path / "eve.txt")
+
+
+def test_the_help_explains_each_argument_and_its_example_runs() -> None:
+    for name in inspect.signature(poqi.evaluate).parameters:
+        assert re.search(rf"^ +\**{name}: ", poqi.evaluate.__doc__, re.M), name
+    (example,) = doctest.DocTestFinder().find(poqi.evaluate)
+    failed, attempted = doctest.DocTestRunner().run(example)
+    assert attempted > failed == 0
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        {"answers": (votes for votes in VOTES.values()), "profile": "paper"},
+        {"answers": VOTES.values(), "weights": "learned"},
+        {"answers": defaultdict(lambda: TRUTH, VOTES), "known": MappingProxyType({1: "dog"})},
+        {"answers": VOTES, "weights": MappingProxyType(dict.fromkeys(VOTES, 20))},
+    ],
+)
+def test_a_result_can_be_pickled_although_its_arguments_cannot(arguments) -> None:
+    result = poqi.evaluate(truth=TRUTH, **arguments)
+    loaded = pickle.loads(pickle.dumps(result))
+    assert str(loaded) == str(result)
+    assert loaded.to_frame().equals(result.to_frame())
+
+
+def check_that_arguments_are_freed(convert, convert_inputs, cache: Path) -> None:
+    references = []
+
+    def watched(values, convert=convert):
+        references.append(weakref.ref(given := convert(values)))
+        return given
+
+    truth = [0, 1, 2, 1]
+    scores = (np.eye(3)[truth] * 0.7 + 0.1).tolist()
+    models = {name: lambda rows: np.asarray(rows) + 0 for name in "abc"}
+    results = [
+        poqi.evaluate(watched([scores] * 4), watched(truth), classes=watched([0, 1, 2])),
+        poqi.evaluate([watched(truth)] * 4, truth, weights=watched([1, 2, 1, 1])),
+        poqi.evaluate({"only": watched(truth)}, truth, sample_names=watched([5, 6, 7, 8])),
+        poqi.evaluate(poqi.ask(models, watched(scores, convert_inputs), cache=cache), truth),
+    ]
+    gc.collect()
+    assert [reference() is None for reference in references] == [True] * len(references)
+    assert [result.accuracy["poqi"] for result in results] == [1] * len(results)
+    assert b"torch._" not in pickle.dumps(results)
+
+
+def test_the_page_still_shows_the_images_in_the_records_of_a_data_set(tmp_path) -> None:
+    class DataSet:
+        def __len__(self):
+            return 2
+
+        def __getitem__(self, position):
+            return {"image": np.full((8, 8, 3), position, np.uint8), "label": 0}
+
+    models = {"ann": lambda _: [0], "bob": lambda _: [0], "eve": lambda _: [1]}
+    asked = poqi.ask(models, DataSet(), cache=tmp_path, batch_size=1)
+    previews = poqi.evaluate(asked).vote.previews
+    assert previews["1"] == asked.inputs["1"]
+    assert isinstance(previews["1"], bytes)
+
+
+def test_a_result_holds_no_array_of_the_caller(tmp_path) -> None:
+    class Rows(list):
+        """Unlike a plain list, this one can have weak references."""
+
+    check_that_arguments_are_freed(np.array, Rows, tmp_path)
+
+
+@pytest.mark.torch
+def test_a_result_holds_no_tensor_of_the_caller(tmp_path) -> None:
+    import torch
+
+    check_that_arguments_are_freed(torch.tensor, torch.tensor, tmp_path)

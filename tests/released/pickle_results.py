@@ -34,6 +34,8 @@ CALLS = {
     "boxes": lambda: poqi.agree([CAR] * 4, kind="boxes"),
     "certify": lambda: poqi.certify(LISTS, [*"aabc"]),
     "robustness": lambda: poqi.robustness(LISTS, [*"aabc"]),
+    "evaluation": lambda: poqi.evaluate(SCORES, [0, 0, 1, 2], faulty_nodes=["eve"]),
+    "counted evaluation": lambda: poqi.evaluate(LISTS, [*"aabc"]),
     "check": lambda: poqi.check(
         4, 1, profile="literal", predictions="?AAB", views=1, properties=["agreement"]
     ),

@@ -41,6 +41,10 @@ def test_a_pickled_result_has_what_it_had(release: str, name: str, tmp_path: Pat
         assert result.answers[0]["boxes"].tolist() == [[0, 0, 10, 10]]
     elif name == "certify":
         assert (len(result.certified), result.faults, result.nodes) == (4, 1, 4)
+    elif name.endswith("evaluation"):
+        frame = result.to_frame()
+        assert (frame.poqi == frame.truth).mean() == result.accuracy["poqi"] > 0
+        assert "Sample 0" in str(result.explain(0))
     elif name == "robustness":
         assert result.names == ("ann", "bob", "eve", "joe")
         assert result.readings.items()[:-1] == HARDENED.items()[:-1]
@@ -57,6 +61,7 @@ def test_a_pickled_result_has_what_it_had(release: str, name: str, tmp_path: Pat
         "8ac3017c",
         "0dd53e5f",
         "1a086b6e",
+        "5f080746",
     ) and name not in (
         "numbers",
         "check",

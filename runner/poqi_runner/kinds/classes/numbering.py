@@ -50,7 +50,8 @@ def class_names(given: GivenClasses) -> tuple[Hashable, ...]:
     if isinstance(given, str):
         raise DataError(f"{setting('classes')} takes a list of names, not the text {given!r}")
     if not isinstance(given, Mapping):
-        return tuple(name.item() if isinstance(name, np.generic) else name for name in given)
+        # The elements of an array or a tensor become plain values.
+        return tuple(name.item() if hasattr(name, "item") else name for name in given)
     items = cast("Mapping[Hashable, Hashable]", given).items()
     for pairs in ([*items], [(number, name) for name, number in items]):
         if all(text_of(number).isdecimal() for number, _ in pairs):

@@ -5,6 +5,7 @@ Pictures stay on disk until a model needs them.  :mod:`.sources` reads the input
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from copy import copy
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from io import BytesIO
@@ -114,6 +115,11 @@ class InputSet(Mapping[str, str | bytes]):
 
     def __setstate__(self, state: dict[str, object]) -> None:
         vars(self).update({"columns": {}}, **state)  # Release 0.5 has stored none.
+
+    def for_previews(self) -> "InputSet":
+        """Return the inputs without the user's own tensors, table or loader, for a report."""
+        # A copy has what is pickled.  The loop's arrays tell which field of a record is the image.
+        return replace(copy(self), loop=None if self.has_whole_batches else self.loop)
 
     def first(self, count: int | None) -> "InputSet":
         """Return the first ``count`` inputs; all for None."""
