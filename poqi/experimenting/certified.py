@@ -31,10 +31,22 @@ from poqi_runner.experiments.schedule import Runs
 
 
 class CertifiedColumn(NamedTuple):
-    """The accuracies that no attack can lower, and notes on those of the user's rules."""
+    """The accuracies that no attack can lower, and notes on how to read them."""
 
     shares: CertifiedShares
     notes: Sequence[str] = ()
+
+
+class _Certificate(NamedTuple):
+    """The samples that stay right.
+
+    Attributes:
+        reach: the number of samples before the first at which the published protocol may stall;
+            None if there is no such sample.
+    """
+
+    stays_right: Flags
+    reach: int | None = None
 
 
 def certify_design(
@@ -46,6 +58,7 @@ def certify_design(
     """
     shares = {}
     reasons = {}
+    stalls = {}
     notes: dict[tuple[str, str], list[str]] = {}
     try:
         for liars, method in product(design.placements, design.methods):
@@ -53,23 +66,27 @@ def certify_design(
                 continue
             scenario = AttackScenario(ensemble.outputs, ensemble.faults, liars, workers)
             try:
-                stays_right = _certify(ensemble, scenario, method)
-                if stays_right is not None and isinstance(method, InsideMethod):
-                    _check_against_runs(stays_right, design, runs, method.title, liars)
+                certificate = _certify(ensemble, scenario, method)
+                if certificate is not None and isinstance(method, InsideMethod):
+                    _check_against_runs(certificate.stays_right, design, runs, method.title, liars)
             except (QuestionError, ConfigError) as error:
                 if isinstance(method, InsideMethod):
                     notes.setdefault((method.title, str(error)), []).append(str(len(liars)))
                 else:
                     reasons[method.title] = str(error)
                 continue
-            if stays_right is not None:
-                shares[method.title, liars] = float(stays_right.mean())
+            if certificate is None:
+                continue
+            shares[method.title, liars] = float(certificate.stays_right.mean())
+            if certificate.reach is not None and method.title not in stalls:
+                names = [ensemble.outputs.names[liar] for liar in liars]
+                stalls[method.title] = _explain_stall(method.title, names, certificate.reach)
     except KeyboardInterrupt:
         warn("interrupted while certifying: the accuracies are complete, the certificates are not")
     for title, reason in reasons.items():
         warn(f"{title} is not certified: {reason}")
     refusals = [_explain(*key, numbers) for key, numbers in notes.items()]
-    return CertifiedColumn(shares, [*_state_premises(design, shares), *refusals])
+    return CertifiedColumn(shares, [*_state_premises(design, shares), *refusals, *stalls.values()])
 
 
 def _state_premises(design: Design, shares: CertifiedShares) -> Iterator[str]:
@@ -89,29 +106,46 @@ def _explain(title: str, reason: str, numbers_of_liars: Sequence[str]) -> str:
     return f"{title} has no certificate for {liars}: {reason}."
 
 
-def _certify(ensemble: Ensemble, scenario: AttackScenario, method: AnyMethod) -> Flags | None:
+def _explain_stall(title: str, liars: Sequence[str], reach: int) -> str:
+    """Say why the published protocol's certificate can lie far below its accuracy."""
+    who = f"with lies by {joined(liars)}" if liars else "even without liars"
+    when = f"after {counted(reach, 'sample')}" if reach else "on the first sample"
+    return (
+        f"{title}: {who}, a node may get stuck or out of step {when}, and nothing is certified "
+        "from there on, as the protocol has no rule to recover. The runs behind the accuracy give "
+        "up such a sample, and go on."
+    )
+
+
+def _certify(
+    ensemble: Ensemble, scenario: AttackScenario, method: AnyMethod
+) -> _Certificate | None:
     """Return the samples that stay right; None if ``poqi certify`` lacks the method.
 
     Raises:
         QuestionError, ConfigError: it has the method, but promises nothing in this case.
     """
     if isinstance(method, BaselineMethod) and method.name == "majority":
-        return CloseVotes(ensemble.outputs, scenario.placements[0]).keeps_majority
+        return _Certificate(CloseVotes(ensemble.outputs, scenario.placements[0]).keeps_majority)
     if isinstance(method, BaselineMethod) and method.name == "weighted_average":
-        return certify_aggregations(scenario)["weighted average"](scenario.liars).certified
+        harm = certify_aggregations(scenario)["weighted average"](scenario.liars)
+        return _Certificate(harm.certified)
     if isinstance(method, InsideMethod):
         profile = _find_profile(method.protocol)
         if profile is None:
             raise QuestionError("a profile with changed readings has none")
-        return certify_rule(scenario, profile, partial(method.decide, ensemble)).harm.certified
+        harm = certify_rule(scenario, profile, partial(method.decide, ensemble)).harm
+        return _Certificate(harm.certified)
     if not isinstance(method, ProtocolMethod) or (profile := _find_profile(method)) is None:
         return None
     figures = certify_profile(scenario, profile, attacks="none")
     if figures.undetermined is not None:
         raise QuestionError(figures.undetermined)
-    # The published protocol can leave a certified sample undecided, which counts as wrong.
     harm = figures.harm
-    return harm.certified if harm.blocked is None else harm.certified & ~harm.blocked
+    if harm.blocked is None or not harm.blocked.any():
+        return _Certificate(harm.certified)
+    # The published protocol can leave a certified sample undecided, which counts as wrong.
+    return _Certificate(harm.certified & ~harm.blocked, int(harm.blocked.argmax()))
 
 
 def _find_profile(protocol: ProtocolMethod) -> str | None:

@@ -1,5 +1,6 @@
 """Warnings and notes of an experiment come where a figure's meaning changes, and only there."""
 
+import re
 import threading
 import warnings
 from functools import partial
@@ -207,3 +208,42 @@ def test_a_note_tells_if_adaptive_skips_wrong_classes(
     result = experiment(*drawn(samples=3, classes=classes), methods=methods)
     note = "geometric_median: adaptive tries only a sample's 10 strongest wrong classes."
     assert result.caveats == (note,) * is_noted
+
+
+@pytest.mark.parametrize(
+    ("position", "when"), [(0, "on the first sample"), (3, "after 3 samples"), (8, None)]
+)
+def test_the_certificate_of_paper_ends_at_the_first_deadlock(position, when, experiment):
+    truth = np.arange(8) % 2
+    votes = np.tile(truth, (3, 1))
+    # With f=1, two of three nodes are no quorum, and one cannot reject the primary.
+    votes[2, position : position + 1] = 2
+    deadlocks = poqi.evaluate(votes, truth, 1, profile="paper").interventions
+    assert deadlocks == ([position] if when else [])
+    found = experiment(votes, truth, methods="paper", attacks="random", liars=0, faults=1)
+    assert (found.rows[0].certified, found.rows[0].accuracy) == (
+        position / 8,
+        1 - len(deadlocks) / 8,
+    )
+    notes = re.findall(
+        "even without liars, a node may get stuck or out of step ([^,]*)",
+        " ".join(str(found).split()),
+    )
+    assert notes == ([when] if when else [])
+
+
+def test_the_note_on_a_stall_names_the_first_liars_who_can_cause_one(experiment):
+    votes = {name: [0, 1] for name in ("ann", "bob", "eve")}
+    options = {"methods": ["paper", "synchronous"], "attacks": "random", "faults": 1}
+    found = experiment(votes, [0, 1], liars=[0, ["bob"], ["eve"]], **options)
+    assert re.findall(r"(\w+): (.*), a node may get stuck", str(found)) == [
+        ("paper", "with lies by bob")
+    ]
+
+
+@pytest.mark.slow
+def test_the_guide_has_the_figures_of_paper_on_the_bundled_outputs(experiment):
+    found = experiment(None, methods=["paper", "hardened"], attacks="random", liars=0, samples=300)
+    assert (found.rows[0].certified, round(found.rows[0].accuracy, 4)) == (37 / 300, 0.9033)
+    assert poqi.evaluate(samples=300).interventions[0] == 37
+    assert str(found).count("a node may get stuck") == 1
