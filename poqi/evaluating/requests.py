@@ -60,7 +60,6 @@ class EvaluateRequest:
     explain: str | None = None
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "profile", _choose_profile(self.profile, self.source))
         for name, choices in ("profile", PROFILES), ("attack", ATTACKS):
             if getattr(self, name) is not None:
                 object.__setattr__(self, name, check_choice(name, getattr(self, name), choices))
@@ -170,4 +169,4 @@ def _check_rule(rule: object, profile: str | None) -> None:
 
 def _choose_profile(profile: str | None, source: AnswerSource) -> str | None:
     """Return the profile; models that a command runs itself vote by ``hardened`` by default."""
-    return "hardened" if profile is None and source.models.names else profile
+    return "hardened" if profile is None and source.runs_models else profile

@@ -39,6 +39,8 @@ def build_rules(request: EvaluateRequest, reading: LoadedAnswers) -> Rules:
 
 
 def _default_profile(request: EvaluateRequest, reading: LoadedAnswers) -> str:
+    if request.source.runs_models:
+        return "hardened"
     are_votes = all(source.kind == "votes" for source in reading.sources)
     needs_count = request.weights is not None or request.known is not None
     return "hardened" if needs_count or (are_votes and not request.readings) else "paper"

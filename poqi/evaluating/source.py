@@ -20,6 +20,7 @@ from poqi_runner.kinds.classes.numbering import GivenClasses, class_names
 from poqi_runner.kinds.classes.scores import KINDS_OF_SCORES
 from poqi_runner.kinds.texts.statements import TEXT_TYPES
 from poqi_runner.load import Networks
+from poqi_runner.models.result import AskedModels
 from poqi_runner.reading.bundled import OUTPUTS_SCHEMA, SHIPPED
 from poqi_runner.reading.containers import as_cells
 from poqi_runner.reading.models import names_in
@@ -181,6 +182,12 @@ class AnswerSource:
     def is_bundled(self) -> bool:
         """Whether the answers are outputs that come with PoQI."""
         return self.answers is None and not self.models.names
+
+    @property
+    def runs_models(self) -> bool:
+        """Whether the command runs the models itself, or has done so."""
+        has_asked = self.inputs is not None and isinstance(self.answers, AskedModels)
+        return has_asked or bool(self.models.names)
 
     @property
     def paths(self) -> tuple[Path, ...]:

@@ -11,7 +11,7 @@ from poqi.evaluating.details import list_details
 from poqi.evaluating.evaluator import Evaluator
 from poqi.evaluating.inputs import describe_reading
 from poqi.evaluating.source import AnswerSource
-from poqi_common.arguments import spell_argument
+from poqi_common.arguments import spell_argument, spell_either
 from poqi_common.core_edits import describe_edits
 from poqi_common.fitted_tables import fitted_table
 from poqi_common.terminal import columns, fitted, printable, table
@@ -60,7 +60,7 @@ def format_report(
     """
     source, reading, rules = evaluator.request.source, evaluator.reading, evaluator.rules
     if not reading.has_classes:
-        parts = [*_about_other_kinds(comparison, rules)]
+        parts = [*_about_other_kinds(comparison, rules), *_suggest_truth(evaluator)]
         parts += [f"time: {seconds:.1f} s"] if is_verbose else []
         return _join(parts) + describe_reading(source, reading)
     vote = evaluator.name_classes(comparison)
@@ -73,7 +73,8 @@ def format_report(
         more = _join(format_detail() for format_detail in details.values())
     if is_brief:
         renumbered = fitted(f"Renumbered: {vote.renumbering}.") if vote.renumbering else ""
-        return _join([fitted(vote_report(vote).text()), renumbered, more])
+        hints = "\n".join([*_suggest_truth(evaluator), *_suggest_profiles(evaluator)])
+        return _join([fitted(vote_report(vote).text()), renumbered, hints, more])
     return _join(_about_classes(evaluator, vote, more, partial(_spell_command, command)))
 
 
@@ -108,14 +109,14 @@ def _about_classes(
     yield _paragraph([*_what_was_run(vote, rules, reading), *_what_was_read(source, reading)])
     yield describe_reading(source, reading).lstrip("\n") or reading.answers.guess
     if vote.run is None:
-        yield _format_accuracy(vote, rules)
+        yield "\n".join([_format_accuracy(vote, rules), *_suggest_truth(evaluator)])
         yield _paragraph([" ".join(summary_of(vote))])
         yield _paragraph(_suspicions(vote))
         yield details
         return
     assert vote.accuracy is not None
     verdicts = judge_run(vote.run)
-    yield "\n".join(_accuracy_of_models(vote))
+    yield "\n".join([*_accuracy_of_models(vote), *_suggest_truth(evaluator)])
     yield _paragraph(_count_outcomes(vote, verdicts))
     yield details
     yield _paragraph(_suspicions(vote))
@@ -128,11 +129,24 @@ def _about_classes(
     yield _paragraph(_suggest_explanations(vote, verdicts, spell))
 
 
+def _suggest_truth(evaluator: Evaluator) -> Iterator[str]:
+    """Yield how to give true labels, if the user has given none and none were found."""
+    if not evaluator.reading.has_truth and evaluator.request.source.truth is None:
+        remedy = spell_either(command="name their file with --labels", call="pass them as truth=")
+        yield fitted(f"To compare with the true labels, {remedy}.")
+
+
 def _suggest_profiles(evaluator: Evaluator) -> Iterator[str]:
-    """Yield a hint at other profiles, if the published protocol has run only by default."""
-    request = evaluator.request
-    # Readings are changes to the paper's protocol, which the other profiles may not take.
-    if request.profile is None and evaluator.rules.profile == "paper" and not request.readings:
+    """Yield a hint at other profiles, if the user may not expect the default."""
+    request, rules = evaluator.request, evaluator.rules
+    # Another profile may not take the readings, and the paper's takes no weights or gold labels.
+    if request.profile or request.readings or rules.weights is not None or rules.known is not None:
+        return
+    if request.source.runs_models:
+        yield fitted(
+            "--model chose the profile hardened; for the published one, add --profile paper."
+        )
+    elif rules.profile == "paper":
         about = "This is the paper's protocol"
         if request.source.is_bundled:
             about = f"For the paper's figure, add {spell_argument('profile', 'experiments')}"

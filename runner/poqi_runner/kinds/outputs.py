@@ -159,6 +159,11 @@ class LoadedAnswers:
         return self.kind in ("classes", "texts")
 
     @property
+    def has_truth(self) -> bool:
+        """True if there are true answers to compare with."""
+        return self.truth is not None
+
+    @property
     def renumbering(self) -> str:
         """How the true labels were converted to classes, if they are numbered otherwise; or ""."""
         return self.truth.describe_renumbering(self.classes) if self.truth else ""

@@ -97,7 +97,9 @@ def vote_report(
     marked = marked_models(findings)
     view = _View(findings, dissent_of(findings), {one.model for one in marked}, unit, place)
     accuracies = _accuracies(findings, view.suspects, place, view.is_sparse)
-    disputed = [*_most_disputed(view, pictures)]
+    doubts = [*doubts_of(findings)]
+    disputed_doubts = [*doubts_of(findings, view.dissent.against > 0)]
+    disputed = [*_most_disputed(view, pictures, disputed_doubts)]
     run = run_report(findings, has_samples=place == "sample")
     properties = []
     if findings.run and not run and place == "sample":  # Edited rules have replaced the count.
@@ -123,9 +125,9 @@ def vote_report(
         suspicion,
         _lies(findings, place),
         sections,
-        (*notes, *strays, *(() if disputed else doubts_of(findings))),
+        (*notes, *strays, *(_doubts_of_all(view, doubts, disputed_doubts) if disputed else doubts)),
         accuracies,
-        (*doubts_of(findings), *unread),
+        (*doubts, *unread),
         findings.caveats,
         _about_bloc(findings),
         run,
@@ -169,7 +171,9 @@ def _about_suspects(
         yield _list_of(marked)
 
 
-def _most_disputed(view: _View, pictures: MaskPictures | None) -> Iterator[Markup]:
+def _most_disputed(
+    view: _View, pictures: MaskPictures | None, doubts: Sequence[str]
+) -> Iterator[Markup]:
     """Yield the section on the samples with most dissent, unless all models agree."""
     differing = int((view.dissent.against > 0).sum())
     sentences = [f"The models differ on {counted(differing, view.place)}."]
@@ -179,8 +183,14 @@ def _most_disputed(view: _View, pictures: MaskPictures | None) -> Iterator[Marku
         cards = [*mask_cards(view.findings, view.suspects, view.dissent, pictures)]
         sentences.append("They are orange in the drawings.")
     if cards:
-        caption = " ".join([*sentences, *doubts_of(view.findings)])
+        caption = " ".join([*sentences, *doubts])
         yield section("Most disputed", caption, card_grid(cards))
+
+
+def _doubts_of_all(view: _View, doubts: Sequence[str], disputed: Sequence[str]) -> list[str]:
+    """Return a note for each doubt that concerns further samples than the ``disputed`` ones."""
+    total = counted(view.findings.labels.size, view.place)
+    return [f"Among all {total}: {doubt}" for doubt in doubts if doubt not in disputed]
 
 
 def _against_truth(view: _View) -> Iterator[Markup]:

@@ -182,13 +182,15 @@ class VoteFindings:
         A tie goes to the answer with the highest sum of probabilities, and then to the one whose
         models have most often been in the majority in earlier samples.  With
         ``poqi.agree(..., independent=True)``, earlier samples do not matter.  The last resort is
-        the lowest class.  The order of the models never matters.
+        the lowest class.  The order of the models never matters.  In the published protocol, a
+        tie is a conflict sample with such votes, and the rewards decide it.
         """
+        is_tie = self._certainty.is_tie.reshape(self.labels.shape)
         if self.evidence is None:
             rules = self.decided_by or [""] * self.labels.size  # The first release stored none.
             by_rewards = [rule in _BY_REWARDS for rule in rules]
-            return np.array(by_rewards, dtype=np.bool_).reshape(self.labels.shape)
-        return self._certainty.is_tie.reshape(self.labels.shape) & self.voted
+            return is_tie & np.array(by_rewards, dtype=np.bool_).reshape(self.labels.shape)
+        return is_tie & self.voted
 
     @property
     def overruled(self) -> NDArray[np.bool_]:

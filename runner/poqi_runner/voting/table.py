@@ -171,10 +171,19 @@ def rule_of(evidence: Evidence) -> str:
     )
 
 
-def doubts_of(agreement: VoteFindings) -> Iterator[str]:
-    """Yield sentences that count the answers without a clear majority, and say why."""
+def doubts_of(agreement: VoteFindings, among: NDArray[np.bool_] | bool = True) -> Iterator[str]:
+    """Yield sentences that count the answers without a clear majority, and say why.
+
+    ``among`` marks the samples that count, in one flat array.  It must include all samples on which
+    the models differ.
+    """
+
+    def count_of(flags: NDArray[np.bool_]) -> int:
+        return int((flags.ravel() & among).sum())
+
     is_undecided, is_empty = agreement.labels == UNDECIDED, agreement.cast == 0
     is_undecided.flat[agreement.disagreements.astype(np.int64)] = False
+    is_split = (agreement.labels == UNDECIDED) & ~is_undecided
     differing = "different labels at honest nodes"
     alone = agreement.rests_on_one
     evidence = agreement.evidence
@@ -187,17 +196,17 @@ def doubts_of(agreement: VoteFindings) -> Iterator[str]:
     overruled = "went by the weights, against the majority"
     for count, singular, plural in (
         (
-            agreement.tied.sum(),
+            count_of(agreement.tied),
             "is a tie, which votes do not settle",
             "are ties, which votes do not settle",
         ),
-        (alone.sum(), "has the answer of only one node", "have the answer of only one node"),
-        (agreement.overruled.sum(), overruled, overruled),
+        (count_of(alone), "has the answer of only one node", "have the answer of only one node"),
+        (count_of(agreement.overruled), overruled, overruled),
         (0 if evidence is None else evidence.gated, gated, gated),
-        (len(agreement.disagreements), f"has {differing}", f"have {differing}"),
-        ((is_undecided & ~is_empty).sum(), f"is undecided{why}", f"are undecided{why}"),
+        (count_of(is_split), f"has {differing}", f"have {differing}"),
+        (count_of(is_undecided & ~is_empty), f"is undecided{why}", f"are undecided{why}"),
         (
-            (is_undecided & is_empty).sum(),
+            count_of(is_undecided & is_empty),
             "is undecided, as it has no votes",
             "are undecided, without votes",
         ),
@@ -206,13 +215,14 @@ def doubts_of(agreement: VoteFindings) -> Iterator[str]:
             yield f"{count:,} {singular if count == 1 else plural}."
     if agreement.is_crowd and not alone.any():
         yield "None has the answer of only one node."
-    yield from about_overruled_majorities(agreement)
+    yield from about_overruled_majorities(agreement, among)
 
 
-def overruled_majorities(agreement: VoteFindings) -> int:
+def overruled_majorities(agreement: VoteFindings, among: NDArray[np.bool_] | bool = True) -> int:
     """Count the samples that the published protocol decides against most models.
 
     The answers of faulty models do not count towards that majority, as they may have sent others.
+    ``among`` marks the samples that count.
     """
     if agreement.evidence is not None:
         return 0
@@ -220,12 +230,16 @@ def overruled_majorities(agreement: VoteFindings) -> int:
     honest = np.delete(agreement.predictions.reshape(nodes, -1), [*agreement.faulty], axis=0)
     majority = decide(honest, Gate(0, min_support=nodes // 2 + 1), independent=True).labels
     agreed = agreement.labels.ravel()
-    return int(((majority != UNDECIDED) & (agreed != UNDECIDED) & (agreed != majority)).sum())
+    return int(
+        ((majority != UNDECIDED) & (agreed != UNDECIDED) & (agreed != majority) & among).sum()
+    )
 
 
-def about_overruled_majorities(agreement: VoteFindings) -> list[str]:
+def about_overruled_majorities(
+    agreement: VoteFindings, among: NDArray[np.bool_] | bool = True
+) -> list[str]:
     """Return a sentence if the published protocol has overruled a clear majority; else none."""
-    if not (count := overruled_majorities(agreement)):
+    if not (count := overruled_majorities(agreement, among)):
         return []
     advice = f"; with {setting('profile', 'hardened')}, most votes win"
     # Readings that the user has changed may not fit another profile.

@@ -226,7 +226,8 @@ def test_a_disagreement_is_not_counted_as_undecided(poqi) -> None:
     assert f"undecided {ends['undecided']}, disagreement 1\n" in text
     assert "agreement    violated  on 1 sample, first on sample 470\n" in text
     page = flat(re.sub("<[^>]*>", " ", Path("page.html").read_text("utf-8")))
-    assert f"1 has different labels at honest nodes. {ends['undecided']} are undecided" in page
+    assert "1 has different labels at honest nodes. 37 are undecided" in page
+    assert f"Among all 480 samples: {ends['undecided']} are undecided" in page
     assert "agreement violated on 1 sample" in page
     assert "profile paper" in page
 

@@ -52,6 +52,11 @@ class LoadedBoxes(LoadedAnswers):
     true_boxes: Path | None
     is_part: bool
 
+    @property
+    def has_truth(self) -> bool:
+        """True if there is a file with the true boxes."""
+        return self.true_boxes is not None
+
 
 def read(given: GivenPictures) -> LoadedBoxes:
     """Read the boxes in files or in objects.
