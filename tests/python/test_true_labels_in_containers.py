@@ -74,7 +74,7 @@ def check_law(function: str, form: str, seed: int) -> None:
         assert FIGURES[function](answers, container, **options) == expected, container
 
 
-@pytest.mark.parametrize("form", ["array", "from 1", "named", "wide"])
+@pytest.mark.parametrize("form", ["array", "from 1", "named", "asked", "wide"])
 def test_an_evaluation_is_the_same_for_any_container(form: str) -> None:
     check_law("evaluate", form, 0)
 
@@ -121,6 +121,14 @@ def test_a_series_that_goes_by_position_against_its_index_gets_a_warning(names, 
         assert truth_of(pd.Series(range(4), [*index]), [*names]) == [0, 1, 2, 3]
 
 
+def test_so_does_a_shuffled_series_beside_a_column_that_numbers_the_samples() -> None:
+    votes = pd.DataFrame({"task": range(4), **{name: [*"xyyx"] for name in MODELS}})
+    truth = pd.Series([*"yxyx"], [1, 0, 2, 3])
+    with pytest.warns(UserWarning, match=r"go by position.*give truth\.to_dict\(\)"):
+        assert poqi.evaluate(votes, truth, index_col="task").accuracy["poqi"] == 0.5
+    assert poqi.evaluate(votes, truth.to_dict(), index_col="task").accuracy["poqi"] == 1
+
+
 def test_a_dict_may_have_fewer_or_more_samples_as_a_file_may() -> None:
     assert truth_of({3: 3, 0: 0, 1: None}) == [0, -1, -1, 3]
     assert truth_of({4: 0, 3: 3, 2: 2, 1: 1, 0: 0}) == [0, 1, 2, 3]
@@ -140,7 +148,8 @@ def test_a_dict_may_have_fewer_or_more_samples_as_a_file_may() -> None:
         ({0: 0, 1: 1}, [*"abcd"], "the 4 samples are called 'a' to 'd'"),
         ({4: 3, 1: 0, 2: 1, 3: 2}, None, "called '0' to '3'"),
         (pd.Series(range(5), [*"abcda"]), [*"abcd"], "two different labels for the sample 'a'"),
-        (pd.Series(range(3), [*"abc"]), [*"abcd"], "4 samples, but 3 labels"),
+        (pd.Series(range(3), [*"abc"]), [*"abcd"], "4 samples, but 3 labels; to match"),
+        ([0, 1, 2], None, "4 samples, but 3 labels$"),
         (pd.DataFrame(np.eye(4)), None, r"shape \(4, 4\)"),
         (np.ones((4, 2)), None, r"shape \(4, 2\)"),
     ],

@@ -42,7 +42,7 @@ from poqi_runner.reading.spelling import (
     same_samples,
     samples_in_common,
 )
-from poqi_runner.reading.truth_keys import match_keys
+from poqi_runner.reading.truth_keys import MATCH_BY_INDEX, match_keys
 from poqi_runner.votes import NodeAnswers, SparseVotes
 
 LabelNumbers: TypeAlias = NDArray[np.int64]
@@ -264,10 +264,14 @@ def _match_given_rows(texts: Sequence[str], search: TruthSearch) -> tuple[str, L
     """
     if (keys := search.request.truth_keys) is not None:
         samples = search.axis.names or range(search.total)
-        if (rows := match_keys(keys, texts, samples, search.files.warnings)) is not None:
+        # In the files of models that PoQI has asked, that column is PoQI's own.
+        has_column = "sample" in search.used.values() and not search.files.authors
+        rows = match_keys(keys, texts, samples, search.files.warnings, has_key_column=has_column)
+        if rows is not None:
             return " by name", rows
     if len(texts) != search.total:
-        raise DataError(f"there are {search.total} samples, but {len(texts)} labels")
+        advice = "" if keys is None else f"; {MATCH_BY_INDEX}"
+        raise DataError(f"there are {search.total} samples, but {len(texts)} labels{advice}")
     if "" in texts:
         raise DataError(f"the true label of sample {texts.index('')} is missing")
     return "", np.arange(search.total)

@@ -13,6 +13,9 @@ from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import Indices, text_of
 from poqi_runner.reading.spelling import same_samples, samples_in_common
 
+MATCH_BY_INDEX = "to match the labels by their index, give truth.to_dict()"
+"""Advice for a Series whose index does not count."""
+
 
 class TruthKeys(NamedTuple):
     """The key of each true label, as text.  ``is_index`` is False for the keys of a dict."""
@@ -33,21 +36,27 @@ class TruthKeys(NamedTuple):
 
 
 def match_keys(
-    keys: TruthKeys, labels: Sequence[str], samples: Sequence[Hashable], warnings: list[str]
+    keys: TruthKeys,
+    labels: Sequence[str],
+    samples: Sequence[Hashable],
+    warnings: list[str],
+    *,
+    has_key_column: bool,
 ) -> Indices | None:
     """Return the position of each sample's label, or -1; None if the labels go by position.
 
-    ``samples`` has the names of the samples, or else their numbers.
+    ``samples`` has the names of the samples, or else their numbers.  ``has_key_column`` is True if
+    they come from a column of the user's, in which 0, 1, 2, ... may be meant as names.
 
     Raises:
         DataError: the keys of a dict are not these samples, or a sample has two different labels.
     """
     names = [*map(_spell_name, samples)]
     if keys.is_index:
-        if _are_row_numbers(names):
-            return None
-        if len({*names}) < len(names) or not {*names} <= {*keys.texts}:
-            warnings += _warnings_about_order(keys.texts, names)
+        are_numbers = _are_row_numbers(names)
+        if are_numbers or len({*names}) < len(names) or not {*names} <= {*keys.texts}:
+            if has_key_column or not are_numbers:
+                warnings += _warnings_about_order(keys.texts, names)
             return None
         sample_of = {name: name for name in names}
     else:
@@ -105,8 +114,7 @@ def _warnings_about_order(index: Sequence[str], names: Sequence[str]) -> list[st
     for key, name in zip(index, names, strict=False):
         if sample_of.get(key, name) != name:
             return [
-                f"the sample {name!r} gets the true label that has the index {key!r}: the labels "
-                "go by position, as their index does not name each sample exactly; to match them "
-                "by name, give truth.to_dict()"
+                f"the true labels go by position, so the sample {name!r} gets the true label that "
+                f"has the index {key!r}; {MATCH_BY_INDEX}"
             ]
     return []
