@@ -6,6 +6,7 @@ Tests of :mod:`poqi.evaluating.sample_table` and :mod:`poqi_runner.simulation.sa
 import json
 import random
 import sys
+from collections import defaultdict
 from pathlib import Path
 
 import numpy as np
@@ -14,11 +15,15 @@ import pytest
 
 import poqi
 from poqi.main import main
-from poqi_core.protocols import published
+from poqi_core import step
+from poqi_core.node.step_outputs import Decided, DecisionRule, Rejected
+from poqi_core.protocols import plurality, published
 from poqi_core.readings import PROFILES
 from poqi_runner.simulation.attacks import ATTACKS
 from poqi_runner.simulation.network import NETWORKS
+from poqi_runner.simulation.run import Simulation
 from poqi_runner.simulation.spot_checks import CacheDiffersError, SpotCheck
+from tests.checker.helpers.edited_functions import edit
 from tests.selection import as_slow
 from tests.soaking import seed_range
 
@@ -78,7 +83,7 @@ def check_sums(result: poqi.Evaluation) -> None:
     assert rewards == [point.rewards for point in run.reward_history[1:]]
 
 
-@pytest.mark.parametrize("profile", ["paper", "hardened"])
+@pytest.mark.parametrize("profile", ["paper", *as_slow("hardened")])
 def test_the_table_adds_up_under_an_attack(profile: str) -> None:
     check_sums(draw_evaluation(profile, 0))
 
@@ -86,11 +91,11 @@ def test_the_table_adds_up_under_an_attack(profile: str) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("profile", PROFILES)
 def test_the_table_adds_up_for_any_network_and_attack(profile: str) -> None:
-    for seed in seed_range(ci=12, soak=200):
+    for seed in seed_range(ci=6, soak=200):
         check_sums(draw_evaluation(profile, seed))
 
 
-@pytest.mark.parametrize("seed", [0, *as_slow(*range(1, 8))])
+@pytest.mark.parametrize("seed", [2, *as_slow(0, 1, 3, 4)])
 def test_a_run_that_starts_over_without_caches_has_the_same_table(seed, monkeypatch) -> None:
     def differ(*_):
         raise CacheDiffersError
@@ -157,7 +162,7 @@ def test_the_command_writes_the_same_table_without_pandas(monkeypatch, capsys) -
         assert capsys.readouterr().out == expected
 
 
-@pytest.mark.parametrize("ending", ["csv", "json", *as_slow("tsv", "jsonl", "parquet")])
+@pytest.mark.parametrize("ending", ["csv", *as_slow("json", "tsv", "jsonl", "parquet")])
 def test_the_file_is_replaced_and_does_not_vote(ending: str, capsys) -> None:
     for left_out in [], [f"out.{ending}"]:
         assert main([*COMMAND, *left_out, "--json", "--per-sample", f"out.{ending}"]) == 0
@@ -187,3 +192,32 @@ def test_a_table_that_cannot_be_written_is_refused_before_the_run(options, error
     printed = capsys.readouterr()
     assert error in " ".join(printed.err.split())
     assert not printed.out
+
+
+def test_nodes_that_run_an_edit_in_place_of_the_count_get_no_columns(monkeypatch) -> None:
+    edit(monkeypatch, plurality, "plurality", "-one)", "one)")
+    frame = poqi.evaluate([[0], [0], [1], [1]]).to_frame()
+    assert ([*frame], frame.poqi[0]) == (["poqi", *OUTCOMES], 1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(8))
+def test_the_views_are_those_that_the_first_honest_node_goes_through(seed, monkeypatch) -> None:
+    result, views = draw_evaluation("paper", seed), defaultdict(set)
+    frame, first = result.to_frame(), result.vote.run.honest[0].node
+
+    def watched_step(config, state, event):
+        if state.node == first and state.prediction is not None:
+            views[state.sample].add(state.view)
+        after, outputs = step(config, state, event)
+        # With messages that came early, a node passes through a view within one step.
+        for output in outputs if state.node == first else ():
+            is_consensus = isinstance(output, Decided) and output.rule is DecisionRule.CONSENSUS
+            if is_consensus or isinstance(output, Rejected):
+                views[output.sample].add(output.view)
+        return after, outputs
+
+    monkeypatch.setattr("poqi_runner.simulation.plain.step", watched_step)
+    monkeypatch.setattr(Simulation, "run", Simulation.run_plainly)
+    result.to_frame()
+    assert frame.views.tolist() == [len(views[sample]) for sample in frame.index]

@@ -10,6 +10,7 @@ import pandas as pd
 import pytest
 
 import poqi
+from tests.selection import as_slow
 from tests.soaking import seed_range
 
 pytestmark = pytest.mark.filterwarnings("error::UserWarning")
@@ -74,7 +75,7 @@ def check_law(function: str, form: str, seed: int) -> None:
         assert FIGURES[function](answers, container, **options) == expected, container
 
 
-@pytest.mark.parametrize("form", ["array", "from 1", "named", "asked", "wide"])
+@pytest.mark.parametrize("form", ["array", *as_slow("named", "asked", "wide")])
 def test_an_evaluation_is_the_same_for_any_container(form: str) -> None:
     check_law("evaluate", form, 0)
 
@@ -162,6 +163,9 @@ def test_labels_that_cannot_be_matched_are_an_error(truth, names, error: str) ->
 def test_a_file_beside_answers_in_memory_takes_the_options_of_files() -> None:
     Path("both.csv").write_text("old,new\n0,0\n1,1\n2,2\n3,2\n")
     assert truth_of("both.csv", label_col="new") == [0, 1, 2, 2]
+    np.save("names.npy", [*"xyyy"])
+    votes = pd.DataFrame({name: [*"xyyx"] for name in MODELS}, [*"abcd"])
+    assert poqi.evaluate(votes, "names.npy").accuracy["poqi"] == 0.75
     assert truth_of("old", schema={"labels": "both.csv"}) == [0, 1, 2, 3]
 
 

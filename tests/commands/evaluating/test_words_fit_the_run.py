@@ -84,6 +84,7 @@ def test_the_report_on_asked_models_names_the_published_protocol(options: str, r
     assert "profile paper" in report(f"{MODELS} {options} --profile paper")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     ["--profile hardened", "--weights 1,1,1,2", "--known given.csv", "--reading outcome=vote"],
@@ -92,6 +93,7 @@ def test_it_does_not_if_an_option_rules_that_protocol_out(options: str, report) 
     assert "--profile paper" not in report(f"{MODELS} {options}")
 
 
+@pytest.mark.slow
 def test_saved_scores_keep_the_published_protocol(report) -> None:
     asked = poqi.ask(dict.fromkeys("abcd", "steady:scores"), "texts.txt")
     assert poqi.evaluate(asked).vote.protocol == "paper"
@@ -105,7 +107,7 @@ def test_saved_scores_keep_the_published_protocol(report) -> None:
         "--outputs votes.csv --profile paper",
         "--outputs votes.csv --known given.csv",
         "--outputs votes.csv --kind numbers",
-        MODELS,
+        *as_slow(MODELS),
     ],
 )
 def test_a_report_without_true_labels_says_how_to_give_them(options: str, report) -> None:
