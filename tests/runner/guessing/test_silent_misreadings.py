@@ -117,6 +117,7 @@ def by_sample(count, answer_of):
     ],
     ids=["votes", "scores", "numbers", "tags"],
 )
+@pytest.mark.slow
 def test_a_dict_by_sample_gets_the_schema_that_turns_it(kind, answer_of):
     given = by_sample(61, answer_of)
     warning = vote_and_warnings(given, kind=kind)[1][-1]

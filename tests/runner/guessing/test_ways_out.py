@@ -152,6 +152,7 @@ def test_printed_advice_leads_to_the_right_accuracies(create, advice, option, ca
     assert (report["labelled"], report["accuracy"]["nodes"]) == (60, ACCURACIES)
 
 
+@pytest.mark.slow
 def test_a_file_that_a_warning_names_can_be_given_as_the_labels():
     with_wrong_labels()
     (path,) = re.findall(r"but (.*) fits .* --labels", "\n".join(report_on(FOLDER)["warnings"]))
@@ -206,6 +207,7 @@ def test_the_search_has_limits_and_says_so(monkeypatch):
     assert re.search(r"2 files of 60.* 1 file not opened.* ended after 3 files", refusal_of(FOLDER))
 
 
+@pytest.mark.slow
 def test_python_gets_a_selection_that_it_can_pass():
     with_metrics()
     with pytest.raises(ValueError, match="same fields") as refusal:
@@ -219,6 +221,7 @@ def test_python_gets_a_selection_that_it_can_pass():
 @pytest.mark.parametrize(
     "option", ["--nodes e", "--exclude *", "--samples 61", "--labels none.csv", "--schema answer=z"]
 )
+@pytest.mark.slow
 def test_a_wrong_option_gets_no_list_of_files(option):
     predictions()
     assert "yourself" not in refusal_of(FOLDER, *option.split())

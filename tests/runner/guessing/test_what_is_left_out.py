@@ -99,6 +99,7 @@ def test_a_square_yields_only_if_it_is_like_confusions(size, diagonal, samples, 
 
 @FORMS
 @pytest.mark.parametrize("longer", [TRUE, LOGITS[0]], ids=["labels", "logits"])
+@pytest.mark.slow
 def test_square_logits_yield_to_nothing(form, longer, tmp_path):
     rows = [TRUE.tolist().index(label) for label in range(4)]  # The diagonal has the best scores.
     write(tmp_path, form, lambda own: {"logits": own[rows], "y_true": TRUE[rows], "train": longer})

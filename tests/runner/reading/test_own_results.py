@@ -132,6 +132,7 @@ def test_the_picture_of_a_vote_is_no_mask():
         ("out.svg", "out"),
     ],
 )
+@pytest.mark.slow
 def test_exclude_can_name_a_result(place, name):
     Path("old").mkdir()
     vote_on(".").save(place)

@@ -113,6 +113,7 @@ def test_a_right_guess_beside_other_splits_gets_no_warning():
 
 @pytest.mark.parametrize("other", [spoiled(1), OTHER, TRUE[:150]])
 @pytest.mark.parametrize("names", [("labels", "y_true"), ("test_labels", "y_test")])
+@pytest.mark.slow
 def test_a_second_file_of_true_labels_is_named_if_it_differs(names, other):
     models("runs/{}")
     first, second = (save(f"runs/{name}", TRUE) for name in names)
@@ -124,6 +125,7 @@ def test_a_second_file_of_true_labels_is_named_if_it_differs(names, other):
 
 
 @pytest.mark.parametrize(("lead", "is_advised"), [(2.5, False), (0.55, False), (0, True)])
+@pytest.mark.slow
 def test_the_vote_is_not_advised_against_labels_that_beat_chance(lead, is_advised):
     random, true = np.random.default_rng(0), np.arange(1000) % 4
     shared = random.normal(size=(1000, 4)) + lead * np.eye(4)[true]
@@ -137,6 +139,7 @@ def test_the_vote_is_not_advised_against_labels_that_beat_chance(lead, is_advise
 
 @pytest.mark.parametrize(("field", "shuffled"), [("labels", 4), ("y_true", 4), ("y_true", 1)])
 @pytest.mark.parametrize("has_ids", [False, True])
+@pytest.mark.slow
 def test_files_whose_own_labels_differ_may_be_in_different_orders(field, shuffled, has_ids):
     random = np.random.default_rng(0)
     ids = {"id": [f"q{row}" for row in range(200)]} if has_ids else {}
@@ -229,6 +232,7 @@ def test_a_unanimous_vote_at_chance_is_named_from_30_labels(samples, right, is_n
 
 
 @pytest.mark.parametrize(("samples", "classes"), [(30, 4), (60, 2), (90, 10)])
+@pytest.mark.slow
 def test_shifted_labels_are_named_only_if_the_models_agree(samples, classes):
     named = []
     for seed in seed_range(ci=50, soak=2000):
