@@ -24,14 +24,14 @@ jobs:
     env:
       PIP_NO_CACHE_DIR: "1" # The disk is small, and torch takes gigabytes.
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # The tests of upgrades run earlier releases from the history.
           persist-credentials: false
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.11"
-      - uses: mamba-org/setup-micromamba@v2 # .ci/newest-python fetches its Python with it.
+      - uses: mamba-org/setup-micromamba@v3 # .ci/newest-python fetches its Python with it.
         if: matrix.stage == 'newest'
         with:
           init-shell: none
