@@ -199,9 +199,10 @@ def _rows(pairs: Sequence[tuple[str, JsonResult, JsonResult]]) -> list[list[str]
 
 def _summary(result: JsonResult) -> str:
     """Return the verdict as ``poqi check`` words it; custom protocols have no such field."""
+    if result.get("violated_with_two_samples"):  # Without the bounds, both verdicts fit one line.
+        return f"{read_verdict(result)}; 2 samples: violated"
     if "summary" in result:
-        beyond = "; violated with 2 samples" if result.get("violated_with_two_samples") else ""
-        return f"{result['summary']}{beyond}"
+        return str(result["summary"])
     steps = result.get("steps")
     return read_verdict(result) + (f" in {steps} steps" if steps else "")
 

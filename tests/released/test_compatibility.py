@@ -112,7 +112,7 @@ def typed(action: argparse.Action) -> list[str]:
     words = list(action.option_strings[-1:])
     if action.nargs == 0:
         return words
-    for value in (*(action.choices or ()), "1", "1.cert", "model:classify", "2026-03-01"):
+    for value in (*(action.choices or ()), "1", "1.cert", "model:classify", "2026-03-01", "relay"):
         try:
             assert action.type is None or callable(action.type)
             (action.type or str)(value)

@@ -136,7 +136,7 @@ def test_the_proof_for_asynchronous_messages_also_covers_rounds(network: str) ->
         {"ballots": 1},
         {"engine": "reduced"},
         {"readings": with_changes(HARDENED, {"lock": "none"})},
-        {"faults": 2},
+        {"faults": 3, "nodes": 8},
         {"byzantine": (0, 1)},
         {"adversary_labels": 1},
         {"adversary_evidence": 1},

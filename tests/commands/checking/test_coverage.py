@@ -65,8 +65,9 @@ def test_each_reached_rule_has_a_run_that_ends_with_its_first_use(seed, few_runs
 @pytest.mark.parametrize(
     "readings",
     [
-        # With N views, a primary that hears no votes would keep every node from a conflict.
-        *(replace(one, conflict_after=2) if one == LITERAL else one for one in PROFILES.values()),
+        # In literal, the primary hears no votes, and so these runs reach no conflict.
+        *(readings for readings in PROFILES.values() if readings != LITERAL),
+        replace(PAPER, collect=1),
         *(replace(HARDENED, outcome=outcome) for outcome in ("vote", "median")),
         replace(PAPER, collect="round"),
     ],

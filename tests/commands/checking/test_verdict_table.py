@@ -78,7 +78,9 @@ def test_the_screen_has_room_and_the_trace_survives_obeying(options, capsys) -> 
     names = [row[0] for row in rows_of(out)]
     assert (tuple(names[:4]), len({*names})) == (OF_THE_PAPER, len(names))
     assert re.fullmatch(r"exhaustive for each node, [\d,]+ states", rows_of(out)[2][2])
-    assert out.endswith("8 violated, 2 hold. Counterexample to agreement: poqi show out.itf.json\n")
+    pointer = "Counterexample to agreement: poqi show out.itf.json\n"
+    apart = "5 violated, 4 hold, 1 vacuous. With --samples 2, random runs violate 3.\n"
+    assert out.endswith(f"8 violated, 2 hold. {pointer}" if options == TAUGHT else pointer + apart)
     trace = poqi_traces.read("out.itf.json")
     assert (trace.violation.property, trace.run.faulty) == ("agreement", (3,))
     main(["trace", "replay", "out.itf.json", "--reading", "decide=obey"])
@@ -101,10 +103,11 @@ def test_python_prints_the_table_of_the_command_and_json_has_its_states(check) -
 
 @pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("name", ["agreement", "total-order", "unanimity"])
-def test_a_pass_that_a_second_sample_overturns_leads_with_the_violation(name, check) -> None:
+def test_a_pass_that_a_second_sample_overturns_gets_a_second_column(name, check) -> None:
     question = f"-n 4 -f 1 --property {name}"
     status, out, err = check(f"{question} --trace run.json")
-    assert (status, rows_of(out)[0][:2]) == (0, [name, "violated"])
+    assert re.search(rf"1 sample  2 samples\n{name}  (holds  |vacuous)   violated ", out)
+    assert (status, "(status 0)" in out.splitlines()[-1]) == (0, True)
     assert f"with --samples 2, {name} is violated" in err
     assert ("JSON" in err, "exit status" in err) == (False, True)
     trace = poqi_traces.read("run.json")

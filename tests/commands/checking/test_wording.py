@@ -208,11 +208,11 @@ def test_a_violation_on_both_sides_keeps_its_row_for_one_sample() -> None:
 
 
 def test_a_comparison_tells_what_could_overturn_a_holds_of_yours() -> None:
-    fails = row("holds") | {"violated_with_two_samples": True, "summary": "holds"}
+    fails = row("holds") | {"violated_with_two_samples": True, "summary": "holds for one sample"}
     more = {"properties": ["agreement"], "change": "with 3 labels", "command": "poqi check"}
     report = {"results": [fails], "follow_ups": [more], "scope": ""}
     assert Comparison(report, report).as_text(is_verbose=False).splitlines()[1:] == [
-        "agreement  holds; violated with 2 samples  holds; violated with 2 samples",
+        "agreement  holds; 2 samples: violated  holds; 2 samples: violated",
         "",
         "0 verdicts changed",
         "for a verdict on agreement with 3 labels:",
@@ -223,9 +223,9 @@ def test_a_comparison_tells_what_could_overturn_a_holds_of_yours() -> None:
 @pytest.mark.parametrize(("in_rounds", "is_shown"), [("holds", True), ("violated", False)])
 def test_a_comparison_shows_a_second_sample_that_the_four_lack(in_rounds, is_shown) -> None:
     report = plain("holds", in_rounds)
-    report["results"][0] |= {"violated_with_two_samples": True, "summary": "holds"}
+    report["results"][0] |= {"violated_with_two_samples": True, "summary": "holds for one sample"}
     text = Comparison(report, report).as_text(is_verbose=False)
-    assert ("holds; violated with 2 samples" in text) == is_shown
+    assert ("holds; 2 samples: violated" in text) == is_shown
 
 
 @pytest.mark.parametrize(
