@@ -74,8 +74,8 @@ def test_the_first_lines_have_a_sentence_for_each_view() -> None:
     assert views[0].startswith("Sample 0, view 0, primary 0 (Byzantine): node 0 sent pre-prepare")
     assert "pre-prepare C to nodes 2, 4 and 6, pre-prepare D to nodes 3 and 5" in views[0]
     assert "nodes 2, 3, 4, 5 and 6 rejected the primary" in views[0]
-    assert "and then decided C for sample 0 by the most honest rule; node 3 decided" in views[7]
-    assert "and then decided D for sample 0" in views[7]
+    assert "decided C for sample 0 by the most honest rule, and then decided A" in views[7]
+    assert "node 3 decided D for sample 0" in views[7]
     assert "Sample 0, view" in poqi_traces.html(seven_nodes()).replace("\u00a0", " ")
 
 

@@ -1,5 +1,6 @@
 """The table of a long run has each lie, missing message and result in the cell of its node."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -24,6 +25,7 @@ from poqi_traces.text.explanation import Miscount
 from poqi_traces.text.run import describe_steps
 from tests.traces.helpers.slide_tables import cells_of, shapes_of
 from tests.traces.helpers.trace_runs import NOTHING, by_name, evidence
+from tests.traces.test_every_reading import stored
 
 A, B = 0, 1
 PROPOSAL, COMMIT = PrePrepare(0, B, 0, NOTHING), Commit(1, A, A, 0, NOTHING)
@@ -57,9 +59,14 @@ def in_view_0(**deeds) -> Episode:
         ),
         (
             {"results": {1: [EARLIER, OWN]}, "quorums": {1: (1, 2)}, "samples": {1: 1}},
-            "decides A / on commits of 1, 2 / decides B",
-            "decided A on the commits of nodes 1 and 2, "
-            "and then decided B for sample 0 by the experts' rule",
+            "decides B / by the conflict rule / decides A / on commits of 1, 2",
+            "decided B for sample 0 by the experts' rule, "
+            "and then decided A for sample 1 on the commits of nodes 1 and 2",
+        ),
+        (
+            {"results": {1: [OWN, Rejected(1, 0)]}, "quorums": {1: (1, 2)}},
+            "decides A / on commits of 1, 2 / rejects view 0",
+            "decided A on the commits of nodes 1 and 2 and rejected the primary",
         ),
         ({"samples": {1: 0}}, "still at sample 0", "was still at sample 0"),
         ({"samples": {1: 2}}, "already at sample 2", "was already at sample 2"),
@@ -173,3 +180,15 @@ def test_a_wide_table_breaks_its_lines_but_no_decision() -> None:
     assert cells_of(slide)[1][1:] == [f"{cell[0].words.strip()} / {decision.words}"] * 3
     boxes = shapes_of(slide).findall("g[rect]/text")
     assert [box.text for box in boxes] == [decision.words] * 3
+
+
+@pytest.mark.parametrize("name", ["conflict-rule", "two-proposals", "split"])
+def test_a_row_has_the_decisions_in_the_order_of_the_history(name: str) -> None:
+    trace = stored(name)
+    steps = poqi_traces.replay(trace)
+    story = episodes(trace, steps, describe_steps(trace, steps))
+    rows = cells_of(Overview(trace, story, Cause()).slide([]))
+    for node in trace.violation.nodes:
+        (row,) = (row for row in rows if str(node) in row[0])
+        drawn = [*map(int, re.findall(r"decides \w for sample (\d)", " ".join(row)))]
+        assert drawn == [sample for sample, _ in trace.snapshots[-1].records[node].history]

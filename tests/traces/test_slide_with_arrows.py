@@ -7,6 +7,7 @@ import pytest
 
 import poqi_traces
 from poqi_core.messages.events import Sample
+from poqi_core.node.step_outputs import Decided, DecisionRule
 from poqi_core.runs.run import Delivery
 from poqi_traces.counterfactuals.lies import Lie
 from poqi_traces.counterfactuals.missing_messages import Absence, Missing
@@ -85,3 +86,12 @@ def test_the_loss_that_violates_validity_is_drawn() -> None:
     assert "node 1 never receives" in " ".join(texts(slide, "summary"))
     assert " ".join(texts(slide, "needed")) == "never gets the pre-prepare of 0"
     assert ">node 1<" in slide, "it has a row of its own"
+
+
+def test_the_decisions_of_one_step_are_read_from_the_top_on_both_sides_of_a_lane() -> None:
+    trace = by_name()["two words"].trace()
+    earlier = Decided(0, 2, 0, DecisionRule.EXPERTS)
+    steps = [one._replace(outputs=(earlier, *one.outputs)) for one in poqi_traces.replay(trace)]
+    slide = slide_of(trace, steps, describe_steps(trace, steps), Cause(), []).document()
+    tags = [tag.find("{*}text") for tag in shapes(slide, "decision")]
+    assert [tag.text[-1] for tag in sorted(tags, key=lambda tag: int(tag.get("y")))] == [*"CACB"]

@@ -28,6 +28,7 @@ from poqi_traces.drawings.table import CellLine, Row, table_slide
 from poqi_traces.text.episodes import (
     Episode,
     evidence_of,
+    find_last_decision,
     is_resolution,
     message_label,
 )
@@ -124,11 +125,13 @@ class Overview:
             results = [one for one in results if not isinstance(one, Rejected | Conflicted)]
         else:
             yield from _about_labels(episode, node)
-        later = [one for one in results if is_resolution(one, episode, node)]
-        yield from (self._result(one) for one in results if one not in later)
-        if quorum := episode.quorums.get(node):
-            yield CellLine("note", f"on commits of {numbers(quorum)}")
-        yield from map(self._result, later)
+        quorum, last = episode.quorums.get(node), find_last_decision(results)
+        for index, result in enumerate(results):
+            yield self._result(result)
+            if is_resolution(result, episode, node):
+                yield CellLine("note", "by the conflict rule")
+            if quorum and index == last:
+                yield CellLine("note", f"on commits of {numbers(quorum)}")
         if node not in self._trace.run.running and episode is self._story[0]:
             yield CellLine("lie", "sends nothing")
         if node in episode.crashed:

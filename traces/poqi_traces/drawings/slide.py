@@ -267,9 +267,11 @@ class _Arrows:
         if mark.label:
             ink = self._inks.get(mark.says, "")
             yield tag(f"label {ink}", x - 14, y + 19 * side, mark.label)
+        # On either side of the lane, the facts are read from the top.
+        top = y + 22 if side < 0 else y - 22 - 23 * (len(mark.facts) - 1)
         for place, (text, decided) in enumerate(mark.facts):
             style = "label" if decided is None else f"decision {self._inks.get(decided, '')}"
-            yield tag(style, x + 14, y - side * (22 + 23 * place), text)
+            yield tag(style, x + 14, top + 23 * place, text)
 
     def _legend(self) -> Iterator[str]:
         x, y = MARGIN, self._bottom + 20

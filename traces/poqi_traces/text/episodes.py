@@ -239,19 +239,24 @@ def _results(episode: Episode, config: Config, *, has_samples: bool) -> Iterator
     for node, outputs in episode.results.items():
         # The repaired protocols only compute their views from the evidence.
         shown = [one for one in outputs if not (config.uses_evidence and isinstance(one, Rejected))]
-        later = [one for one in shown if is_resolution(one, episode, node)]
-        first = [_result(one, has_samples=has_samples) for one in shown if one not in later]
-        did[node] = joined(first)
-        if node in episode.quorums:
-            did[node] += f" on the commits of {node_names(episode.quorums[node])}"
-        if later:
-            did[node] += f", and then {joined([_result(one, has_samples=True) for one in later])}"
+        has_resolved = any(is_resolution(one, episode, node) for one in shown)
+        results = [_result(one, has_samples=has_samples or has_resolved) for one in shown]
+        if node in episode.quorums and results:
+            quorum = node_names(episode.quorums[node])
+            results[find_last_decision(shown)] += f" on the commits of {quorum}"
+        did[node] = ", and then ".join(results) if has_resolved else joined(results)
     for what, nodes in _keys_by_value(did).items():
         yield f"{node_names(sorted(nodes))} {what}"
 
 
+def find_last_decision(results: Sequence[Output]) -> int:
+    """Return the index of the result that an episode's quorum has led to."""
+    decisions = (index for index, one in enumerate(results) if isinstance(one, Decided))
+    return max(decisions, default=len(results) - 1)
+
+
 def is_resolution(output: Output, episode: Episode, node: int) -> bool:
-    """Return whether ``output`` decides an earlier conflict sample, after the node's own."""
+    """Return whether ``output`` decides an earlier conflict sample, before the node's own."""
     if not isinstance(output, Decided) or episode.role != "primary":
         return False
     return output.rule in _RULES and output.sample != episode.samples[node]
