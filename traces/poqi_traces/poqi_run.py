@@ -10,6 +10,7 @@ from poqi_core.runs.endless_runs import ONLY_TESTED, violation_in_the_end
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep, Execution
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.ongoing import OngoingRun, StepText
+from poqi_traces.text.departures import refusal_in_words, value_in_words
 from poqi_traces.text.steps import describe_step
 from poqi_traces.trace import Breach, Snapshot
 
@@ -80,7 +81,11 @@ class PoqiRun(Execution, OngoingRun[Delivery, RecordedStep]):
         Raises:
             DepartureError: the event is not possible at this point.
         """
-        self.executed_steps.append(super().perform(delivery))
+        try:
+            self.executed_steps.append(super().perform(delivery))
+        except DepartureError as error:
+            reason = refusal_in_words(error.reason, self, delivery)
+            raise DepartureError(error.step, reason) from None
         return self.executed_steps[-1]
 
     def take(self, step: Delivery) -> bool:
@@ -190,7 +195,7 @@ def _difference(in_file: object, on_core: object, path: str = "") -> str | None:
         for name, part in mine.items():
             if part != theirs[name]:
                 return _difference(part, theirs[name], path + name)
-    recorded, replayed = (f"{value!s:.60}" for value in (in_file, on_core))
+    recorded, replayed = (f"{value_in_words(value):.60}" for value in (in_file, on_core))
     return f"{path.removeprefix('.')} is {recorded} in the file and {replayed} in the replay"
 
 
