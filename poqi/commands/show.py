@@ -20,9 +20,12 @@ from poqi.checking.recorded import RecordedRun, read_run
 from poqi_common.errors import CommandError, Exit
 from poqi_common.output import STANDARD_STREAM, check_all_writable, write_result
 from poqi_common.progress import TaskProgress
-from poqi_common.terminal import print_message
+from poqi_common.terminal import print_message, print_warnings
 from poqi_common.words import joined
 from poqi_core.version import format_fields
+
+_SUFFIXES = {"html": (".html", ".htm"), "svg": (".svg",), "png": (".png",)}
+"""The usual ends of a file's name, for each kind of drawing."""
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -61,6 +64,7 @@ def run(arguments: argparse.Namespace) -> int:
         with TaskProgress("drawing the run"):
             drawn = _drawn(way, recorded, everything=arguments.everything)
         write_result(path, drawn)
+        print_warnings("show", _warnings_about_name(way, path))
     if arguments.json:
         print(json.dumps({**format_fields(1, "schema"), **recorded.fields()}, indent=1))
     elif paths:
@@ -69,6 +73,16 @@ def run(arguments: argparse.Namespace) -> int:
     else:
         print(recorded.text(everything=arguments.everything))
     return Exit.OK
+
+
+def _warnings_about_name(way: str, path: Path) -> list[str]:
+    """Warn if the name of a drawing promises another format."""
+    if path.suffix.lower() in ("", *_SUFFIXES[way]):
+        return []
+    return [
+        f"{path} is {way.upper()}, although its name ends in {path.suffix}; name it "
+        f"{path.with_suffix(f'.{way}')}, and convert that file if you need another format"
+    ]
 
 
 def _drawn(way: str, recorded: RecordedRun, *, everything: bool) -> str | bytes:
