@@ -159,3 +159,23 @@ def test_obedience_on_an_earlier_sample_does_not_explain_a_deadlock() -> None:
     trace = poqi_traces.record(run, "termination")
     assert all(record.history for record in trace.snapshots[-1].records.values())
     assert "obeyed" not in why(trace)
+
+
+@pytest.mark.parametrize(
+    ("name", "sample", "is_named"),
+    [
+        ("agreement", None, True),
+        ("agreement", 0, True),
+        ("agreement", 1, False),
+        ("termination", None, False),
+        ("termination", 0, False),
+    ],
+)
+def test_two_quorums_explain_only_the_labels_of_the_judged_sample(name, sample, is_named) -> None:
+    trace = poqi_traces.read(FOLDER / "five-nodes.itf.json")
+    run, steps = trace.run, poqi_traces.replay(trace)
+    if sample is not None:
+        run = replace(run, excerpt=Excerpt(sample, (*map(run.initial_state, run.honest),)))
+    judged = replace(trace, run=run, breach=trace.breach._replace(property=name))
+    said = explanation(judged, steps, describe_steps(trace, steps))
+    assert ("share no honest node" in said) == is_named
