@@ -10,7 +10,7 @@ from poqi_core.runs.possible_events import DepartureError
 from poqi_core.runs.run import Run
 from poqi_traces import Trace, UndeterminedError, reason, record, replay
 from poqi_traces.deadlocks import as_endless_run
-from poqi_traces.other_rules import DeadlockEndedError, NotViolatedError, with_other_rules
+from poqi_traces.other_rules import NotViolatedError, ViolationEndedError, with_other_rules
 
 
 @dataclass(frozen=True)
@@ -83,10 +83,9 @@ class RunFate:
             yield "other runs may violate it" + (command and f"; to search them:\n  {command}")
 
     def _describe_departure(self, departure: DepartureError) -> Iterator[str]:
-        if isinstance(departure, DeadlockEndedError):
+        if isinstance(departure, ViolationEndedError):
             yield from self._describe_departure(departure.departure)
-            if self.name == "termination":
-                yield f"all honest nodes finish after {counted(len(departure.steps), 'step')}"
+            yield departure.ending
             return
         where = f"it diverges from the trace at step {departure.step} of {self.trace.steps}: "
         yield ("" if isinstance(departure, NotViolatedError) else where) + departure.reason

@@ -78,11 +78,10 @@ def test_a_departure_says_what_a_node_did_and_what_it_does_now(output, deed: str
     assert departure.value.reason.endswith(f"no longer {deed}, and now decides A for sample 0")
 
 
-def test_in_rounds_the_steps_that_other_rules_force_are_added() -> None:
+def test_the_steps_that_other_rules_force_are_added() -> None:
     trace = played(execution("AAAA", network="rounds", collect="1"), reaching(0))
     steps = replay(trace, readings={"collect": "4"})
     assert steps[-1].record.history
     assert steps[-1].delivery.round > trace.run.deliveries[-1].round
     asynchronous = played(execution("AAAA", collect="1"), reaching(0))
-    with pytest.raises(DepartureError, match="node 0 no longer sends prepare A"):
-        replay(asynchronous, readings={"collect": "4"})
+    assert replay(asynchronous, readings={"collect": "4"})[-1].record.history

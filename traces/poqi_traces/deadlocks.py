@@ -22,7 +22,7 @@ from poqi_traces.text.words import node_names
 
 
 class UndeterminedError(Exception):
-    """A replay cannot tell whether a deadlock ends: the run leaves its bounds, or goes on."""
+    """A replay cannot tell whether a violation ends: the run leaves its bounds, or goes on."""
 
 
 def play_to_the_end(
@@ -83,7 +83,8 @@ def _ends_in_violation(plan: Run, ongoing: PoqiRun, recorded: Sequence[ExecutedS
     violation = ongoing.violation(entry)
     if violation is None and is_termination(entry):
         return False
-    _check_bounds(ongoing)
+    if outside := list_nodes_at_bound(ongoing):
+        raise UndeterminedError(describe_bound(plan, outside))
     if violation is None:
         return False
     if needs_other_samples(ongoing, entry):
@@ -99,13 +100,15 @@ def _ends_in_violation(plan: Run, ongoing: PoqiRun, recorded: Sequence[ExecutedS
     return True
 
 
-def _check_bounds(ongoing: PoqiRun) -> None:
-    """Raise :class:`UndeterminedError` if a node has stopped only at a bound of the run."""
+def list_nodes_at_bound(ongoing: PoqiRun) -> list[int]:
+    """Return the honest nodes that have stopped only at the run's bound on views or ballots."""
     run, states = ongoing.run, ongoing.states
     working = (node for node in run.honest if not finished(run.config, states[node]))
-    if outside := [node for node in working if not run.is_within_limits(states[node])]:
-        bound, unit = (run.ballots, "ballot") if run.config.has_ballots else (run.views, "view")
-        raise UndeterminedError(
-            f"{node_names(outside)} would need more than the trace's {counted(bound or 0, unit)} "
-            "for a sample"
-        )
+    return [node for node in working if not run.is_within_limits(states[node])]
+
+
+def describe_bound(run: Run, nodes: Sequence[int]) -> str:
+    """Say at which bound of ``run`` these nodes have stopped."""
+    bound, unit = (run.ballots, "ballot") if run.config.has_ballots else (run.views, "view")
+    most = counted(bound or 0, unit)
+    return f"{node_names(nodes)} would need more than the trace's {most} for a sample"

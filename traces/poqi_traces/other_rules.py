@@ -3,9 +3,9 @@
 The nodes get the recorded events.  States may differ from the record; only the violation counts.
 Messages are translated as far as the rules change their form (:mod:`.translation`).
 
-In lock-step rounds, the other rules may send messages that the record lacks, and that must arrive.
-The record is then followed as a plan (:mod:`.playout`), with the same lies.  A deadlock is played
-to its end in any network (:mod:`.deadlocks`).
+The other rules may need messages and timers that the record lacks.  So the record is also followed
+as a plan, with the same lies, and played to its end.  :mod:`.safety` judges that run for a
+violation of safety, and :mod:`.deadlocks` for a deadlock.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -17,33 +17,32 @@ from poqi_core.readings import profile_named, with_changes
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep
 from poqi_core.runs.run import Run
 from poqi_traces.deadlocks import play_to_the_end
-from poqi_traces.playout import Playout
 from poqi_traces.poqi_run import PoqiRun
+from poqi_traces.safety import describe_end, has_unreachable_start, play_to_a_violation
 from poqi_traces.text.names import in_own_names
 from poqi_traces.text.steps import delivery_in_words, message_in_words
 from poqi_traces.text.words import letter
 from poqi_traces.trace import TraceError
 from poqi_traces.translation import Translator, content_of
 
-_MOST_STEPS = 4
-"""How many times longer than the record a violation of safety under other rules can be."""
-
 
 class NotViolatedError(DepartureError):
     """Nodes act as in the record up to its last step, but the property is not violated."""
 
 
-class DeadlockEndedError(DepartureError):
-    """A recorded deadlock, played to its end, does not violate its property.
+class ViolationEndedError(DepartureError):
+    """A recorded run, played to its end, does not violate the property.
 
     Attributes:
         departure: where the run first differs from the record.
         steps: the whole run.
+        ending: how that run ends, in words.
     """
 
-    def __init__(self, departure: DepartureError, steps: Sequence[ExecutedStep]) -> None:
+    def __init__(self, departure: DepartureError, whole: PoqiRun) -> None:
         super().__init__(departure.step, departure.reason)
-        self.departure, self.steps = departure, tuple(steps)
+        self.departure, self.steps = departure, tuple(whole.executed_steps)
+        self.ending = describe_end(whole)
 
 
 def with_other_rules(run: Run, profile: str | None, readings: Mapping[str, str]) -> Run:
@@ -64,29 +63,40 @@ def with_other_rules(run: Run, profile: str | None, readings: Mapping[str, str])
 
 
 def replay_under(
-    run: Run, recorded: Sequence[ExecutedStep], entry: Property | None, *, is_inferred: bool = False
+    run: Run,
+    recorded: Sequence[ExecutedStep],
+    entry: Property | None,
+    *,
+    is_inferred: bool = False,
+    was_violated: bool = False,
 ) -> tuple[ExecutedStep, ...]:
     """Take the ``recorded`` steps under the rules of ``run``, up to a violation of ``entry``.
 
-    A step that these rules make impossible is left out, and one that they force is added.
+    A step that these rules make impossible is left out.  For a property of safety, the run is then
+    played out if a node has acted differently, or if the property ``was_violated`` in the record.
     ``is_inferred`` says that the recorded outputs were inferred from the states in a file.
 
     Raises:
         DepartureError: the run does not violate ``entry``.  The error names the first step in which
             a node acts differently than in the record, or else the last step.  Without ``entry``,
             only such a step is an error.
+        UndeterminedError: the run is played out, and does not reach its end.
     """
     ongoing = PoqiRun(run, [] if entry is None else [entry])
     ongoing.counts_open_samples = False
     departure = _take_recorded(ongoing, recorded, is_inferred=is_inferred, stops=True)
-    if not ongoing.violated():
-        if departure is not None:
-            if (planned := _with_forced_steps(run, entry)) is not None:
-                return tuple(planned.executed_steps)
-            raise departure
-        if entry is not None:
-            raise NotViolatedError(len(recorded), _why_not_violated(ongoing, entry))
-    return tuple(ongoing.executed_steps)
+    if entry is None and departure is not None:
+        raise departure
+    if entry is None or ongoing.violated():
+        return tuple(ongoing.executed_steps)
+    has_changed = was_violated or departure is not None
+    departure = departure or NotViolatedError(len(recorded), _why_not_violated(ongoing, entry))
+    if entry.when_stuck or not has_changed or has_unreachable_start(run):
+        raise departure
+    whole = play_to_a_violation(run, entry, recorded)
+    if not whole.violated():
+        raise ViolationEndedError(departure, whole)
+    return tuple(whole.executed_steps)
 
 
 def replay_deadlock_under(
@@ -95,7 +105,7 @@ def replay_deadlock_under(
     """Do what :func:`replay_under` does, for a record that violates ``entry`` by never ending.
 
     Raises:
-        DeadlockEndedError: played to its end, the run does not violate ``entry``.
+        ViolationEndedError: played to its end, the run does not violate ``entry``.
         UndeterminedError: the run does not reach its end.
     """
     ongoing = PoqiRun.for_trying(run, entry)
@@ -104,7 +114,7 @@ def replay_deadlock_under(
     ) or NotViolatedError(len(recorded), _why_not_violated(ongoing, entry))
     whole, is_violated = play_to_the_end(run, ongoing, recorded)
     if not is_violated:
-        raise DeadlockEndedError(departure, whole.executed_steps)
+        raise ViolationEndedError(departure, whole)
     return tuple(whole.executed_steps)
 
 
@@ -133,14 +143,6 @@ def _take_recorded(
             reason = f"{delivery_in_words(old.delivery, run)}; {difference}"
             departure = DepartureError(number, in_own_names(reason, run))
     return departure
-
-
-def _with_forced_steps(run: Run, entry: Property | None) -> PoqiRun | None:
-    """Follow ``run`` as a plan up to a violation of safety; None if it has none, or no rounds."""
-    if entry is None or entry.when_stuck or run.network != "rounds":
-        return None
-    most = _MOST_STEPS * len(run.deliveries)
-    return Playout(run, PoqiRun(run, [entry]), ()).play(most)
 
 
 def _deeds(step: ExecutedStep, *, with_messages: bool) -> Iterator[str]:

@@ -3,16 +3,21 @@
 The record is followed as a plan (:mod:`.shrinking.guided_replay`).  Whenever no recorded event is
 possible, the network takes a step.  An asynchronous network then acts like a timely one: a timer
 expires only if no message is left.
+
+That schedule lets recorded events overtake one that waits, and so it can spoil an attack that needs
+their order.  With another :class:`Timing`, steps are also added between the recorded events.
 """
 
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import islice
+from enum import Enum, auto
+from itertools import chain, islice
 
 from poqi_core.messages.events import Event, NextSample, Received, Sample, Timer
+from poqi_core.messages.message_types import BallotChange, ViewChange
 from poqi_core.node.step_outputs import Send
 from poqi_core.properties import is_termination
-from poqi_core.protocols.running_timers import TIME_OUTS, duration
+from poqi_core.protocols.running_timers import TIME_OUTS, collection_timer, duration
 from poqi_core.runs.partial_synchrony import DELAY, TIMEOUT
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery, Run
@@ -25,6 +30,23 @@ IDLE_TIME = TIMEOUT + DELAY + 1
 
 _FEWEST_STEPS, _MOST_STEPS = 1_000, 50_000
 """The range of the limit on the steps that are added to a record."""
+
+
+class Timing(Enum):
+    """When a network without rounds takes the steps that a plan lacks.
+
+    A *helping* step is a message or timer that the plan lacks, and that asks for no new view or
+    ballot.
+    """
+
+    LAST = auto()
+    """Only when no planned event is possible."""
+    ON_DEMAND = auto()
+    """Helping steps are taken while the next planned event would have no effect."""
+    EAGER = auto()
+    """Helping steps are taken before each planned event."""
+    PATIENT = auto()
+    """Any honest steps, timeouts too, are taken while the next planned event has no effect."""
 
 
 def limit_steps(run: Run) -> int:
@@ -41,7 +63,14 @@ class Playout(GuidedReplay):
     messages as in these.
     """
 
-    def __init__(self, plan: Run, start: PoqiRun, recorded: Sequence[ExecutedStep]) -> None:
+    def __init__(
+        self, plan: Run, start: PoqiRun, recorded: Sequence[ExecutedStep], timing: Timing
+    ) -> None:
+        self._timing = timing
+        self._in_plan = {*map(_identify, plan.deliveries)}
+        self._helping_messages: list[Delivery] = []
+        self._idle_at: int | None = None
+        """The length of the run when no step could be added; it saves another search."""
         self._translator = Translator(start)
         self._undelivered = _find_undelivered(recorded) if plan.losses else set()
         self._queue: deque[Delivery] = deque()
@@ -69,6 +98,39 @@ class Playout(GuidedReplay):
         """Remember what a step has sent."""
         super().note_messages(executed)
         self._translator.note_messages(executed)
+        if self._timing in (Timing.ON_DEMAND, Timing.EAGER):
+            self._helping_messages += filter(self._is_helping, _list_arrivals(executed))
+
+    def steps_before(self, planned: Delivery) -> Iterator[Delivery]:
+        """Yield the steps that the timing adds before ``planned``."""
+        timing = self._timing
+        while timing is not Timing.LAST and self._idle_at != self._run.length:
+            if timing is not Timing.EAGER and not self._waits(planned):
+                return
+            steps = self.forced_steps() if timing is Timing.PATIENT else self._helping_steps()
+            if (added := next(iter(steps), None)) is None:
+                self._idle_at = self._run.length
+            else:
+                yield added
+
+    def _waits(self, planned: Delivery) -> bool:
+        event = self.adapted(planned)
+        return event is None or not self._changes_node(planned._replace(event=event))
+
+    def _is_helping(self, step: Delivery) -> bool:
+        is_change = isinstance(getattr(step.event, "message", None), ViewChange | BallotChange)
+        return not is_change and _identify(step) not in self._in_plan
+
+    def _helping_steps(self) -> Iterator[Delivery]:
+        config, states = self._plan.config, self._run.states
+        timers = (Delivery(node, collection_timer(config, state)) for node, state in states.items())
+        for step in chain(self._helping_messages, filter(self._is_helping, timers)):
+            if self._changes_node(step) and self._can_take(step):
+                yield step._replace(round=self._round)
+
+    def _changes_node(self, step: Delivery) -> bool:
+        run = self._run
+        return run.why_impossible(step) is None and run.effect(step)[0] != run.states[step.node]
 
     def adapted(self, planned: Delivery) -> Event | None:
         """Return what takes the place of a recorded event; None if its message was not sent."""
@@ -123,8 +185,10 @@ class _EvaluationPlayout(Playout):
     The next sample comes when no step is left.  Nodes that are stuck then give up the current one.
     """
 
-    def __init__(self, plan: Run, start: PoqiRun, recorded: Sequence[ExecutedStep]) -> None:
-        super().__init__(plan, start, recorded)
+    def __init__(
+        self, plan: Run, start: PoqiRun, recorded: Sequence[ExecutedStep], timing: Timing
+    ) -> None:
+        super().__init__(plan, start, recorded, timing)
         self._sample = latest = plan.start_sample
         self._sample_of: dict[int, int] = {}
         """The id of a planned event -> the sample during which it happened."""
@@ -162,10 +226,13 @@ class _EvaluationPlayout(Playout):
             yield from super()._steps()
 
 
-def play_out(plan: Run, ongoing: PoqiRun, recorded: Sequence[ExecutedStep]) -> bool:
+def play_out(
+    plan: Run, ongoing: PoqiRun, recorded: Sequence[ExecutedStep], timing: Timing = Timing.LAST
+) -> bool:
     """Extend ``ongoing`` by a :class:`Playout`; return False if that does not end."""
     is_evaluation = plan.excerpt is not None and not plan.has_rounds
-    return (_EvaluationPlayout if is_evaluation else Playout)(plan, ongoing, recorded).finish()
+    playout = _EvaluationPlayout if is_evaluation else Playout
+    return playout(plan, ongoing, recorded, timing).finish()
 
 
 def _delay(step: Delivery) -> int:
@@ -174,19 +241,23 @@ def _delay(step: Delivery) -> int:
 
 
 def _identify(step: Delivery) -> object:
-    """Return what identifies the arrival of a message under any rules; None for other events."""
+    """Return what identifies a step under any rules."""
     event = step.event
     if not isinstance(event, Received):
-        return None
+        return step.node, event
     return step.node, kind_of(event.sender, content_of(event.message))
 
 
-def _find_undelivered(steps: Sequence[ExecutedStep]) -> set[object]:
-    sent = {
-        _identify(Delivery(node, Received(step.delivery.node, output.message)))
-        for step in steps
+def _list_arrivals(step: ExecutedStep) -> list[Delivery]:
+    """Return the arrival of each message that ``step`` sends, at each of its recipients."""
+    return [
+        Delivery(node, Received(step.delivery.node, output.message))
         for output in step.outputs
         if isinstance(output, Send)
         for node in output.recipients
-    }
+    ]
+
+
+def _find_undelivered(steps: Sequence[ExecutedStep]) -> set[object]:
+    sent = {_identify(arrival) for step in steps for arrival in _list_arrivals(step)}
     return sent - {_identify(step.delivery) for step in steps}

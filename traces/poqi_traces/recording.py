@@ -66,7 +66,8 @@ def replay(
 
     With any of the options, the question is whether the same events still violate the property.
     States may then differ from the file, as they do after an edit of the core, and the steps end
-    with the violation.  A deadlock is played to its end.
+    with the violation.  Honest nodes also take the steps that other rules need, until none is left
+    within the views, ballots and samples of the trace.
 
     Args:
         trace: the recorded run.
@@ -77,7 +78,7 @@ def replay(
     Raises:
         DepartureError: a state differs from the file, the violation is not reproduced, or an event
             is impossible.  The error names the step, and says why.
-        UndeterminedError: a deadlock does not reach its end.
+        UndeterminedError: the run does not reach its end, so the answer is unknown.
         ValueError: an option is unknown, or does not fit the run.
     """
     if profile is None and not readings and property is None:
@@ -90,11 +91,12 @@ def replay(
             raise
         recorded, is_inferred = tuple(inferred_steps(trace)), True
     entry = _property_for(trace, run, property)
-    if entry and entry.when_stuck and trace.breach and entry.name == trace.breach.property:
+    was_violated = bool(entry and trace.breach and entry.name == trace.breach.property)
+    if entry and entry.when_stuck and was_violated:
         if run == trace.run and entry == trace.violated_property and not is_inferred:
             return recorded
         return replay_deadlock_under(run, recorded, entry, is_inferred=is_inferred)
-    return replay_under(run, recorded, entry, is_inferred=is_inferred)
+    return replay_under(run, recorded, entry, is_inferred=is_inferred, was_violated=was_violated)
 
 
 def _property_for(trace: Trace, run: Run, asked: str | Property | None) -> Property | None:

@@ -126,6 +126,9 @@ class GuidedReplay:
                     self._left.append(one)
                     continue
                 yield from self.steps_before(one)
+                state = run.states[one.node]
+                if not self._plan.is_within_limits(state):
+                    continue
                 event = self.adapted(one)
                 delivery = None if event is None else Delivery(one.node, event, self._round)
                 if delivery is None or run.why_impossible(delivery) is not None:
