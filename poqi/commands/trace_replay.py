@@ -6,9 +6,9 @@ Examples:
   poqi trace replay out.itf.json --reading check_final=yes
 
 With --reading, --profile or --property, the same events happen under other rules, or are judged by
-another property.  The answer says whether the run still violates the property, or where it
-diverges.  After an edit of poqi_core, the replay says that too; with --property, so does the exit
-status.
+another property.  Honest nodes also take the steps that other rules need.  The answer says whether
+this one run still violates the property, or where it diverges and how it ends.  After an edit of
+poqi_core, the replay says that too; with --property, so does the exit status.
 
 A custom protocol is code.  For its trace, this runs the Python file that the trace names, if the
 file is seen to define a protocol, and is in the working folder, beside the trace, or one that you
@@ -21,51 +21,16 @@ not a recorded run, 3 unknown; for several files, the highest.
 import argparse
 import json
 from collections import Counter
-from typing import NamedTuple, TypeGuard
 
 from poqi.arguments.readings import parse_changes
-from poqi.checking.fate import RunFate, find_fate
-from poqi.checking.recorded import (
-    RecordedPoqiRun,
-    RecordedRun,
-    read_run,
-)
+from poqi.checking.recorded import read_run
+from poqi.checking.replay_answer import ReplayAnswer, answer_replay
 from poqi.command_line.errors import failure
 from poqi.options.common import add_readings_options
 from poqi.options.recorded import add_protocol_file_option
-from poqi_common.errors import COMMAND, CommandError, Exit
+from poqi_common.errors import COMMAND, Exit
 from poqi_common.terminal import print_message, printable
-from poqi_common.words import counted, joined
-from poqi_core.config import ConfigError
-from poqi_core.runs.possible_events import DepartureError
 from poqi_core.version import format_fields
-from poqi_traces import TraceError
-from poqi_traces.ongoing import CorrectedVerdictError
-
-_OLD_START = (
-    "the run starts in states that an evaluation reached under the old rules; evaluate again to "
-    "see what the new rules do"
-)
-
-_COUNTED_AS = {Exit.OK: "violated", Exit.VIOLATED: "not violated", Exit.UNDETERMINED: "unknown"}
-"""The status of a fate -> the word under which the last line counts its file."""
-
-
-class _Answer(NamedTuple):
-    """The result for one file.
-
-    Attributes:
-        fields: its object in JSON.
-        lines: its text if it is the only file.
-        brief: its text among several files.
-        group: the word under which it is counted among them.
-    """
-
-    status: Exit
-    fields: dict[str, object]
-    lines: list[str]
-    brief: str
-    group: str
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -102,7 +67,7 @@ def _replay_several(arguments: argparse.Namespace, readings: dict[str, str]) -> 
             said, status = failure(error, COMMAND.get())
             fields = {**format_fields(1, "schema"), "file": file, "error": said}
             brief = "not replayed: " + said.removeprefix(f"{file}: ")
-            answer = _Answer(status, fields, [], brief, "not replayed")
+            answer = ReplayAnswer(status, fields, [], brief, "not replayed")
         if arguments.json:
             print(json.dumps(answer.fields), flush=True)
         else:
@@ -115,110 +80,6 @@ def _replay_several(arguments: argparse.Namespace, readings: dict[str, str]) -> 
     return highest
 
 
-def _replay(file: str, arguments: argparse.Namespace, readings: dict[str, str]) -> _Answer:
+def _replay(file: str, arguments: argparse.Namespace, readings: dict[str, str]) -> ReplayAnswer:
     recorded = read_run(file, arguments.protocol)
-    if arguments.profile or readings or arguments.property is not None:
-        return _ask_again(recorded, arguments, readings)
-    departure = _compare(recorded)
-    return _reproduced(recorded) if departure is None else _departed(recorded, departure)
-
-
-def _reproduced(recorded: RecordedRun) -> _Answer:
-    """Return the answer for a run in which every state is as recorded."""
-    same = f"takes the same {counted(recorded.steps, 'step')}"
-    lines = [f"{recorded.name}: {recorded.protocol} {same}", recorded.outcome()]
-    after = recorded.steps if recorded.violated else None
-    fields = {**_fields(recorded, None), "violated_after": after}
-    lacks_function = isinstance(recorded, RecordedPoqiRun) and recorded.trace.lacks_function
-    if recorded.violated is None or lacks_function:
-        return _Answer(Exit.OK, fields, lines, same, "unchanged")
-    return _Answer(Exit.OK, fields, lines, f"still violates {recorded.violated}", "violated")
-
-
-def _departed(recorded: RecordedRun, departure: DepartureError) -> _Answer:
-    """Return the answer for a run that the protocol no longer takes as recorded."""
-    where, advice = recorded.difference(departure)
-    fields = {**_fields(recorded, departure), "violated_after": None}
-    if not _can_be_judged(recorded, departure):
-        if recorded.violated is None:
-            return _Answer(Exit.VIOLATED, fields, [where, advice], "differs", "different")
-        brief = f"differs; unknown for {recorded.violated}"
-        return _Answer(Exit.VIOLATED, fields, [where, advice], brief, "unknown")
-    fate = find_fate(recorded.trace, recorded.violated)
-    answer = _of_fate(fate, fields, has_other_rules=True)
-    # Without a violation, the command in the advice may find nothing to record.
-    lines = [where, *answer.lines, *([] if fate.again is None else [advice])]
-    return answer._replace(status=Exit.VIOLATED, lines=lines, brief=f"differs; {answer.brief}")
-
-
-def _of_fate(fate: RunFate, fields: dict[str, object], *, has_other_rules: bool) -> _Answer:
-    fields = {**fields, "violated_after": fate.violated_after}
-    lines, brief, group = [*fate.describe()], fate.verdict, _COUNTED_AS[fate.status]
-    if fate.name is None:
-        group = "different" if fate.again is None else "unchanged"
-    if fate.undetermined is not None:
-        fields["undetermined"] = fate.undetermined
-    if has_other_rules and fate.run.excerpt is not None:
-        fields["start_under_old_rules"] = True
-        lines.append(_OLD_START)
-        brief += ", from a start under the old rules"
-    return _Answer(fate.status, fields, lines, brief, group)
-
-
-def _compare(recorded: RecordedRun) -> DepartureError | None:
-    """Replay the run, and return where a state first differs from the file."""
-    with recorded.explained():
-        try:
-            recorded.replay()
-        except DepartureError as error:
-            return error
-    return None
-
-
-def _can_be_judged(recorded: RecordedRun, departure: DepartureError) -> TypeGuard[RecordedPoqiRun]:
-    """Return whether it is open if the events of a run that differs still violate its property."""
-    if not isinstance(recorded, RecordedPoqiRun) or isinstance(departure, CorrectedVerdictError):
-        return False
-    trace = recorded.trace
-    return trace.breach is not None and not trace.lacks_function and not trace.unknown_settings
-
-
-def _fields(recorded: RecordedRun, departure: DepartureError | None) -> dict[str, object]:
-    return {
-        **format_fields(1, "schema"),
-        "file": recorded.name,
-        "steps": recorded.steps,
-        "property": recorded.violated,
-        "departure": departure and {"step": departure.step, "reason": departure.reason},
-    }
-
-
-def _ask_again(
-    recorded: RecordedRun, arguments: argparse.Namespace, readings: dict[str, str]
-) -> _Answer:
-    """Replay the run under other rules or for another property, and say what becomes of it."""
-    if not isinstance(recorded, RecordedPoqiRun):
-        raise CommandError(
-            "--reading, --profile and --property apply only to a trace of PoQI; to try other rules "
-            "of a custom protocol, name their file with --protocol FILE.py"
-        )
-    profile = arguments.profile
-    difference = _compare(recorded)
-    if difference is not None and recorded.trace.unknown_settings:
-        raise CommandError("; ".join(recorded.difference(difference)))
-    try:
-        fate = find_fate(recorded.trace, arguments.property, profile, readings)
-    except (ConfigError, TraceError) as error:
-        raise CommandError(f"{recorded.name}: {error}") from None
-    asked = {"property": fate.name, "profile": profile, "readings": readings}
-    answer = _of_fate(
-        fate,
-        {**_fields(recorded, fate.departure), **asked},
-        has_other_rules=difference is not None or fate.run.config != recorded.trace.run.config,
-    )
-    rules = [f"profile {profile}"] if profile else []
-    rules += (f"{reading}={value}" for reading, value in readings.items())
-    under = f"with {joined(rules)}, " if rules else ""
-    where = [] if difference is None else [recorded.difference(difference)[0]]
-    verdict, *reasons = answer.lines
-    return answer._replace(lines=[*where, f"{recorded.name}: {under}{verdict}", *reasons])
+    return answer_replay(recorded, arguments.property, arguments.profile, readings)
