@@ -40,10 +40,11 @@ def test_each_timing_has_its_place_for_a_timer(timing: Timing, order: list) -> N
     assert [step for step in steps if step in order] == order
 
 
-def test_the_messages_for_which_a_planned_event_waits_are_added() -> None:
+@pytest.mark.parametrize("timing", [Timing.ON_DEMAND, Timing.EAGER])
+def test_the_messages_for_which_a_planned_event_waits_are_added(timing: Timing) -> None:
     plan = [*INPUTS[:2], PROPOSAL, PREPARE, INPUTS[3]]
-    steps = play(execution("AAAA", collect="2").run, plan, Timing.ON_DEMAND)
-    assert (steps[3].node, steps[4:6]) == (0, plan[3:])
+    steps = play(execution("AAAA", collect="2").run, plan, timing)
+    assert (steps[3].node, steps[4]) == (0, PREPARE)
 
 
 def test_neither_a_planned_timer_nor_a_vote_against_the_primary_is_hurried() -> None:
@@ -64,6 +65,11 @@ def test_a_node_that_added_steps_take_to_the_bound_gets_no_planned_event() -> No
     assert late not in play(execution("?AAA", timeout="vote", views=1).run, [late], Timing.PATIENT)
 
 
+def test_a_node_at_the_bound_takes_no_helping_step() -> None:
+    run = execution("?AAA", timeout="vote", collect="round", views=1).run
+    assert play(run, play(run), Timing.EAGER) == play(run)
+
+
 @pytest.mark.parametrize("name", ["agreement", "termination"])
 def test_a_planned_message_arrives_once_an_added_step_has_sent_it(name: str) -> None:
     planned = PREPARE._replace(node=3)
@@ -82,6 +88,8 @@ def test_in_an_evaluation_only_undecided_nodes_time_out(predictions: str, views:
     run = execution(predictions, predictions, timeout="vote").run
     steps = play(replace(run, excerpt=Excerpt(1, (*map(run.initial_state, run.honest),))))
     assert [step.event.view for step in steps if isinstance(step.event, TimeOut)] == views
+    second_sample = steps[steps.index(Delivery(1, Sample(1, 0))) :]
+    assert not any(isinstance(step.event, TimeOut) for step in second_sample)
 
 
 def test_in_an_evaluation_a_node_that_has_decided_still_gets_messages() -> None:

@@ -156,9 +156,9 @@ def test_a_conflict_that_waits_for_a_sample_outside_the_trace_is_unknown() -> No
 
 
 @pytest.mark.parametrize(("sample", "error"), [(0, "DepartureError"), (1, "UndeterminedError")])
-def test_nodes_that_are_stuck_before_the_sample_leave_it_unknown(sample: int, error: str) -> None:
-    run = execution("AAA?", "AAA?", network="rounds").run
+def test_a_node_that_is_stuck_before_the_sample_leaves_it_unknown(sample: int, error: str) -> None:
+    run = execution("BAAA", "AAAA", network="rounds").run
     run = replace(run, excerpt=Excerpt(sample, (*map(run.initial_state, run.honest),)))
     trace = played(Execution(run), reaching(0))
     with pytest.raises(getattr(poqi_traces, error)):
-        poqi_traces.replay(trace, readings={"primary_commit_counts": "no"})
+        poqi_traces.replay(trace, readings={"primary_hears_view_change": "no"})
