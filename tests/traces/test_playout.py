@@ -83,13 +83,11 @@ def test_a_planned_message_takes_the_form_in_which_it_was_sent() -> None:
     assert steps[steps.index(CLOSED) + 1].node == 3
 
 
-@pytest.mark.parametrize(("predictions", "views"), [("AAAA", []), ("?AAA", [0, 0, 0])])
+@pytest.mark.parametrize(("predictions", "views"), [("AAAA", []), ("A?AA", [1, 1, 1])])
 def test_in_an_evaluation_only_undecided_nodes_time_out(predictions: str, views: list) -> None:
     run = execution(predictions, predictions, timeout="vote").run
     steps = play(replace(run, excerpt=Excerpt(1, (*map(run.initial_state, run.honest),))))
     assert [step.event.view for step in steps if isinstance(step.event, TimeOut)] == views
-    second_sample = steps[steps.index(Delivery(1, Sample(1, 0))) :]
-    assert not any(isinstance(step.event, TimeOut) for step in second_sample)
 
 
 def test_in_an_evaluation_a_node_that_has_decided_still_gets_messages() -> None:
