@@ -117,7 +117,7 @@ def table_of_rows(
     parsed = [index for index, name in names.items() if options.may_parse(name)]
     if options.use_of is not None and not options.decimal:
         decimal = decimal_mark([[row[n] for n in parsed if n < len(row)] for row in body], path)
-    numeric = [n for n in parsed if _has_decimals([r[n] for r in body if n < len(r)], decimal)]
+    numeric = _columns_with_decimals(body, parsed, decimal)
     table = _Body(path, names, numeric, width, decimal, options)
     table.add(iter(body))
     unread = 0
@@ -347,6 +347,21 @@ def _rows_from(some: Sequence[str], lines: Iterator[str], mark: str) -> Iterator
     rows = split_rows(chain(begins, lines), mark)
     while length_hint(begins):
         yield next(rows)
+
+
+def _columns_with_decimals(
+    body: Sequence[Sequence[str]], columns: Sequence[int], decimal: str
+) -> list[int]:
+    """Return those of ``columns`` that are converted to numbers while the file is read."""
+    cells = {column: [row[column] for row in body if column < len(row)] for column in columns}
+    found = {column for column in columns if _has_decimals(cells[column], decimal)}
+    if found and decimal == ",":  # Unlike 1.0, a text such as 1,0 is no number to later steps.
+        found |= {
+            column
+            for column, own in cells.items()
+            if own and all(re.fullmatch(r"\d+,0+", cell) for cell in own)
+        }
+    return sorted(found)
 
 
 def _has_decimals(cells: Sequence[str], decimal: str) -> bool:

@@ -255,3 +255,10 @@ def test_a_field_of_another_length_is_named_with_and_without_a_schema(form, tmp_
     write(tmp_path, form, lambda own: {"logits": own, "loss": np.linspace(1, 0.1, 9)})
     assert report_on(tmp_path)["input"]["fields_not_used"] == ["loss"]
     assert report_on(tmp_path, "--schema", "scores=logits")["input"]["fields_not_used"] == ["loss"]
+
+
+def test_easy_samples_are_kept_with_a_decimal_comma(tmp_path):
+    scores = rounded(0, 5, 6)
+    for name, own in zip("abcd", scores, strict=True):
+        pd.DataFrame(under("{}.png", own)).to_csv(tmp_path / f"{name}.csv", sep=";", decimal=",")
+    assert vote_on(tmp_path).predictions.tolist() == scores.argmax(axis=2).tolist()
