@@ -64,7 +64,7 @@ class Misbehaviour(NamedTuple):
     @property
     def where(self) -> str:
         """The required ``readings`` as text, such as ``timeout = none``."""
-        return ", ".join(f"{name} = {value}" for name, value in self.readings.items())
+        return " and ".join(f"{name} = {value}" for name, value in self.readings.items())
 
 
 class Conviction(NamedTuple):
@@ -303,7 +303,7 @@ MISBEHAVIOURS: tuple[Misbehaviour, ...] = (
         "vote-against-own-agreement",
         "agreed with the primary and voted against it in one view",
         _in_two_messages(_against_agreement),
-        {"timeout": "none"},
+        {"timeout": "none", "other_view": "ignore"},
     ),
     Misbehaviour(
         "double-prepare",

@@ -51,10 +51,23 @@ InScope(s) == /\ s.view - s.opened < Views
               /\ HasBallots => s.ballots.ballot < Ballots
 -----------------------------------------------------------------------------
 (***************************************************************************)
+(* With other_view = "vote", a proposal has an effect even if no node      *)
+(* reaches its view.  The first view of node b beyond the explored ones    *)
+(* stands for all such views.                                              *)
+(***************************************************************************)
+ProposalBeyond(b) ==
+  LET first == StartView + Samples * Views
+      led   == {v \in first .. first + N - 1 : Primary(v) = b}
+  IN  IF other_view = "vote"
+        THEN {PrePrepare(b, l, v, Zero) : l \in Labels, v \in led}
+        ELSE {}
+
+(***************************************************************************)
 (* Every message that Byzantine nodes can send, with its sender.           *)
 (***************************************************************************)
 ByzantineMessage(b) ==
-  {Named(m, i) : m \in UNION {LabelMessage(b, v, Labels) : v \in View},
+  {Named(m, i) : m \in UNION {LabelMessage(b, v, Labels) : v \in View}
+                         \cup ProposalBeyond(b),
                  i \in Sample}
 
 ByzantineEvent ==

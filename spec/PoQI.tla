@@ -61,8 +61,8 @@ Arriving(n) ==
 
 (***************************************************************************)
 (* A message of an honest node arrives.  It can apply these rules: AGREE,  *)
-(* OBJECT, VOTE_LOG, REJECTION, COLLECT, COMBINE, PREPARE_LOG, RELAY,      *)
-(* COMMIT, COMMIT_LOG, CONSENSUS, CONVEY, OBEY, CONFLICT, EXPERTS,         *)
+(* OBJECT, OTHER_VIEW, VOTE_LOG, REJECTION, COLLECT, COMBINE, PREPARE_LOG, *)
+(* RELAY, COMMIT, COMMIT_LOG, CONSENSUS, CONVEY, OBEY, CONFLICT, EXPERTS,  *)
 (* MOST_HONEST; PREPARE_EVIDENCE, COMMIT_EVIDENCE, DECIDE_EVIDENCE,        *)
 (* PROVE_DECISION, PASS, COMPUTE.                                          *)
 (***************************************************************************)

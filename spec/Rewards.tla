@@ -4,7 +4,7 @@
 (* has the highest reward.  The rules are those of                         *)
 (* poqi_core/protocols/rules.py.                                           *)
 (***************************************************************************)
-EXTENDS Rationals
+EXTENDS Rationals, Readings
 
 (***************************************************************************)
 (* q of eq. (4): the reward of an accepted primary, and the initial        *)
@@ -16,7 +16,8 @@ Earned == <<1, 1>>
 (* REWARD, eq. (4), first case: the rewards of all nodes after `primary'   *)
 (* has kept the majority.                                                  *)
 (***************************************************************************)
-Rewarded(rewards, primary) == [rewards EXCEPT ![primary] = Plus(@, Earned)]
+Rewarded(rewards, primary) ==
+  [rewards EXCEPT ![primary] = IF reward = "set" THEN Earned ELSE Plus(@, Earned)]
 
 (***************************************************************************)
 (* Half of a reward.  If the half needs a larger denominator than          *)

@@ -48,6 +48,23 @@ VoteAgainstPrimary(t) ==
        !.state.log.objectors = @ \cup {t.state.node}])
 
 (***************************************************************************)
+(* OTHER_VIEW, III.1, "or if v_j # v_p": with other_view = "vote", the     *)
+(* proposal of another view's primary makes a validator vote against its   *)
+(* current primary.  With the validator's own label the vote would have vo *)
+(* = 0 and count for nothing, so it is not sent.  In module PoQI a         *)
+(* proposal can arrive again, and cause a vote in each view.               *)
+(***************************************************************************)
+OnOtherView(t, m) ==
+  LET s == t.state
+  IN  IF /\ other_view = "vote"
+         /\ ~ IsPrimary(t)
+         /\ ~ s.log.objected
+         /\ name_sample = "yes" => m.sample = s.sample
+         /\ s.prediction \notin {NoLabel, m.label}
+        THEN VoteAgainstPrimary(t)
+        ELSE Ignore(t, Misplacement(t, m.view))
+
+(***************************************************************************)
 (* AGREE, OBJECT, eq. (3): a validator compares the primary's label with   *)
 (* its own.  It sends its prediction to the primary, or votes against the  *)
 (* primary.                                                                *)
@@ -61,7 +78,7 @@ OnPrePrepare(t, m) ==
                    !.state.log.agreed = agrees]
   IN  CASE m.primary # Primary(m.view) -> Ignore(t, "NOT_THE_PRIMARY")
         [] m.primary = Primary(m.view) /\ Misplaced(t, m.view) ->
-             Ignore(t, Misplacement(t, m.view))
+             OnOtherView(t, m)
         [] m.primary = Primary(m.view) /\ ~ Misplaced(t, m.view) ->
              IF s.prediction = NoLabel
                THEN Ignore(t, "EARLY")

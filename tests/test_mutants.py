@@ -170,6 +170,14 @@ MUTANTS = (
         PUBLISHED,
     ),
     Mutant(
+        "another view's proposal causes a vote only if it has the node's own label",
+        "protocols/published.py",
+        "def on_other_view",
+        "node.label not in (None, message.label)",
+        "node.label == message.label",
+        "-n 2 -f 0 --predictions AA,AA,AA --reading quorum=majority --reading other_view=vote",
+    ),
+    Mutant(
         "2f identical messages are a quorum",
         "protocols/rules.py",
         "def quorum",

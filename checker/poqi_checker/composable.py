@@ -98,6 +98,7 @@ def obstacle_in_options(question: Setting) -> str | None:
 _READINGS = {
     "agree_on": ("label", "there are no views to compose"),
     "stop_after_decision": ("yes", "a node stays in the view in which it has decided"),
+    "other_view": ("ignore", "the proposal of one view causes votes in other views"),
 }
 """The readings that the ``composed`` engine requires.
 

@@ -6,7 +6,7 @@ from typing import TypeAlias
 from poqi.arguments.values import plain_value, unwrap_scalar
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
-from poqi_core.readings import PROFILES, ReadingError, Readings, with_changes
+from poqi_core.readings import PROFILES, REGISTER, ReadingError, Readings, with_changes
 
 GivenReadings: TypeAlias = Mapping[str, str | int | bool] | str | Iterable[str]
 """Changes to the protocol's rules: name -> value, or texts of the form ``NAME=VALUE``."""
@@ -45,10 +45,13 @@ def parse_changes(profile: str, texts: Iterable[str]) -> dict[str, str]:
         if name in changes:
             raise CommandError(f"{argument} {name} is given twice; give it once")
         fixed_value = _find_fixed_value(name)
-        if fixed_value is None:
-            changes[name] = value
-        elif value != fixed_value:
-            raise CommandError(f"{argument} {name} was removed; it is always {fixed_value}")
+        if value == fixed_value:
+            continue
+        # The reading ``reward`` was removed, and has come back with other values.
+        if fixed_value is not None and all(entry.name != name for entry in REGISTER):
+            today = "see other_view" if name == "wrong_view" else f"it is always {fixed_value}"
+            raise CommandError(f"{argument} {name} was removed; {today}")
+        changes[name] = value
     try:
         with_changes(PROFILES[profile], changes)
     except ReadingError as error:

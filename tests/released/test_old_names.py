@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from poqi.arguments.readings import select_readings
 from poqi.commands import COMMANDS, module_of
 from poqi.help import Parser
 from poqi.main import main
@@ -36,6 +37,8 @@ def test_a_command_that_only_moved_runs(capsys: pytest.CaptureFixture[str]) -> N
             "--fault twins was removed; use --fault byzantine, which",
         ),
         ("check -n 4 -f 1 --reading latch=no", "--reading latch was removed; it is always yes"),
+        ("check -n 4 -f 1 --reading wrong_view=vote", "wrong_view was removed; see other_view"),
+        ("check -n 4 -f 1 --reading reward=assign", "cannot be 'assign'; it takes add or set"),
     ],
 )
 def test_of_what_is_gone_an_error_says_what_to_do(
@@ -100,3 +103,8 @@ def test_a_program_of_the_first_release_finds_its_modules(tmp_path: Path) -> Non
     )
     assert int(ran.stdout) > 1
     assert "No module named 'runner.of_somebody_else'" in ran.stderr
+
+
+@pytest.mark.parametrize(("given", "taken"), [("accumulate", "add"), ("set", "set")])
+def test_the_reading_reward_also_takes_its_former_default(given: str, taken: str) -> None:
+    assert select_readings("paper", [f"reward={given}"]).reward == taken

@@ -232,7 +232,7 @@ def test_the_tests_named_for_a_rule_apply_that_rule() -> None:
         assert functions.union(rule.clauses) - shown == set(), rule.sentence
 
 
-COVERING = {"P31", "L12", "RP09", "H32", "H33", "H31", "RH01", "RS04", "NE01"}
+COVERING = {"P31", "L12", "RP09", "H32", "H33", "H31", "RH01", "RS04", "NE01", "V01"}
 """A few small configurations that together apply every clause."""
 
 

@@ -35,6 +35,8 @@ LARGE = [
             "hardened N=7 f=2 A?CABCA,A?BBAAA views=7 start=0 ballots=2 evidence=2 | lock=none",
             "hardened N=4 f=1 ?ABA            views=4 start=0 ballots=2 |",
             "hardened N=5 f=1 ?ABAC,?AABB views=5 start=0 ballots=1 evidence=2 | outcome=vote",
+            "paper    N=7 f=2 AAB?A?A,AAA?B?B views=2 start=0 ballots=1 | other_view=vote",
+            "literal  N=5 f=1 A?ABA,A?CBA views=5 start=0 ballots=1 | other_view=vote reward=set",
         )
     )
 ]

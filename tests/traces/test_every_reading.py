@@ -31,6 +31,8 @@ VARIED = {
     "reward_when": ("decided", "not_rejected"),
     "conflict_rule": ("threshold", "group"),
     "name_sample": YES_NO,
+    "other_view": ("ignore", "vote"),
+    "reward": ("add", "set"),
 }
 OF_THE_REPAIRS = "it belongs to the repaired protocols"
 EXCLUDED = {
@@ -84,9 +86,10 @@ def test_fifty_drawn_combinations_are_broken() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("part", range(4))
 @pytest.mark.parametrize("name", RUNS)
-def test_every_combination_is_broken(name: str) -> None:
-    for readings in COMBINATIONS:
+def test_every_combination_is_broken(name: str, part: int) -> None:
+    for readings in COMBINATIONS[part::4]:
         if choose_run(readings) == name:
             assert_breaks(name, readings)
 

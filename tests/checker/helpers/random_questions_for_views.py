@@ -14,9 +14,9 @@ from poqi_core.config import ConfigError
 from poqi_core.readings import PAPER, REGISTER, Reading, with_changes
 from tests.checker.helpers.random_questions import COUNTS
 
-# The ``composed`` engine supports only one answer to the first two of these readings.  The other
+# The ``composed`` engine supports only one answer to the first three of these readings.  The other
 # three matter only in the repaired protocols.
-FIXED = {"stop_after_decision", "agree_on", "support", "lock", "outcome"}
+FIXED = {"stop_after_decision", "other_view", "agree_on", "support", "lock", "outcome"}
 """Readings that random questions leave as in the profile ``paper``."""
 
 VARIED = tuple(entry for entry in REGISTER if entry.name not in FIXED)

@@ -21,6 +21,7 @@ from tests.checker.helpers.timely_lies import mistimed_lies
 from tests.selection import as_slow
 
 IN_ROUNDS = {"network": "rounds", "samples": 2}
+AS_PRINTED = replace(PAPER, other_view="vote", reward="set")
 
 
 def attacked_case(work=1, **options) -> str:
@@ -31,7 +32,9 @@ def attacked_case(work=1, **options) -> str:
     return ",".join(found.whole().results[0].predictions or ())
 
 
-@pytest.mark.parametrize("readings", [PAPER, EXPERIMENTS, replace(PAPER, timeout="vote")])
+@pytest.mark.parametrize(
+    "readings", [PAPER, EXPERIMENTS, replace(PAPER, timeout="vote"), AS_PRINTED]
+)
 def test_it_needs_no_random_run_and_no_search_and_is_not_shortened(readings, monkeypatch) -> None:
     monkeypatch.delattr(RandomRuns, "play")
     question = asked("agreement,total-order", readings, **IN_ROUNDS)

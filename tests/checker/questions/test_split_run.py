@@ -23,7 +23,12 @@ from tests.checker.helpers.timely_lies import mistimed_lies
 from tests.core.helpers.core_runs import execute
 from tests.soaking import seed_range
 
-RULES = {"paper": PAPER, "obey": replace(PAPER, decide="obey"), "experiments": EXPERIMENTS}
+RULES = {
+    "paper": PAPER,
+    "obey": replace(PAPER, decide="obey"),
+    "experiments": EXPERIMENTS,
+    "as printed": replace(PAPER, other_view="vote", reward="set"),
+}
 under_all_rules = pytest.mark.parametrize("rules", RULES.values(), ids=RULES)
 
 
@@ -69,7 +74,7 @@ def test_each_step_is_possible_in_rounds_and_liars_relay_only_what_was_sent(
 @pytest.mark.parametrize("split", Split, ids=lambda split: split.name)
 @pytest.mark.parametrize("seed", seed_range(ci=4, soak=80))
 def test_repeated_outcomes_give_the_decisions_of_the_plain_run(seed: int, split: Split) -> None:
-    config, predicted, view = drawn(seed, 100, [*RULES.values()][(seed + seed // 6) % 3])
+    config, predicted, view = drawn(seed, 100, [*RULES.values()][(seed + seed // 6) % len(RULES)])
     plain = SplitRun(config, predicted, view, split)
     assert sum(1 for _ in plain.steps())
     assert SplitRun(config, predicted, view, split).decisions() == plain.decided
@@ -88,7 +93,11 @@ def test_timers_expire_only_when_no_honest_message_has_an_effect(patterns, expir
     assert dict(steps[-1].record.history) == {0: 0}
 
 
-def test_a_situation_that_comes_again_is_not_played_again() -> None:
+@pytest.mark.parametrize("reward_when", ["decided", "not_rejected"])
+@pytest.mark.parametrize("reward", ["add", "set"])
+def test_a_situation_is_played_again_only_if_rewards_come_early(reward, reward_when) -> None:
+    config = Config(4, 1, replace(PAPER, reward=reward, reward_when=reward_when))
+
     def samples_played(count: int) -> int:
         played = set()
         predicted = parse_patterns(",".join(["AAB?", *["BBB?"] * count]))
@@ -97,11 +106,11 @@ def test_a_situation_that_comes_again_is_not_played_again() -> None:
             played.add(sample)
             return predicted[sample][node]
 
-        decided = SplitRun(Config(4, 1), predicted, 0, Split.BEHIND, scores).decisions()
+        decided = SplitRun(config, predicted, 0, Split.BEHIND, scores).decisions()
         assert len(decided[2]) == count
         return len(played)
 
-    assert samples_played(12) == samples_played(40)
+    assert (samples_played(12) == samples_played(20)) == (reward_when == "decided")
 
 
 @under_all_rules

@@ -48,7 +48,7 @@ def by_single_views(question: Question) -> dict[str, tuple[Verdict, bool]]:
 
 def other_readings():
     for entry in REGISTER:
-        if entry.sections != "repair" and entry.name != "stop_after_decision":
+        if entry.sections != "repair" and entry.name not in ("stop_after_decision", "other_view"):
             for value in (*entry.answers, *([2] if entry.takes_numbers else [])):
                 if value not in (PAPER.value(entry.name), "ballot"):
                     yield replace(PAPER, **{entry.name: value})

@@ -45,10 +45,12 @@ def values_of(reading: Reading) -> tuple[str, ...]:
 
 
 def fitting(readings: Readings) -> Readings:
-    """Make the readings ``timeout`` and ``outcome`` compatible with ``agree_on``.
+    """Make the other readings compatible with ``agree_on``.
 
     For example, ``timeout=ballot`` requires ``agree_on=evidence``.
     """
+    if readings.agree_on != "label":
+        readings = replace(readings, other_view="ignore", reward="add")
     if readings.agree_on == "evidence":
         timeout = "ballot" if readings.timeout == "vote" else readings.timeout
         return replace(readings, timeout=timeout)

@@ -4,9 +4,11 @@ from fractions import Fraction
 
 import pytest
 
-from poqi_core import LITERAL, Clause
+from poqi_core import HARDENED, LITERAL, SYNCHRONOUS, Clause
+from poqi_core.config import ConfigError
 from poqi_core.messages.events import NextSample
 from poqi_core.messages.message_types import Commit, Decision, Prepare, PrePrepare, ViewChange
+from poqi_core.misbehaviour import convictions
 from poqi_core.node.reasons_to_ignore import Reason
 from tests.core.helpers.simulated_nodes import ONE, A, B, objections, start_nodes
 
@@ -27,6 +29,64 @@ def test_a_pre_prepare_counts_once_and_in_its_view() -> None:
     assert nodes.receive(2, 0, PrePrepare(2, B, 2, ONE)).clauses == [Clause.OBJECT]
     assert nodes.receive(2, 0, PrePrepare(2, A, 2, ONE)).ignored is Reason.DUPLICATE
     assert nodes.receive(2, 0, Prepare(2, A, A, 2, ONE)).ignored is Reason.VOTED_AGAINST
+
+
+@pytest.mark.parametrize(("view", "reason"), [(3, Reason.STALE), (7, Reason.EARLY)])
+def test_reading_other_view(view: int, reason: Reason) -> None:
+    proposal = PrePrepare(3, B, view, ONE)
+    assert start_nodes("AAA?", start_view=4).receive(3, 1, proposal).ignored is reason
+    nodes = start_nodes("AA.?", start_view=4, other_view="vote")
+    assert nodes.receive(3, 1, PrePrepare(3, A, view, ONE)).ignored is reason, "vo would be 0"
+    assert nodes.receive(3, 1, Prepare(3, B, B, view, ONE)).ignored is reason, "no proposal"
+    assert nodes.receive(3, 1, PrePrepare(3, B, view - 1, ONE)).ignored is Reason.NOT_THE_PRIMARY
+    assert nodes.receive(3, 0, proposal).ignored is reason, "a primary has no vote"
+    assert nodes.receive(3, 2, proposal).ignored is reason, "the node has no label to compare"
+    done = nodes.receive(3, 1, proposal)
+    assert (done.clauses, done.sent) == ([Clause.OTHER_VIEW], [ViewChange(1, 5, True, ONE)])
+    assert nodes.receive(3, 1, proposal).ignored is reason, "a node votes once in a view"
+
+
+@pytest.mark.parametrize(("sample", "clauses"), [(0, [Clause.OTHER_VIEW]), (1, [])])
+def test_a_proposal_that_names_another_sample_causes_no_vote(sample: int, clauses: list) -> None:
+    nodes = start_nodes("AAA?", samples=2, other_view="vote", name_sample="yes")
+    assert nodes.receive(3, 1, PrePrepare(3, B, 3, ONE, sample)).clauses == clauses
+
+
+def test_only_a_proposal_that_causes_no_vote_waits_for_its_view() -> None:
+    nodes = start_nodes("A?AB", samples=2, keep_early=True, other_view="vote")
+    nodes.tell(1, PrePrepare(1, B, 1, ONE), 2, 3)
+    objections(nodes, 2, 1)
+    objections(nodes, 3, 1, 2)
+    after = [(state.view, state.heard[1]) for state in map(nodes.states.get, (2, 3))]
+    assert after == [(1, None), (1, B)]
+
+
+def test_a_node_that_is_made_to_vote_after_it_has_agreed_is_not_accused() -> None:
+    nodes = start_nodes("AAA?", other_view="vote")
+    nodes.deliver(PrePrepare)
+    nodes.receive(3, 1, PrePrepare(3, B, 3, ONE))
+    signed = {1: [message for done in nodes.steps if done.node == 1 for message in done.sent]}
+    assert not any(convictions(nodes.config, signed))
+    assert any(convictions(start_nodes("AAA?").config, signed))
+
+
+@pytest.mark.parametrize("profile", [HARDENED, SYNCHRONOUS])
+@pytest.mark.parametrize(("name", "value"), [("other_view", "vote"), ("reward", "set")])
+def test_the_repairs_refuse_the_rules_as_printed(profile, name: str, value: str) -> None:
+    with pytest.raises(ConfigError, match=f"{name}={value} is a rule of the published protocol"):
+        start_nodes("AAAA", profile, **{name: value})
+
+
+@pytest.mark.parametrize(("value", "rewards"), [("add", "3/2 3/2"), ("set", "1 1")])
+def test_reading_reward(value: str, rewards: str) -> None:
+    """Both nodes are rejected for the first sample, and accepted for one of the next two."""
+    nodes = start_nodes("AB", faults=0, samples=3, quorum="majority", reward=value)
+    nodes.deliver()
+    assert nodes.states[0].rewards == (ONE / 2,) * 2
+    for sample in 1, 2:
+        nodes.sample(sample, "AA")
+        nodes.deliver()
+    assert nodes.states[0].rewards == (*map(Fraction, rewards.split()),)
 
 
 @pytest.mark.parametrize("size", range(2, 8))

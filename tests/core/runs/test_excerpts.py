@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from poqi_core.messages.events import TimeOut
-from poqi_core.node.state import initial
+from poqi_core.messages.events import Sample, TimeOut
+from poqi_core.node.state import ViewLog, initial
 from poqi_core.properties import LaterPredictions, property_named
 from poqi_core.runs.endless_runs import violation_in_the_end
 from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Excerpt, Run
-from tests.core.helpers.core_runs import execution
+from tests.core.helpers.core_runs import HEARD, execution, perform
 
 SAME, MIXED = {0: 0, 1: 0}, {0: 0, 1: 1}
 
@@ -70,3 +70,25 @@ def test_nodes_that_wait_are_stuck_only_at_the_end_of_an_excerpt() -> None:
 
     assert is_stuck(replace(run, deliveries=tuple(steps)))
     assert not is_stuck(replace(run, deliveries=(*steps, steps[-1])))
+
+
+@pytest.mark.parametrize("is_excerpt", [True, False])
+def test_an_evaluation_owes_no_node_a_proposal_that_can_have_arrived(is_excerpt: bool) -> None:
+    """Node 0 proposes for a view that nodes 2 and 4 have left.  Node 2 has no label yet."""
+    run = execution("ABB?B", other_view="vote").run
+    states = tuple(initial(run.config, node) for node in run.honest)
+    made = Execution(replace(run, excerpt=Excerpt(0, states) if is_excerpt else None))
+
+    def owed() -> set[int]:
+        return {step.node for step in made.honest_steps() if step.event == HEARD}
+
+    for node in 2, 4:
+        made.states[node] = initial(run.config, node, 1)
+    perform(made, 0, (4, Sample(0, 1)), (0, Sample(0, 0)), (2, Sample(0, 1)))
+    assert owed() == ({4} if is_excerpt else {2, 4})
+    perform(made.fork(), 0, (4, HEARD))
+    assert 4 in owed()
+    # With these votes, its own takes node 4 to the next view, in which it could vote again.
+    made.states[4] = made.states[4]._replace(log=ViewLog(objectors=0b1100))
+    perform(made, 0, (4, HEARD))
+    assert owed() == (set() if is_excerpt else {2, 4})

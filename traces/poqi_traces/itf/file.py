@@ -70,7 +70,13 @@ _MOST_SAMPLES = 2**31
 
 _ADR = "https://apalache-mc.org/docs/adr/015adr-trace.html"
 _HEADER = "#meta.poqi"
-_LATER_READINGS = {"outcome": "vote", "conflict_rule": "threshold", "name_sample": "no"}
+_LATER_READINGS = {
+    "outcome": "vote",
+    "conflict_rule": "threshold",
+    "name_sample": "no",
+    "other_view": "ignore",
+    "reward": "add",
+}
 """Reading name -> default, for readings unknown to release 0.2.0.  Files omit these defaults so
 that 0.2.0 can replay the run.  So a file that lacks one means the default, whatever its profile."""
 _LONGEST_SETTING = 100

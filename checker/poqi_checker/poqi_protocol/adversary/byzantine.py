@@ -15,6 +15,7 @@ from typing import NamedTuple
 from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors, impostures
+from poqi_checker.poqi_protocol.assumptions.other_views import heeds_other_views, proposal_for
 from poqi_checker.poqi_protocol.assumptions.symmetry import ignores_quotes
 from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.config import Config
@@ -254,6 +255,22 @@ def label_messages(instance: Instance) -> Iterator[Received]:
             for content in () if ignores_impostors(instance.config) else contents(instance.labels):
                 for sample in _named_samples(instance):
                     yield from impostures(content, node, instance.config, view, sample)
+    beyond = [view for view in views_to_misuse(instance) if view > instance.last_view]
+    for view, label, sample in product(beyond, range(instance.labels), _named_samples(instance)):
+        yield proposal_for(instance.config, view, label, sample)
+
+
+def views_to_misuse(instance: Instance) -> list[int]:
+    """Return the views for which liars can propose to a node that is in another view.
+
+    There are none if the rules ignore such proposals.  Each liar's first view beyond the bounds
+    stands for all its views that no node reaches.
+    """
+    config = instance.config
+    if not heeds_other_views(config):
+        return []
+    views = range(instance.start_view, instance.last_view + config.nodes + 1)
+    return [view for view in views if config.primary(view) in instance.byzantine]
 
 
 def _named_samples(instance: Instance) -> Collection[int]:

@@ -17,6 +17,7 @@ from poqi_checker.poqi_protocol.adversary.byzantine import (
     BroadcastAdversary,
     EvidenceAdversary,
     accepted_forgeries,
+    views_to_misuse,
 )
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_content import (
@@ -53,6 +54,8 @@ from poqi_core.runs.possible_events import Execution
 
 FOR_CURRENT_BALLOT = 0.9
 """Probability that a faulty node's message is about the current view or ballot of its receiver."""
+FOR_ANY_OWN_VIEW = 0.5
+"""Probability that a faulty node proposes for any view that it leads, if the rules heed that."""
 KNOWN_EVIDENCE = 0.7
 """Probability that a faulty node uses evidence that an honest node has signed, if there is any."""
 FORGED_EVIDENCE = 0.8
@@ -154,6 +157,7 @@ class Forger:
         self._execution = execution
         self._byzantine = sum(1 << node for node in instance.byzantine)
         self._listed: dict[int, list[Evidence]] = {}
+        self._views_to_misuse = views_to_misuse(instance)
 
     def draw(self, state: NodeState) -> Received | None:
         """Return a random message that a faulty node sends to the node whose state is ``state``.
@@ -202,6 +206,8 @@ class Forger:
         view = min(max(state.view, first), last)
         if random.random() > FOR_CURRENT_BALLOT:
             view = random.randint(first, last)
+        if kind is PrePrepare and self._views_to_misuse and random.random() < FOR_ANY_OWN_VIEW:
+            view = random.choice(self._views_to_misuse)
         primary, label = self._config.primary(view), self._label(state)
         own = self._own(state) if random.random() < OWN_LABEL_PROPOSED else None
         proposed = self._label(state) if own is None else own

@@ -13,11 +13,12 @@ from poqi_checker.instance import Pattern, faulty_in
 from poqi_checker.poqi_protocol.adversary.splitting import Split, SplittingLiars
 from poqi_core.config import Config
 from poqi_core.messages.events import Event, Received, Sample
-from poqi_core.messages.message_types import LABEL_MESSAGES, Message, view_of
 from poqi_core.messages.prediction import Label, Prediction
+from poqi_core.node.early_messages import can_affect
 from poqi_core.node.state import EMPTY_LOG, NodeState, awaited_sample, initial, waiting_for
 from poqi_core.node.step_outputs import Decided, IgnoredEvent, Send
-from poqi_core.protocols.rules import EARNED, penalised
+from poqi_core.protocols.published import rewarded
+from poqi_core.protocols.rules import penalised
 from poqi_core.protocols.running_timers import time_out
 from poqi_core.runs.run import Delivery
 from poqi_core.step import step
@@ -105,6 +106,8 @@ class SplitRun:
 
     def _situation(self) -> _Situation | None:
         """Return the situation; None unless all nodes begin a sample with nothing left to do."""
+        if self._config.readings.reward_when != "decided":
+            return None  # A rejected primary can be rewarded first, which no outcome records.
         states = [*self._states.values()]
         first = states[0]
         # A primary that the others obey decides, and gets its next sample, a round before them.
@@ -116,7 +119,7 @@ class SplitRun:
                 return None
             if state.view != first.view or state.opened != state.view or state.conflicts:
                 return None
-            if not all(_is_stale(event.message, state) for event in self._sent[state.node]):
+            if any(can_affect(self._config, state, one.message) for one in self._sent[state.node]):
                 return None
         labels = [self._label(state) for state in states]
         return _Situation(
@@ -148,7 +151,8 @@ class SplitRun:
         config, rewards, last = self._config, [*state.rewards], state.view + rejections
         for primary in map(config.primary, range(state.view, last)):
             rewards[primary] = penalised(rewards[primary])
-        rewards[config.primary(last)] += EARNED
+        accepted = config.primary(last)
+        rewards[accepted] = rewarded(config, rewards[accepted])
         return waiting_for(config, state._replace(rewards=(*rewards,)), state.sample + 1, last + 1)
 
     def _label(self, state: NodeState) -> Label:
@@ -201,7 +205,8 @@ class SplitRun:
             early = [
                 event
                 for event in events
-                if not _is_stale(event.message, self._states[node]) and self._deliver(node, event)
+                if can_affect(self._config, self._states[node], event.message)
+                and self._deliver(node, event)
             ]
             if len(early) == len(events):
                 self._sent[node] += early
@@ -223,7 +228,3 @@ class SplitRun:
             elif isinstance(output, Decided):
                 self.decided[node].setdefault(output.sample, output.label)
         return False
-
-
-def _is_stale(message: Message, state: NodeState) -> bool:
-    return isinstance(message, LABEL_MESSAGES) and view_of(message) < state.view

@@ -12,8 +12,10 @@ from statistics import mode
 from typing import NamedTuple
 
 from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.adversary.byzantine import views_to_misuse
 from poqi_checker.poqi_protocol.adversary.inputs import Inputs
 from poqi_checker.poqi_protocol.adversary.phases import Adversary, Timing
+from poqi_checker.poqi_protocol.assumptions.other_views import proposal_for
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_content import MessageContent, is_from_primary, message_of
 from poqi_core.messages.message_types import (
@@ -64,6 +66,9 @@ _THEMES = (
     _Theme(_Aim.NOTHING, tuple(_Aim)),
 )
 
+_WITH_OTHER_VIEWS = 0.7
+"""The share of runs in which liars propose for other views, if the rules heed such proposals."""
+
 
 class _Plan(NamedTuple):
     """What happens in one view.
@@ -98,6 +103,8 @@ class ViewAdversary(Adversary):
         self._plans: dict[int, _Plan] = {}
         self._committed: dict[int, dict[Label, None]] = {}
         """View -> the labels that honest nodes have committed in it."""
+        views = views_to_misuse(instance)
+        self._views_to_misuse = views if views and random.random() < _WITH_OTHER_VIEWS else []
 
     def observe(self, executed: ExecutedStep) -> None:
         """Note the commits, which the liars can complete, and the first decision."""
@@ -118,7 +125,7 @@ class ViewAdversary(Adversary):
         return Timing.LATE if state.node in late else Timing.NOW
 
     def lies(self, state: NodeState) -> Iterator[Received]:
-        """Yield the lies about the node's view."""
+        """Yield the lies about the node's view, and the proposals of other views."""
         primary = self.config.primary(state.view)
         about = primary, state.view, self.config.named(state.sample)
         for content in self._contents(state) if state.view <= self._last_view else ():
@@ -126,6 +133,17 @@ class ViewAdversary(Adversary):
                 for liar in self.liars:
                     if liar == primary or not is_from_primary(content.form):
                         yield Received(liar, message_of(content, liar, *about))
+            if content.form is ViewChange:
+                yield from self._provocations(state)
+
+    def _provocations(self, state: NodeState) -> Iterator[Received]:
+        """Yield proposals of other views, so that the node joins the liars' votes."""
+        own = self.instance.predicted_by_honest[state.sample][state.node]
+        labels = [label for label in range(self.instance.labels) if label != own]
+        views = [view for view in self._views_to_misuse if view != state.view]
+        if labels and views:
+            view, label = self.random.choice(views), self.random.choice(labels)
+            yield proposal_for(self.config, view, label, state.sample)
 
     def _contents(self, state: NodeState) -> Iterator[MessageContent]:
         plan, node, is_free = self._plan(state.view, state), state.node, self._has_relented
@@ -152,7 +170,10 @@ class ViewAdversary(Adversary):
         if view not in self._plans:
             theme, rows = self._theme, self.instance.predicted_by_honest
             aim = self.random.choice(theme.later) if self._has_decided else theme.first
-            if aim is _Aim.REJECT and state.sample and not self._theme.neglects:
+            # Liars that can have any primary rejected wait for a view of their own, whose reward
+            # gives them the conflict sample.
+            waits = self._views_to_misuse and view not in self._views_to_misuse
+            if aim is _Aim.REJECT and state.sample and not (self._theme.neglects or waits):
                 aim = _Aim.DECIDE  # A conflict sample gets its label with the next decision.
             predicted = rows[min(state.sample, len(rows) - 1)]
             own = predicted.get(self.config.primary(view))

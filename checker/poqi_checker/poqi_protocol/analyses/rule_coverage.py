@@ -92,6 +92,7 @@ def list_lacking_rules(config: Config) -> set[str]:
     is_in_force = {
         "election agree object combine relay commit consensus": is_published,
         "convey obey": is_published and readings.decide == "obey",
+        "other-view": config.votes_on_other_views,
         "time-out": readings.timeout == "vote",
         "collection-closed": is_published and config.collect is None,
         "collect": config.has_ballots or (is_published and config.collect != 1),

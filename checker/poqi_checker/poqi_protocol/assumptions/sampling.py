@@ -17,6 +17,7 @@ from itertools import cycle
 from random import Random
 from typing import TypeAlias, TypeVar
 
+from poqi_checker.poqi_protocol.assumptions.other_views import proposal_for
 from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.config import Config
 from poqi_core.messages.events import (
@@ -164,6 +165,10 @@ class WalkInViews(Walk):
         if random.random() < 0.05:
             yield random.choice((TimeOut, CollectionClosed))(view)
             return
+        if self.config.votes_on_other_views and random.random() < 0.05:
+            label = random.randrange(LABELS)
+            yield proposal_for(self.config, self._other_view(), label, self.state.sample)
+            return
         kind, primary, senders = self._kind(), self.config.primary(view), self.peers
         sample = self.config.named(self.state.sample)
         if is_from_primary(kind.form) and primary in senders and random.random() < 0.9:
@@ -177,15 +182,16 @@ class WalkInViews(Walk):
                 yield Received(sender, message_of(kind, sender, primary, view, sample))
 
     def elsewhere(self) -> Event:
-        """Return a message for a view other than the node's current one.
-
-        The view is the previous one, the next one, or the next one that has the current primary.
-        """
-        random, now = self._random, self.state.view
-        view = random.choice([now + 1, now + self.config.nodes, *([now - 1] if now else [])])
-        sender = random.choice(self.peers or [self.node])
+        """Return a message for a view other than the node's current one."""
+        view = self._other_view()
+        sender = self._random.choice(self.peers or [self.node])
         about = self.config.primary(view), view, self.config.named(self.state.sample)
         return Received(sender, message_of(self._kind(), sender, *about))
+
+    def _other_view(self) -> int:
+        """Draw the previous view, the next one, or the next one that has the current primary."""
+        now = self.state.view
+        return self._random.choice([now + 1, now + self.config.nodes, *([now - 1] if now else [])])
 
     def _kind(self) -> MessageContent:
         """Draw the type and the labels of a message."""

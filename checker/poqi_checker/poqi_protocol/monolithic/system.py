@@ -51,7 +51,7 @@ from poqi_core.messages.message_types import (
 from poqi_core.messages.prediction import label_of
 from poqi_core.messages.quoted_signatures import statements
 from poqi_core.node.counted_messages import senders
-from poqi_core.node.early_messages import can_affect, views_that_matter
+from poqi_core.node.early_messages import can_affect, matters_in_any_view, views_that_matter
 from poqi_core.node.state import NodeState, initial
 from poqi_core.node.step_outputs import IgnoredEvent, Output, Send
 from poqi_core.step import step
@@ -247,10 +247,10 @@ class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
         return event.sure
 
     def slot(self, event: PossibleEvent) -> Hashable:
-        """Return the view of ``event``, or its sample and ballot; None if the event has neither."""
+        """Return the view of ``event``, or its sample and ballot; None if it is tied to neither."""
         match event.event:
             case Received(_, message):
-                return _slot_of(message)
+                return None if matters_in_any_view(self._config, message) else _slot_of(message)
             case RoundEnded(sample):
                 return sample, None
             case BallotTimeOut(sample, ballot) | BallotCollectionClosed(sample, ballot):

@@ -1,0 +1,42 @@
+"""Test whether nodes of the published protocol react to a proposal of another view.
+
+They do with ``--reading other_view=vote``, and may after an edit.  Liars must then also propose for
+views that the receiver is not in, and even for views beyond the bounds of the question.
+"""
+
+from dataclasses import replace
+from functools import lru_cache
+from itertools import product
+
+from poqi_checker.poqi_protocol.results.cache import until_edited
+from poqi_core.config import Config
+from poqi_core.messages.events import Received, Sample
+from poqi_core.messages.message_content import MessageContent, message_of
+from poqi_core.messages.message_types import PrePrepare
+from poqi_core.messages.prediction import Label
+from poqi_core.node.state import initial
+from poqi_core.step import step
+
+
+def proposal_for(config: Config, view: int, label: Label, sample: int) -> Received:
+    """Return the event in which the primary of ``view`` proposes ``label`` for ``sample``."""
+    primary, content = config.primary(view), MessageContent(PrePrepare, (label,))
+    return Received(primary, message_of(content, primary, primary, view, config.named(sample)))
+
+
+@until_edited
+@lru_cache
+def heeds_other_views(config: Config) -> bool:
+    """Return whether a proposal of an earlier or a later view changes a validator."""
+    if config.uses_evidence:
+        return False
+    config, now = replace(config, keep_early=False), config.nodes
+    others = (view for view in range(2 * now + 1) if view != now)
+    try:
+        state, _ = step(config, initial(config, config.primary(now + 1), now), Sample(0, 0))
+        return any(
+            step(config, state, proposal_for(config, view, label, 0))[0] != state
+            for view, label in product(others, (0, 1))
+        )
+    except Exception:  # An edited rule has raised it.  A run with these proposals reports that.
+        return True
