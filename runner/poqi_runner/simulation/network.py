@@ -229,7 +229,7 @@ class MessageExchange:
 
         Return None if a node still needs a message or a label that has the caches' numbers.
         """
-        if any(node.cached.state.early for node in self._all) or self._shares_a_view():
+        if any(node.cached.state.early for node in self._all) or self._compares_old_labels():
             return None
         books_of = {books.node: books for books in self.books}
         numbers, copies = self._numbers, []
@@ -319,15 +319,18 @@ class MessageExchange:
             node.cached = self._steps.renumbered(node.cached, samples, views)
         numbers.sample += samples
         numbers.view += views
-        if not self._shares_a_view():
+        if not self._compares_old_labels():
             numbers.labels = []
 
-    def _shares_a_view(self) -> bool:
-        """Return whether a node that has decided is in a view in which others begin a new sample.
+    def _compares_old_labels(self) -> bool:
+        """Return whether a node that has decided may compare its labels with the next sample's.
 
-        It then compares their labels with those of its old sample, so the numbers must stay.
+        The numbers of the labels must then stay.  That is so if others begin the sample in its
+        view, or if a proposal that overtakes its input can make it vote.
         """
         states = [node.cached.state for node in self._honest]
+        if self.config.votes_on_other_views and isinstance(self._network, RandomOrder):
+            return any(state.decided for state in states)
         first_view = min(map(next_view, states))
         return any(state.decided and state.view >= first_view for state in states)
 

@@ -134,9 +134,10 @@ def _compare_interventions(sample: EvaluatedSample, run) -> None:
         assert "earlier sample" not in text
 
 
-def _compare_drawn_samples(seed: int, profile: str) -> Iterator[str]:
+def _compare_drawn_samples(seed: int, profile: str, **changes: str) -> Iterator[str]:
     """Compare one sample for each way in which samples have ended; yield what they violate."""
     reading, rules = _draw(seed, profile)
+    rules = rules._replace(changed_readings=with_changes(rules.readings, changes))
     vote = kind.compare(reading, rules).result
     histories = dict(vote.histories)
     for number in {rule: number for number, rule in enumerate(vote.decided_by)}.values():
@@ -163,6 +164,16 @@ def test_more_drawn_samples_have_every_violation() -> None:
     for seed, profile in zip(range(10, 34), cycle(("paper", "experiments", "literal", "hardened"))):
         seen.update(_compare_drawn_samples(seed, profile))
     assert seen >= {"", "termination", "agreement"}
+
+
+@pytest.mark.slow
+def test_drawn_samples_are_explained_under_the_rules_as_printed() -> None:
+    seen = set()
+    for seed, profile in zip(
+        seed_range(ci=9, soak=200), cycle(("paper", "experiments", "literal"))
+    ):
+        seen.update(_compare_drawn_samples(seed, profile, other_view="vote", reward="set"))
+    assert seen >= {"", "termination"}
 
 
 def _table(folder: Path, rows: Sequence[str]) -> list[str]:

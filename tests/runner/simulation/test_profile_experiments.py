@@ -1,6 +1,7 @@
 """The profile ``experiments`` decides as a plain loop does, unless a node equivocates."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from fractions import Fraction
 from random import Random
 
@@ -9,12 +10,15 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
 from poqi_checker.question import Question
-from poqi_core import EXPERIMENTS
+from poqi_core import EXPERIMENTS, Config
 from poqi_core.properties import property_named
-from tests.runner.helpers.made_up_outputs import simulate
+from poqi_runner.simulation.attacks import NOBODY
+from poqi_runner.simulation.network import SendingOrder
+from poqi_runner.simulation.run import Simulation
+from tests.runner.helpers.made_up_outputs import vectors_of
 
 
-def plain_loop(rows: Sequence[Sequence[int]]) -> list[int | None]:
+def plain_loop(rows: Sequence[Sequence[int]], reading: str) -> list[int | None]:
     """Return the label of each sample by section III of the paper, without any messages."""
     nodes = len(rows[0])
     rewards, view = [Fraction(1)] * nodes, 0
@@ -24,7 +28,7 @@ def plain_loop(rows: Sequence[Sequence[int]]) -> list[int | None]:
         for _ in range(nodes):
             primary, view = view % nodes, view + 1
             if 2 * row.count(row[primary]) > nodes:
-                rewards[primary] += 1
+                rewards[primary] = Fraction(1) if reading == "set" else rewards[primary] + 1
                 decided[sample] = row[primary]
                 break
             rewards[primary] /= 2
@@ -42,15 +46,17 @@ def plain_loop(rows: Sequence[Sequence[int]]) -> list[int | None]:
 
 
 @pytest.mark.slow  # Simulates nodes.
-@pytest.mark.parametrize("nodes", [4, 5, 7])
-def test_every_node_decides_every_sample_as_the_plain_loop(nodes: int) -> None:
+@pytest.mark.parametrize(("nodes", "reward"), [(4, "add"), (5, "add"), (7, "add"), (5, "set")])
+def test_every_node_decides_every_sample_as_the_plain_loop(nodes: int, reward: str) -> None:
     random = Random(nodes)
     rows = [
         [random.choice((0, 1, 2, 3) if sample % 3 == 0 else (0, 0, 0, 0, 1)) for _ in range(nodes)]
         for sample in range(60)
     ] + [[0] * nodes]
-    run = simulate(list(zip(*rows, strict=True)), (nodes - 1) // 2, profile="experiments")
-    assert {node.labels for node in run.honest} == {tuple(plain_loop(rows))}
+    labels = list(zip(*rows, strict=True))
+    config = Config(nodes, (nodes - 1) // 2, replace(EXPERIMENTS, reward=reward), keep_early=True)
+    run = Simulation(config, vectors_of(labels), NOBODY, SendingOrder()).run()
+    assert {node.labels for node in run.honest} == {tuple(plain_loop(rows, reward))}
     assert set(run.agreed.decided_by) == {"consensus", "experts"}
 
 

@@ -25,6 +25,9 @@ READINGS = {
     "literal": LITERAL,
     "literal, majority": replace(LITERAL, quorum="majority"),
     "experiments": EXPERIMENTS,
+    "other views": replace(PAPER, other_view="vote", timeout="vote"),
+    "as printed": replace(LITERAL, other_view="vote", reward="set"),
+    "rewards are set": replace(EXPERIMENTS, reward="set"),
     "hardened": HARDENED,
     "hardened, by views": replace(HARDENED, outcome="vote"),
     "synchronous": SYNCHRONOUS,
@@ -99,6 +102,15 @@ def test_a_node_that_stays_in_its_view_does_not_mistake_the_labels_of_the_next_s
     )
     assert cached.run() == plain.run_plainly()
     assert cached.is_cached
+
+
+@pytest.mark.parametrize("order", NETWORKS.values())
+def test_a_proposal_that_overtakes_the_input_is_compared_with_the_old_label(order) -> None:
+    readings = replace(PAPER, other_view="vote", stop_after_decision="no")
+    labels = [[0, 1, 2, 2, 0, 1]] * 4
+    plain = run_of(readings, labels, NOBODY, order(1), is_plain=True)
+    assert ("ViewChange" in plain.sent_by_kind) == (order is RandomOrder)
+    assert run_of(readings, labels, NOBODY, order(1)) == plain
 
 
 def core_steps(samples: list[list[int]]) -> int:
