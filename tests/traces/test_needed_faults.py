@@ -59,6 +59,8 @@ QUESTIONS = [
     asked("paper", "lossy", "termination", predictions="AAAB", losses=2),
     asked("paper", "lossy", "participation", predictions="ABBB", losses=2),
     asked("paper", "lossy", "termination", byzantine=(), partition=parse_partition("0,1/2,3")),
+    asked("paper", "rounds", "acceptance", {"other_view": "vote"}),
+    asked("paper", "asynchronous", "reward-consistency", {"other_view": "vote", "reward": "set"}),
     asked("literal", "asynchronous", "agreement"),
     asked("literal", "rounds", "decided-validity"),
     asked("literal", "lossy", "agreement", losses=1),

@@ -7,6 +7,7 @@ violation remains, the run does not need that node to be faulty.
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from statistics import mode
 
+from poqi_core.config import Config
 from poqi_core.messages.events import Event, Received, Sample
 from poqi_core.messages.message_types import (
     LABEL_MESSAGES,
@@ -25,6 +26,7 @@ from poqi_core.messages.message_types import (
 )
 from poqi_core.messages.prediction import Batch, Prediction, label_of
 from poqi_core.messages.quoted_signatures import statements
+from poqi_core.node.early_messages import can_affect
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Output, Send
 from poqi_core.protocols.running_timers import collection_timer, time_out
@@ -188,7 +190,7 @@ class ReplayWithStandIns(GuidedReplay):
             going_on += (Delivery(node, sample) for sample in self._stand_ins[node])
             for one in inbox:
                 message = getattr(one.event, "message", None)
-                if one.node == node and not _is_stale(message, states[node]):
+                if one.node == node and not _is_stale(config, message, states[node]):
                     leaves = isinstance(message, ViewChange | BallotChange)
                     (leaving if leaves else going_on).append(one)
         timers = (
@@ -221,8 +223,8 @@ def _is_past(state: NodeState, message: Message) -> bool:
     return (state.sample, state.ballots.ballot) > place
 
 
-def _is_stale(message: object, state: NodeState) -> bool:
-    return isinstance(message, LABEL_MESSAGES) and _is_past(state, message)
+def _is_stale(config: Config, message: object, state: NodeState) -> bool:
+    return isinstance(message, LABEL_MESSAGES) and not can_affect(config, state, message)
 
 
 def _without_others(inbox: Sequence[Delivery], evidence: Evidence | None) -> Sequence[Delivery]:

@@ -31,6 +31,7 @@ from poqi_traces.text.episodes import (
     find_last_decision,
     is_resolution,
     message_label,
+    other_view_in_words,
 )
 from poqi_traces.text.explanation import stuck_nodes
 from poqi_traces.text.steps import name_in_words
@@ -226,15 +227,16 @@ def _lie_in_words(message: Message, episode: Episode) -> str:
     if hasattr(message, "evidence"):
         which = _name_of(message.evidence, episode)
         return name_in_words(type(message)) + (which and f" of {which}")
-    return message_label(message)[0]
+    return message_label(message, episode.view)[0]
 
 
 def _about_labels(episode: Episode, node: int) -> Iterator[CellLine]:
     sent = episode.sent.get(node, [])
     commits = [one for one in sent if isinstance(one, Commit)]
     got = [one for one in episode.received.get(node, []) if isinstance(one, PrePrepare)]
-    for says in () if commits else dict.fromkeys(message_label(one)[1] for one in got):
-        yield CellLine("label", f"gets proposal {says}", says)
+    proposals = ((message_label(one)[1], other_view_in_words(one, episode.view)) for one in got)
+    for says, view in () if commits else dict.fromkeys(proposals):
+        yield CellLine("label", f"gets proposal {says}{view}", says)
     results = episode.results.get(node, [])
     is_rejected = any(isinstance(one, Rejected) for one in results)
     if any(isinstance(one, ViewChange) for one in sent) and not is_rejected:

@@ -154,7 +154,7 @@ def _label(step: ExecutedStep) -> tuple[str, str]:
     """Return the label of a step's arrow or dot, and what its message says."""
     match step.delivery.event:
         case Received(message=message):
-            return message_label(message)
+            return message_label(message, step.before.view)
         case Sample():
             return "", ""
         case Crash():

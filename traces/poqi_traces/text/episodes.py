@@ -22,6 +22,7 @@ from poqi_core.messages.message_types import (
     DecisionProof,
     Evidence,
     Message,
+    PrePrepare,
     SignedPrediction,
     ViewChange,
 )
@@ -69,6 +70,7 @@ class Episode:
         quorums: node -> the nodes on whose commits it decided.
         miscounted: node -> its commit or decision that a peer counted towards another sample.
         samples: node -> its sample, in the published protocol.
+        view: the number of the view, in the published protocol.
     """
 
     sample: int
@@ -84,6 +86,7 @@ class Episode:
     quorums: dict[int, tuple[int, ...]] = field(default_factory=dict)
     miscounted: dict[int, Miscount] = field(default_factory=dict)
     samples: dict[int, int] = field(default_factory=dict)
+    view: int | None = None
 
     def elsewhere(self, node: int) -> str:
         """Say at which other sample than the episode's a node is; empty if at none."""
@@ -133,7 +136,8 @@ def _episode_of(config: Config, state: NodeState, about: object) -> tuple[int, E
     if config.has_broadcast:
         return 0, Episode(state.sample, "", "", None)
     primary = config.primary(state.view)
-    return state.view, Episode(state.sample, f"view {state.view}", "primary", primary)
+    episode = Episode(state.sample, f"view {state.view}", "primary", primary, view=state.view)
+    return state.view, episode
 
 
 def _add(episode: Episode, step: Step, taken: ExecutedStep, config: Config) -> None:
@@ -157,8 +161,18 @@ def _add(episode: Episode, step: Step, taken: ExecutedStep, config: Config) -> N
             episode.quorums[node] = nodes_of(output.message.signers)
 
 
-def message_label(message: Message) -> tuple[str, str]:
-    """Return a message in a few words, such as ``prepare A``, and its content alone."""
+def other_view_in_words(message: Message, view: int | None) -> str:
+    """Return such as `` for view 3`` for a proposal of another view than ``view``, else nothing."""
+    if isinstance(message, PrePrepare) and view not in (None, message.view):
+        return f" for view {message.view}"
+    return ""
+
+
+def message_label(message: Message, view: int | None = None) -> tuple[str, str]:
+    """Return a message in a few words, such as ``prepare A``, and its content alone.
+
+    ``view`` is the view under which the message is shown.
+    """
     if isinstance(message, ViewChange):
         return "view-change", "vote against the primary"
     kind = name_in_words(type(message))
@@ -166,7 +180,7 @@ def message_label(message: Message) -> tuple[str, str]:
         return f"{kind} {'with' if message.lock else 'without'} a lock", kind
     says = " ".join(message_in_short(message)).removeprefix("evidence ")
     says = says.replace(" with final decision ", ", final ")
-    return f"{kind} {says}", says
+    return f"{kind} {says}{other_view_in_words(message, view)}", says
 
 
 def sentences(trace: Trace, story: Sequence[Episode]) -> Iterator[str]:
@@ -201,7 +215,7 @@ def _named(message: Message, episode: Episode) -> str:
     """Return a message in a few words; without its evidence, if the episode has no other."""
     if hasattr(message, "evidence") and len(evidence_of(episode)) == 1:
         return name_in_words(type(message))
-    return message_label(message)[0]
+    return message_label(message, episode.view)[0]
 
 
 def _elsewhere(episode: Episode) -> Iterator[str]:

@@ -4,25 +4,26 @@ In the published protocol, each of these reasons gets a sentence:
 
 - two quorums share no honest node;
 - a node obeys its primary, without a quorum;
+- a proposal of another view makes a node vote against its primary;
 - one node rejects a view in which another decides;
 - two nodes decide a conflict sample differently, each by itself;
 - a message for one sample counts towards another;
 - nodes wait for a proposal, or for a quorum, that never comes.
 
-Obedience and mixed samples are named only if the violation ends under the reading without them.
-The repaired protocols have their reasons in :mod:`.evidence`.
+Obedience, such votes and mixed samples are named only if the violation ends under the reading
+without them.  The repaired protocols have their reasons in :mod:`.evidence`.
 """
 
 from collections.abc import Iterator, Sequence
 from itertools import chain, combinations
 from typing import NamedTuple
 
-from poqi_common.words import counted
+from poqi_common.words import counted, joined
 from poqi_core.bit_masks import nodes_of
 from poqi_core.config import Config
 from poqi_core.history import Entry
 from poqi_core.messages.events import Received, Sample
-from poqi_core.messages.message_types import Commit, Message
+from poqi_core.messages.message_types import Commit, Message, PrePrepare
 from poqi_core.messages.prediction import label_of
 from poqi_core.node.counted_messages import senders
 from poqi_core.node.rule_names import Clause
@@ -114,10 +115,11 @@ def explanation(trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[
     involved = trace.breach.nodes
     own = [taken for taken in needed if taken.delivery.node in involved]
     if trace.run.config.uses_evidence:
-        return _waiting(trace) or why_decided(trace, needed)
+        return _waiting(trace, executed) or why_decided(trace, needed)
     tests = RuleTests(trace, executed)
+    votes = _votes_on_other_views(needed, tests)
     if conflict := _conflicts_apart(trace, own, tests):
-        return conflict
+        return f"{votes} {conflict}".lstrip()
     mixed = miscounts(trace, executed, steps)
     if mixed and not tests.is_ended_by({"name_sample": "yes"}):
         mixed = []
@@ -128,7 +130,8 @@ def explanation(trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[
     )
     obedience = _obedience(own)
     reasons = [
-        _waiting(trace),
+        votes,
+        _waiting(trace, executed),
         obedience if obedience and tests.is_ended_by({"decide": "commits"}) else "",
         next(_quorums_apart(trace, own), ""),
         next(parted, ""),
@@ -156,7 +159,7 @@ def _has_moved_on(run: Run, state: NodeState) -> bool:
     return state.sample > run.excerpt.sample or awaited_sample(state) is not None
 
 
-def _waiting(trace: Trace) -> str:
+def _waiting(trace: Trace, steps: Sequence[ExecutedStep]) -> str:
     """Say what the nodes of a stuck run wait for, if they all are in one view or ballot."""
     config, states = trace.run.config, list(stuck_nodes(trace).values())
     if len({(one.sample, one.view, one.ballots.ballot) for one in states}) != 1:
@@ -171,6 +174,8 @@ def _waiting(trace: Trace) -> str:
         has_heard = any(one.log.heard for one in states)
     timer = ", and no timer ends the wait" if config.readings.timeout == "none" else ""
     if not (has_heard or config.has_broadcast):
+        if any(proposal.view == first.view for proposal, _ in _used_up(steps)):
+            role += ", while in that view"
         return f"{waiting} got no proposal from node {leader}, the {role}{timer}."
     if config.uses_evidence:
         return ""
@@ -181,6 +186,33 @@ def _waiting(trace: Trace) -> str:
         f"({config.objections_needed} reject it) or {counted(commits, 'commit')} "
         f"({config.quorum} decide){timer}."
     )
+
+
+def _used_up(steps: Sequence[ExecutedStep]) -> Iterator[tuple[PrePrepare, NodeState]]:
+    """Yield each proposal that has caused a vote in another view, with the voter's state."""
+    for step in steps:
+        message = getattr(step.delivery.event, "message", None)
+        if isinstance(message, PrePrepare) and AppliedRule(Clause.OTHER_VIEW) in step.outputs:
+            yield message, step.before
+
+
+def _votes_on_other_views(steps: Sequence[ExecutedStep], tests: RuleTests) -> str:
+    """Say which proposals have caused votes in other views; empty if that is no reason."""
+    votes = [*_used_up(steps)]
+    if not votes or not tests.is_ended_by({"other_view": "ignore"}):
+        return ""
+    voters = node_names(sorted({state.node for _, state in votes}))
+    named = _name_views({proposal.view for proposal, _ in votes})
+    current = _name_views({state.view for _, state in votes})
+    what = "A proposal" if len({proposal for proposal, _ in votes}) == 1 else "Proposals"
+    return (
+        f"{what} for {named} made {voters} vote against the primary in {current} "
+        "(other_view = vote)."
+    )
+
+
+def _name_views(views: set[int]) -> str:
+    return f"view{'s' * (len(views) > 1)} {joined([*map(str, sorted(views))])}"
 
 
 def _obedience(steps: Sequence[ExecutedStep]) -> str:

@@ -318,6 +318,8 @@ def changes(
             yield f"ignores it: {output.reason.value}"
     if before == after and any(isinstance(output, Send) for output in outputs):
         yield "repeats what it has sent"
+    if AppliedRule(Clause.OTHER_VIEW) in outputs:
+        yield "objects to the label in another view's proposal"
     if config.has_ballots and before.sample == after.sample:
         yield from _in_the_ballots(config, before, after)
     elif config.has_broadcast and before.sample == after.sample:
