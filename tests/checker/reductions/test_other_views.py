@@ -20,24 +20,36 @@ from poqi_checker.poqi_protocol.compositional.conditions import obstacle_to_comp
 from poqi_checker.poqi_protocol.monolithic import engine, system
 from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
 from poqi_checker.poqi_protocol.planner.all_cases import obstacle_to_one_node, obstacle_to_views
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.question import Question
 from poqi_core import HARDENED, PAPER, Config, Received
 from poqi_core.messages.message_types import PrePrepare, view_of
 from poqi_core.protocols import published
+from poqi_core.readings import Readings, with_changes
 from tests.checker.helpers import plain_rounds
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked
-from tests.checker.helpers.random_questions import random_question
 from tests.checker.helpers.replayed_counterexamples import assert_replays
 from tests.checker.reductions.test_all_cases_at_once import by_single_views, case_by_case
 from tests.soaking import scaled, seed_range
 
 VOTE = replace(PAPER, other_view="vote")
+PATTERNS = "BB?", "B?B", "?BB", "AB?", "B?,B?", "ABC", "AA,BB,BB"
+OTHER_READINGS = {
+    "quorum": "2f+1",
+    "decide": "obey",
+    "commit_needs_prepare": "no",
+    "stop_after_decision": "no",
+    "timeout": "vote",
+    "name_sample": "yes",
+}
 
 
 @pytest.fixture(autouse=True)
-def shipped_rules(monkeypatch):
+def searches_alone(monkeypatch):
+    """Let no random run of a check make up for a search, and forget edits afterwards."""
+    monkeypatch.setattr(RandomRuns, "play", lambda *_: None)
     yield
     monkeypatch.undo()
     notice_edits()
@@ -128,6 +140,15 @@ def lies_of_many_views(instance: Instance):
     return byzantine_messages(replace(instance, config=config, start_view=0, views=views))
 
 
+def draw_question(random: Random, rules: Readings, network: str) -> Question:
+    """Draw a small case in which a node can get a proposal with another label than its own."""
+    name, value = random.choice([*OTHER_READINGS.items()])
+    rules = with_changes(rules, {"quorum": "majority", name: value})
+    patterns = parse_patterns(random.choice(PATTERNS))
+    case = {"predictions": patterns, "samples": len(patterns), "views": random.choice((1, 1, 2))}
+    return Question(len(patterns[0]), 1, rules, network, adversary_labels=1, **case)
+
+
 def search_plainly(question: Question, most: int) -> dict[str, int | None] | None:
     """Return the steps to each violation, with every lie in every state; None if too large."""
     with pytest.MonkeyPatch.context() as patch:
@@ -145,14 +166,10 @@ def search_plainly(question: Question, most: int) -> dict[str, int | None] | Non
 @pytest.mark.parametrize("network", ["asynchronous", "rounds"])
 @pytest.mark.parametrize("change", [{"other_view": "vote"}, {"reward": "set"}], ids=["vote", "set"])
 def test_the_engines_agree_with_a_plain_search(change: dict[str, str], network: str) -> None:
-    seeds, compared = seed_range(ci=4, soak=40), 0
+    seeds, compared = seed_range(ci=8, soak=80), 0
     for seed in count(seeds.start):
-        question = random_question(Random(seed), network, most_nodes=3)
-        if question.config.uses_evidence:
-            continue
-        question = replace(question, readings=replace(question.readings, **change))
-        question = replace(question, adversary_labels=1 + seed % 2)
-        if (plain := search_plainly(question, scaled(ci=300, soak=1_000))) is None:
+        question = draw_question(Random(seed), replace(PAPER, **change), network)
+        if (plain := search_plainly(question, scaled(ci=700, soak=1_000))) is None:
             continue
         for name in "auto", "reduced":
             found = answer(replace(question, engine=name), Limits(shortest_work=10**10))
