@@ -192,15 +192,15 @@ class Effort:
     def _is_small(self) -> bool:
         if not self._is_open or self.question.nodes > _MOST_QUICK_NODES or edited_rules():
             return False
-        return _estimate_size(self.question) <= _QUICK_SEARCH
+        # A third sample or a crash makes a search slower, but is no reason for more random runs.
+        crashes = self.question.faulty_count if self.question.fault.crashes else 0
+        slowdown: int = 4 ** max(0, self.question.samples - 2) * 10**crashes
+        return _estimate_size(self.question) * slowdown <= _QUICK_SEARCH
 
 
 def _estimate_size(question: Question) -> int:
     """Return the size of a search, in cases of one sample; each takes about one random run."""
     size = question.instances_count
-    further_nodes = max(0, question.nodes - 3)
-    if question.samples > 1:  # Each further node or sample makes a case about four times as large.
-        size *= 4 ** (further_nodes + question.samples - 2)
-    if question.fault.crashes:
-        size *= 10**question.faulty_count
+    if question.samples > 1:  # Each further node then makes a case about four times as large.
+        size *= 4 ** max(0, question.nodes - 3)
     return size
