@@ -22,7 +22,7 @@ from poqi_core.properties import OF_THE_PAPER
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
 
 _ONLY_RUNS = "in random runs"
-"""How a change begins if no method could say ``holds``."""
+"""How a change begins if no method is likely to say ``holds``."""
 
 
 class FollowUp(NamedTuple):
@@ -61,6 +61,8 @@ def suggest_check(profile: str, question: Question, name: str, change: str = "")
         return FollowUp(name, timely, change if is_provable else f"{_ONLY_RUNS} {change}")
     if _has_only_random_runs(question, name):
         change = f"{_ONLY_RUNS} {change}".rstrip()
+    elif change and question.config.votes_on_other_views:
+        change = f"{_ONLY_RUNS} and a search {change}"
     return FollowUp(name, runs, change)
 
 

@@ -1,11 +1,13 @@
 """The plain check, whose question has only N, f, a profile and readings.
 
 Its report leads with the paper's four properties.  They are a question of their own, with two
-samples.  Once a violation has decided the exit status, they get a limited amount of work.
+samples.  Once a violation has decided the exit status, they get a limited amount of work.  With
+``other_view=vote`` no search is quick, and so the usual question is then limited too.
 """
 
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
@@ -183,6 +185,31 @@ def _build_usual_row(entry: SearchVerdict) -> Row:
     return row
 
 
+def answer_until_violated(question: Question, limits: Limits, tell: _Teller) -> QuestionResult:
+    """Answer the question with one sample; only briefly, if either question is violated.
+
+    Raises:
+        QuestionError: the question is too large, or an edited rule fails.
+    """
+    if not _allows_more(limits):
+        return answer(question, limits, tell)
+    started = time.monotonic()
+    brief = replace(limits, states=MOST_STATES)
+    answered = answer(question, brief, tell)
+    if answered.verdict is not Verdict.UNDETERMINED:
+        return answered
+    with suppress(TooManyInstancesError):
+        four = question_of_the_paper(question.nodes, question.faults, question.readings)
+        quick = replace(brief, shortest_work=0, shrinks=False).since(started)
+        if answer(four, quick, tell).verdict is Verdict.VIOLATED:
+            return answered
+    return _finish(question, answered, limits.since(started), tell)
+
+
+def _allows_more(limits: Limits) -> bool:
+    return limits.states is None or limits.states > MOST_STATES
+
+
 def check_four_properties(usual: QuestionReport, limits: Limits, tell: _Teller) -> PlainReport:
     """Check the paper's four properties for the protocol of the ``usual`` report.
 
@@ -197,7 +224,7 @@ def check_four_properties(usual: QuestionReport, limits: Limits, tell: _Teller) 
     started = time.monotonic()
     # The question for one sample has had the random runs that follow a proof.
     limits = replace(limits, shortest_work=0, shrinks=limits.shows_runs, retests_proof=False)
-    allows_more = limits.states is None or limits.states > MOST_STATES
+    allows_more = _allows_more(limits)
     brief = replace(limits, states=MOST_STATES) if allows_more else limits
     # After Ctrl-C in a command, the checker gives at once the verdicts that take no search.
     if usual.is_interrupted and not interrupted():
@@ -211,6 +238,8 @@ def check_four_properties(usual: QuestionReport, limits: Limits, tell: _Teller) 
         answered = _finish(question, answered, limits.since(started), tell)
     four = build_report(Scope(usual.scope.profile, question, answered))
     verdicts = [_word_verdict(entry, allows_more and is_violated) for entry in four.verdicts]
+    if first.config.votes_on_other_views and allows_more and is_violated:
+        usual = replace(usual, verdicts=[*map(_word_brief_verdict, usual.verdicts)])
     return PlainReport(**vars(usual), four=replace(four, verdicts=verdicts))
 
 
@@ -232,9 +261,11 @@ def _word_verdict(entry: SearchVerdict, is_brief: bool) -> SearchVerdict:
     entry = replace(entry, tells_steps=False)
     if entry.stopped_by is Resource.CASES:
         return replace(entry, obstacle=_TOO_LARGE, is_unchecked=True)
-    if is_brief and entry.stopped_by is Resource.STATES:
-        return replace(entry, obstacle=CUT_SHORT)
-    return entry
+    return _word_brief_verdict(entry) if is_brief else entry
+
+
+def _word_brief_verdict(entry: SearchVerdict) -> SearchVerdict:
+    return replace(entry, obstacle=CUT_SHORT) if entry.stopped_by is Resource.STATES else entry
 
 
 def _answer_unless_too_large(question: Question, limits: Limits, tell: _Teller) -> QuestionResult:

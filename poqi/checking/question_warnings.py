@@ -47,6 +47,11 @@ def find_warnings(question: Question) -> Iterator[str]:
             "search may take very long; to look for violations, limit it with "
             f"{spell_argument('max_seconds')}"
         )
+    if config.votes_on_other_views:
+        yield (
+            "with other_view=vote, no search is quick, so what random runs do not violate may "
+            f"stay undetermined; {spell_argument('max_seconds')} limits the wait"
+        )
     if question.needs_partial_synchrony and any(entry.when_stuck for entry in question.properties):
         yield _warn_of_termination(question)
 

@@ -9,7 +9,7 @@ from dataclasses import replace
 from poqi.checking.paper_question import (
     network_of_the_paper,
 )
-from poqi.checking.plain_check import check_four_properties
+from poqi.checking.plain_check import answer_until_violated, check_four_properties
 from poqi.checking.question_report import QuestionReport, build_report
 from poqi.checking.question_warnings import IN_COMPARISON, find_warnings, note_single_node
 from poqi.checking.report import TableReport
@@ -78,7 +78,9 @@ def _answer_question(
             limits = replace(limits, partitions=partitions, workers=1)
         stack.enter_context(ctrl_c_of_a_command())
         progress = stack.enter_context(SearchProgress(lists_verdicts=is_alone))
-        answered = answer(question, limits.since(started), progress.report)
+        may_be_brief = request.is_plain and question.config.votes_on_other_views
+        ask = answer_until_violated if may_be_brief else answer
+        answered = ask(question, limits.since(started), progress.report)
         second_sample = None
         left = limits.since(started)
         if _leaves_second_sample_open(request, question):

@@ -116,6 +116,7 @@ def test_other_obstacles_are_left_to_verbose_and_to_the_fields(capsys) -> None:
     [
         ("validity", {"network": "lossy", "losses": 1}, "to try"),
         ("validity", {"network": "lossy", "losses": 1, "readings": SYNCHRONOUS}, "for a verdict"),
+        ("agreement", {"readings": replace(PAPER, other_view="vote")}, "to try"),
         ("validity", {}, "for a verdict"),
         ("agreement", {"network": "lossy", "losses": 1}, "for a verdict"),
         ("termination", {"nodes": 3}, "for a verdict"),

@@ -176,3 +176,38 @@ def test_a_trace_that_cannot_be_written_is_refused_before_the_search(tmp_path, m
     monkeypatch.delattr(search, "answer")
     assert main(["check", "-n", "4", "-f", "1", "--trace", str(tmp_path / "no" / "run.json")]) == 2
     assert "there is no folder" in " ".join(capsys.readouterr().err.split())
+
+
+@pytest.mark.parametrize(
+    ("options", "violated", "states", "words"),
+    [
+        ("other_view=vote", (1, "termination"), [BRIEF], CUT_SHORT),
+        ("other_view=vote", (2, "agreement"), [BRIEF], CUT_SHORT),
+        ("other_view=vote", (0, ""), [BRIEF, None], "holds"),
+        (f"other_view=vote --max-states {BRIEF + 1}", (0, ""), [BRIEF, BRIEF + 1], AT_LIMIT),
+        ("other_view=vote --max-states 5", (1, "termination"), [5], AT_LIMIT),
+        ("other_view=vote --views 2", (1, "termination"), [None], "holds"),
+        (f"reward=set --max-states {BRIEF + 1}", (1, "termination"), [BRIEF + 1], AT_LIMIT),
+    ],
+)
+def test_votes_on_other_views_limit_one_sample_too_once_the_status_is_1(
+    options, violated, states, words, make_up, monkeypatch, capsys
+) -> None:
+    given, warnings = [], []
+
+    def answer(question, limits, _):
+        warnings.append(capsys.readouterr().err)
+        verdicts = {violated[1]: Verdict.VIOLATED} if question.samples == violated[0] else {}
+        if question.samples == 1:
+            given.append(limits.states)
+        if question.samples > 1 or limits.states is None:
+            return answer_with(question, verdicts)
+        return answer_with(
+            question, verdicts | {"unanimity": Verdict.UNDETERMINED}, Resource.STATES
+        )
+
+    for module in search, plain_check:
+        monkeypatch.setattr(module, "answer", answer)
+    _, text = check(f"--reading {options}", capsys)
+    assert (given, f"unanimity {words}" in " ".join(text.split())) == (states, True)
+    assert ("may stay undetermined" in warnings[0]) == ("vote" in options)
