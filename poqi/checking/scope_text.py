@@ -123,7 +123,7 @@ def describe_any_size(scope: Scope) -> list[str]:
 
 
 def describe_premises(scopes: Sequence[Scope]) -> list[str]:
-    """Return the sentences on what the answers for one number of nodes assume, or only test."""
+    """Return the sentences on what the answers for one protocol assume, or only test."""
     rows = zip(("Assumed", "Tested, not proved"), _list_premises(scopes), strict=True)
     return [f"{title}: {text}." for title, (_, text) in rows if text]
 
@@ -160,7 +160,18 @@ def _list_premises(scopes: Sequence[Scope]) -> list[tuple[str, str]]:
         if scope.has_holds:
             tested.append("the search's reductions")
     rows = {"assumed": assumed, "only tested": tested}
-    return [(name, "; ".join(dict.fromkeys(row))) for name, row in rows.items()]
+    return [(name, "; ".join(_merge_sizes(row))) for name, row in rows.items()]
+
+
+def _merge_sizes(premises: Sequence[str]) -> list[str]:
+    """Return each premise once; those that differ only in N share one phrase."""
+    sizes: dict[str, list[str]] = {}
+    for premise in dict.fromkeys(premises):
+        subject, *size = premise.split(" at N=")
+        sizes.setdefault(subject, []).extend(size)
+    return [
+        f"{subject} at N={joined(some)}" if some else subject for subject, some in sizes.items()
+    ]
 
 
 def list_runs(scope: Scope) -> list[tuple[str, str]]:

@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 import poqi
+from poqi.checking import scope_text
 from poqi.checking.follow_ups import group_follow_ups, spell_follow_ups, suggest_check
 from poqi.checking.question_report import QuestionReport, spell_notes
 from poqi.checking.scope import Scope
@@ -17,6 +18,7 @@ from poqi.main import main
 from poqi_checker.budget import Resource
 from poqi_checker.composable import obstacle_in_options
 from poqi_checker.poqi_protocol.planner.notes import select_main_notes
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
 from poqi_core.node.state import initial
@@ -131,3 +133,13 @@ def test_other_obstacles_are_left_to_verbose_and_to_the_fields(capsys) -> None:
 def test_a_command_with_only_random_runs_is_offered_to_try(name, options, purpose) -> None:
     follow_up = suggest_check("paper", asked(name, **options), name, "without a limit")
     assert next(spell_follow_ups(group_follow_ups([follow_up]))).startswith(purpose)
+
+
+def test_several_sizes_share_the_words_of_a_premise(monkeypatch) -> None:
+    monkeypatch.setattr(scope_text, "only_tested_of_the_code", lambda one: f"it at N={one.nodes}")
+    results = (holding("agreement", method=CheckMethod.BROADCAST),)
+    questions = [asked(readings=SYNCHRONOUS, nodes=n, network="rounds") for n in (5, 5, 7)]
+    scopes = [Scope("synchronous", one, found(one, results=results)) for one in questions]
+    assert scope_text.describe_premises(scopes) == [
+        "Tested, not proved: it at N=5 and 7; the search's reductions."
+    ]
