@@ -68,9 +68,14 @@ def test_the_report_of_a_vote(trials) -> None:
         assert figure("differ on # sample", page) == sum(len(row) > 1 for row in rows)
         for text in repr(result), page:
             assert figure("# (?:is a tie|are ties)", text) == sum(a == b >= needed for a, b in tops)
-            undecided = sum(0 < first < needed for first, _ in tops)
-            assert figure("# (?:is|are) undecided, as no answer", text) == undecided
             assert figure("[Aa]n answer needs # votes", text) == needed
+        too_few = "# (?:is|are) undecided, as no answer"
+        undecided = sum(0 < first < needed for first, _ in tops)
+        disputed = sum(0 < second <= first < needed for first, second in tops)
+        section, _, notes = page.partition(f"Among all {len(rows)} samples")
+        assert figure(too_few, repr(result)) == undecided
+        assert figure(too_few, section) == disputed
+        assert figure(too_few, notes) == (undecided if undecided > disputed else 0)
         holding = figure(r"stays the same on # of \d+ samples, whatever any one model", page)
         assert holding == figure("# answers? holds? if any one node lies", repr(result))
         shown = figure(r"What if one lies\? # %", page)
