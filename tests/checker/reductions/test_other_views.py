@@ -32,6 +32,7 @@ from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.replayed_counterexamples import assert_replays
 from tests.checker.reductions.test_all_cases_at_once import by_single_views, case_by_case
+from tests.selection import as_slow
 from tests.soaking import scaled, seed_range
 
 VOTE = replace(PAPER, other_view="vote")
@@ -80,7 +81,8 @@ def test_each_liar_proposes_for_its_first_view_beyond_the_bounds(pattern, views)
 
 
 @pytest.mark.parametrize(
-    "condition", ["message.view < node.state.view", "message.view > node.state.view", "1 / 0"]
+    "condition",
+    ["message.view < node.state.view", *as_slow("message.view > node.state.view", "1 / 0")],
 )
 def test_liars_notice_an_edit_that_reacts_to_other_views(condition: str, monkeypatch) -> None:
     config = Config(4, 1, keep_early=True)

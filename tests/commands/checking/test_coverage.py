@@ -88,6 +88,7 @@ def test_more_runs_give_no_longer_example(monkeypatch) -> None:
     assert min(savings) == 0 < max(savings)
 
 
+@pytest.mark.slow  # Plays many runs.
 def test_a_rule_that_only_a_crashing_node_applies_is_not_reached() -> None:
     question = asked(nodes=3, network="rounds", fault=CRASH, case="?AA", views=1)
     counts = measure_coverage(question, Budget()).counts

@@ -153,6 +153,7 @@ def test_other_commands_take_no_range(command, capsys) -> None:
     assert "'3-4'" in capsys.readouterr().err
 
 
+@pytest.mark.slow  # Runs several checks.
 def test_the_last_line_shows_the_first_violation(capsys) -> None:
     assert check("-n 4,5,30 -f 1 --property validity,total-order") == 1
     out = capsys.readouterr().out
