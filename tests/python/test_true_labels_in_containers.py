@@ -169,6 +169,15 @@ def test_a_file_beside_answers_in_memory_takes_the_options_of_files() -> None:
     assert truth_of("old", schema={"labels": "both.csv"}) == [0, 1, 2, 3]
 
 
+def test_without_the_argument_only_labels_beside_the_answers_count() -> None:
+    votes = pd.DataFrame({name: [*"xyyx"] for name in MODELS})
+    assert not poqi.evaluate(votes, None).accuracy
+    votes.to_csv("votes.csv", index=False)
+    Path("labels.txt").write_text("x\ny\ny\ny\n")
+    assert poqi.evaluate("votes.csv", None).accuracy["poqi"] == 0.75
+    assert poqi.evaluate("votes.csv", [*"xyyx"]).accuracy["poqi"] == 1
+
+
 def test_a_list_can_have_a_class_that_no_model_scores_or_count_from_1() -> None:
     scores = np.eye(3)[[0, 1, 2, 2]] * 0.7 + 0.1
     assert truth_of([0, 1, 2, 3], votes=scores) == [0, 1, 2, 3]

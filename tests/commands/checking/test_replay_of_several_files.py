@@ -1,4 +1,7 @@
-"""``poqi trace replay`` (``commands.trace_replay``) has a line for each file, and counts them."""
+"""``poqi trace replay`` has a line for each file, and counts them.
+
+Tests of :mod:`poqi.commands.trace_replay` and :mod:`poqi.checking.replay_answer`.
+"""
 
 import json
 import shutil
@@ -11,6 +14,7 @@ import poqi_traces
 from poqi.main import main
 from poqi_core.protocols import published, rules
 from tests.core.helpers.core_runs import execution
+from tests.released.test_kept_work import HERE, RELEASE_0_9
 from tests.traces.helpers.goal_runs import played, reaching
 from tests.traces.test_examples import FOLDER, ROOT
 
@@ -83,6 +87,14 @@ def test_a_property_that_was_not_checked_gets_no_verdict(replayed) -> None:
     shutil.copy(ROOT / "tests/released/c1434ea/ordered.itf.json", "old")
     status, lines = replayed("own old")
     assert (status, lines[-1]) == (1, "2 files: 1 unchanged, 1 unknown")
+
+
+def test_a_run_whose_verdict_was_corrected_is_not_judged_again(replayed) -> None:
+    shutil.copy(HERE / RELEASE_0_9 / "ballots.itf.json", "ballots")
+    status, lines = replayed("ballots split")
+    assert status == 1
+    assert lines[0].endswith("differs; unknown for termination")
+    assert "undetermined" not in json.loads("".join(replayed("ballots --json")[1]))
 
 
 def test_json_has_the_object_of_each_file_on_a_line(replayed) -> None:

@@ -1,7 +1,7 @@
 """After an edit of the core, a replay says whether the run still violates its property.
 
-Tests of :mod:`poqi.checking.fate`, :mod:`poqi.commands.trace_replay` and
-:mod:`poqi.commands.trace_shrink`.
+Tests of :mod:`poqi.checking.fate`, :mod:`poqi.checking.replay_answer`,
+:mod:`poqi.commands.trace_replay` and :mod:`poqi.commands.trace_shrink`.
 """
 
 import json

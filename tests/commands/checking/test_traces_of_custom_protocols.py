@@ -1,7 +1,8 @@
 """The run of a custom protocol is saved, shrunk and replayed.
 
 Tests of :mod:`poqi.checking.custom`, :mod:`poqi.checking.custom_report` and
-:mod:`poqi.checking.recorded`, and of what :mod:`poqi.commands.trace_replay` does with such a run.
+:mod:`poqi.checking.recorded`, and of what :mod:`poqi.commands.trace_replay` and
+:mod:`poqi.checking.replay_answer` do with such a run.
 """
 
 import sys
