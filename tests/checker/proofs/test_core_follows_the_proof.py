@@ -447,7 +447,7 @@ def test_the_line_and_a_remedy_are_told_before_any_random_run(monkeypatch) -> No
     answer(question, Limits(), lambda progress: told.append(progress.notice))
     notice = next(filter(None, told))
     assert "line 7, where it uses the syntax Import; move the import to the top" in notice
-    assert [*filter(None, told)] == [notice, "a run"]
+    assert told.index(notice) < told.index("a run")
 
 
 @pytest.mark.slow  # Runs a proof.

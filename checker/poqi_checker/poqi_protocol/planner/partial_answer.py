@@ -313,7 +313,6 @@ class PartialAnswer:
     def give_notice(self, notice: str) -> None:
         """Show ``notice`` at once, beside the progress."""
         self._tell(replace(self._progress, notice=notice))
-        self._progress = replace(self._progress, notice="")  # Later reports must not repeat it.
 
     def _tell(self, progress: Progress) -> None:
         known = (
