@@ -6,13 +6,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import poqi_traces
-from poqi.checking.loading import this_command
 from poqi.checking.plain_check import PlainReport
 from poqi.checking.question_report import QuestionReport
 from poqi.checking.report import CheckReport
 from poqi.checking.requests import CheckRequest
 from poqi.checking.scope import Scope
 from poqi.checking.scope_text import describe_bounds, describe_runs
+from poqi.checking.spelling import this_command
 from poqi_checker.budget import STOP_REASONS, Budget, Resource
 from poqi_checker.poqi_protocol.analyses.rule_coverage import RULES, RuleCoverage, measure_coverage
 from poqi_checker.verdict import Verdict

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from poqi.checking.custom_report import CustomReport, CustomSimulationReport, MembershipReport
-from poqi.checking.loading import Own, load_protocol, this_command
+from poqi.checking.loading import Own, load_protocol
 from poqi.checking.members import build_membership_change
 from poqi.checking.requests import (
     CheckRequest,
@@ -21,7 +21,7 @@ from poqi.checking.requests import (
     CustomSimulationRequest,
     SearchSettings,
 )
-from poqi.checking.spelling import spell_nodes
+from poqi.checking.spelling import spell_nodes, this_command
 from poqi_checker.actors.saving.user_files import noting_files
 from poqi_checker.actors.search.engines import advice_on_speed
 from poqi_checker.budget import Budget

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from poqi.checking.loading import run_as_json, this_command
+from poqi.checking.loading import run_as_json
 from poqi.checking.report import (
     CheckReport,
     TableReport,
@@ -13,6 +13,7 @@ from poqi.checking.report import (
     list_effort,
 )
 from poqi.checking.scope_table import scope_table
+from poqi.checking.spelling import this_command
 from poqi.checking.verdict_table import Row, VerdictTable
 from poqi.checking.verdicts import PropertyVerdict
 from poqi_checker.budget import STOP_REASONS, Resource

@@ -1,7 +1,6 @@
 """Open what the commands are given: a trace file, a cluster's folder, or a custom protocol."""
 
 import re
-import shlex
 import sys
 import traceback
 from collections.abc import Callable
@@ -18,10 +17,8 @@ from poqi_common.errors import CommandError
 from poqi_common.fileio import cache_folder
 from poqi_common.output import STANDARD_STREAM
 from poqi_common.progress import TaskProgress
-from poqi_common.terminal import columns, has_colours
 from poqi_core.runs.possible_events import DepartureError
 from poqi_traces.itf.file import AnyTrace, read_any
-from poqi_traces.text.run import ANSI, PLAIN
 
 
 def load(name: str) -> poqi_traces.Trace:
@@ -102,13 +99,6 @@ def _of_cluster(folder: Path) -> poqi_traces.Trace:
         return trace_of(folder)
 
 
-def run_as_text(trace: poqi_traces.Trace, *, everything: bool = False) -> str:
-    """Format a run for the terminal's width, in colour if the terminal supports it."""
-    style = (ANSI if has_colours() else PLAIN)._replace(width=columns())
-    with TaskProgress("writing the run"):
-        return poqi_traces.show(trace, everything=everything, style=style)
-
-
 def departure(trace: poqi_traces.Trace) -> dict[str, int | str] | None:
     """Replay a recorded run with the protocol's current code.
 
@@ -120,11 +110,6 @@ def departure(trace: poqi_traces.Trace) -> dict[str, int | str] | None:
     except DepartureError as error:
         return {"step": error.step, "reason": error.reason}
     return None
-
-
-def this_command() -> str:
-    """Return the command that the user typed, which is stored in traces."""
-    return shlex.join(["poqi", *sys.argv[1:]])
 
 
 def run_as_json(run: poqi_traces.ToldRun) -> dict[str, object]:

@@ -15,8 +15,8 @@ from poqi.checking.follow_ups import (
     spell_follow_ups,
     suggest_check,
 )
-from poqi.checking.loading import run_as_text, this_command
 from poqi.checking.report import TableReport, describe_effort, list_effort
+from poqi.checking.run_text import run_as_text
 from poqi.checking.scope import Scope
 from poqi.checking.scope_text import (
     describe_bounds,
@@ -27,7 +27,7 @@ from poqi.checking.scope_text import (
     list_limits,
     tabulate_scope,
 )
-from poqi.checking.spelling import build_request, spell_check, spell_violation
+from poqi.checking.spelling import build_request, spell_check, spell_violation, this_command
 from poqi.checking.verdict_table import VerdictTable
 from poqi.checking.verdicts import SearchVerdict, build_verdict
 from poqi_checker.budget import Limits, Resource

@@ -18,6 +18,7 @@ from pathlib import Path
 
 import poqi_traces
 from poqi.checking import loading
+from poqi.checking.run_text import run_as_text
 from poqi_checker.model import ModelError
 from poqi_common.errors import CommandError, Exit
 from poqi_common.output import STANDARD_STREAM
@@ -143,7 +144,7 @@ class RecordedPoqiRun(RecordedRun):
     def text(self, *, everything: bool) -> str:
         """Return the run as text, after the decisions if it is the run of a cluster."""
         decisions = loading.cluster_decisions(self.name, self.trace)
-        return decisions + loading.run_as_text(self.trace, everything=everything).removesuffix("\n")
+        return decisions + run_as_text(self.trace, everything=everything).removesuffix("\n")
 
     def drawing(self, *, as_page: bool, everything: bool) -> str:
         """Return the run as a web page, or as a picture in SVG."""

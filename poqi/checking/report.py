@@ -9,12 +9,11 @@ import sys
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import ClassVar
+from typing import TYPE_CHECKING, ClassVar
 
 from poqi.checking.verdict_table import VerdictTable, format_table
 from poqi.checking.verdicts import PropertyVerdict
 from poqi_checker.budget import STOP_REASONS
-from poqi_checker.model import Findings
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.verdict import Verdict
 from poqi_common.errors import Exit
@@ -24,6 +23,9 @@ from poqi_common.terminal import fitted, print_message
 from poqi_common.words import counted
 from poqi_core.version import format_fields
 from poqi_traces import OwnTrace, Trace, write, write_own
+
+if TYPE_CHECKING:  # A check of PoQI does not load the code for custom protocols.
+    from poqi_checker.model import Findings
 
 AUDIT = "how each verdict was reached, and further commands"
 """What ``--verbose`` adds to the first screen of a check."""
@@ -159,7 +161,7 @@ def _save_counterexample(report: CheckReport, file: Path | None) -> Path | None:
 
 
 def describe_effort(
-    search: QuestionResult | Findings,
+    search: "QuestionResult | Findings",
     seconds: float,
     *,
     engines: Sequence[str] = (),
@@ -180,7 +182,7 @@ def describe_effort(
     return ", ".join(parts)
 
 
-def list_effort(search: QuestionResult | Findings, seconds: float) -> dict[str, object]:
+def list_effort(search: "QuestionResult | Findings", seconds: float) -> dict[str, object]:
     """Return the JSON fields for the size and duration of the search of any protocol."""
     return {
         "instances": search.instances,

@@ -21,7 +21,6 @@ from poqi.arguments.values import (
 )
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError, parse_patterns
-from poqi_checker.model import ENGINES as CUSTOM_ENGINES
 from poqi_checker.poqi_protocol.planner.shortest import work_for_shortest
 from poqi_checker.question import ENGINES, Question, properties_named
 from poqi_checker.random_runs import Series
@@ -432,6 +431,8 @@ def _check_time_limit(value: object) -> float | None:
 
 
 def _check_custom_engine(engine: str) -> None:
+    from poqi_checker.model import ENGINES as CUSTOM_ENGINES  # Slow to import.
+
     if engine not in ("auto", *CUSTOM_ENGINES):
         raise CommandError(f"the engine {engine} can check only PoQI's own protocol")
 

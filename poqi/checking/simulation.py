@@ -7,7 +7,6 @@ from pathlib import Path
 
 import poqi_traces
 from poqi.checking.follow_ups import find_place_in_paper
-from poqi.checking.loading import this_command
 from poqi.checking.report import TableReport
 from poqi.checking.requests import SimulationRequest
 from poqi.checking.scope import Scope
@@ -19,6 +18,7 @@ from poqi.checking.scope_text import (
     describe_runs,
     list_runs,
 )
+from poqi.checking.spelling import this_command
 from poqi.checking.verdict_table import Row, VerdictTable
 from poqi.checking.verdicts import PropertyVerdict
 from poqi_checker.instance import QuestionError, pattern_text

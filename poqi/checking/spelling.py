@@ -1,6 +1,7 @@
 """A request as a command: the one that a trace names, and every check that PoQI suggests."""
 
 import shlex
+import sys
 from dataclasses import replace
 
 from poqi.arguments.values import plain_value
@@ -19,6 +20,11 @@ _FIRST = (
     *("samples", "labels", "network", "losses", "partition"),
 )
 """The options with which a command begins; the properties end the question."""
+
+
+def this_command() -> str:
+    """Return the command that the user typed, which is stored in traces."""
+    return shlex.join(["poqi", *sys.argv[1:]])
 
 
 def spell_check(question: QuestionRequest, command: str = "check", **settings: object) -> str:

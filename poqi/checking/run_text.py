@@ -1,0 +1,13 @@
+"""A run of PoQI's protocol as text for the terminal."""
+
+import poqi_traces
+from poqi_common.progress import TaskProgress
+from poqi_common.terminal import columns, has_colours
+from poqi_traces.text.run import ANSI, PLAIN
+
+
+def run_as_text(trace: poqi_traces.Trace, *, everything: bool = False) -> str:
+    """Format a run for the terminal's width, in colour if the terminal supports it."""
+    style = (ANSI if has_colours() else PLAIN)._replace(width=columns())
+    with TaskProgress("writing the run"):
+        return poqi_traces.show(trace, everything=everything, style=style)
