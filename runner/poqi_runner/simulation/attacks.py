@@ -16,7 +16,7 @@ copy sends only to its receiver.
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from fractions import Fraction
 from functools import cached_property
 from typing import ClassVar, NamedTuple
@@ -54,11 +54,13 @@ class Attack:
         amplitude: the sum of each output vector that a liar sends; 1 looks like probabilities.  The
             paper's averaging does not check this sum, so a larger sum gives the liar more weight.
             Majority votes and the protocol use only labels, and are unaffected.
+        crashed: the nodes that are down, whose outputs do not count; none in an experiment.
     """
 
     faulty: tuple[int, ...]
     seed: int = 0
     amplitude: float = 1.0
+    crashed: tuple[int, ...] = field(default=(), kw_only=True, repr=False)
 
     deceives: ClassVar[bool] = False
     """True if faulty nodes can send outputs that differ from their networks' real ones."""
@@ -135,7 +137,8 @@ class _VoteAwareAttack(Attack):
         return self.generator()
 
     def _honest(self, view: AttackView) -> list[int]:
-        return [node for node in range(len(view.labels)) if node not in self.faulty]
+        others = {*self.faulty, *self.crashed}
+        return [node for node in range(len(view.labels)) if node not in others]
 
     def _honest_labels(self, view: AttackView) -> HonestLabels:
         """Find the two most frequent labels among the honest nodes.

@@ -46,16 +46,24 @@ class SimilarSamples:
             every sample must be simulated.
     """
 
-    def __init__(self, config: Config, faulty: Sequence[int], network: SendingOrder) -> None:
+    def __init__(
+        self,
+        config: Config,
+        faulty: Sequence[int],
+        network: SendingOrder,
+        crashed: Sequence[int] = (),
+    ) -> None:
         """Create an empty cache.
 
         On a cache miss, the pattern of lies is simulated on a separate set of nodes.  These nodes
         communicate over ``network``, which must contain no messages yet.
         """
         self._config, self._faulty = config, faulty
+        self._crashed = crashed
+        self._not_honest = {*faulty, *crashed}
         # Reuse requires a protocol that agrees on evidence, and a deterministic delivery order.
         self.can_be_used = config.uses_evidence and network.repeats
-        self._exchange = MessageExchange(config, faulty, network)
+        self._exchange = MessageExchange(config, faulty, network, crashed)
         self._known: dict[tuple[int, LiePattern], tuple[SentCounts, Mapping[int, int]] | None] = {}
 
     def result_for(self, sample: int, claimed: Mapping[int, Sequence[Label]]) -> KnownResult | None:
@@ -90,12 +98,12 @@ class SimilarSamples:
             return {*self._faulty}
         # Only faulty leaders before the first honest one matter.  For any other node, only the
         # prediction that it sends to that honest leader counts.
-        lying: set[int] = set()
-        while (leader := self._config.leader(sample, len(lying))) in self._faulty:
-            if leader in lying:
+        leaders: set[int] = set()
+        while (leader := self._config.leader(sample, len(leaders))) in self._not_honest:
+            if leader in leaders:
                 return None
-            lying.add(leader)
-        return lying
+            leaders.add(leader)
+        return leaders.difference(self._crashed)
 
     def _simulate_pattern(
         self, leader: int, pattern: LiePattern
@@ -116,7 +124,7 @@ class SimilarSamples:
         evidence = exchange.evidence()
         if (
             evidence is None
-            or len(evidence) < nodes
+            or len(evidence) < nodes - len(self._crashed)
             or exchange.common_view() is None
             or len(exchange.interventions) > given_up
         ):

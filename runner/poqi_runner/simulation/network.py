@@ -26,6 +26,7 @@ from poqi_core import Config, Label, NodeState, initial
 from poqi_core.messages.events import Event, NextSample
 from poqi_core.protocols.running_timers import collection_timer, round_end, time_out
 from poqi_runner.simulation.books import Books, RewardChanges
+from poqi_runner.simulation.crashes import has_crashed_primary, list_running, most_timeouts
 from poqi_runner.simulation.evidence import SignedLabels, read_signed_labels
 from poqi_runner.simulation.step_cache import BookEntry, CachedState, Renumbering, StepCache
 
@@ -118,11 +119,11 @@ class NodeCopy(NamedTuple):
     receiver: int | None
 
 
-def initial_copies(config: Config, faulty: Sequence[int]) -> list[NodeCopy]:
+def initial_copies(config: Config, faulty: Sequence[int], crashed: Sequence[int]) -> list[NodeCopy]:
     """Return the honest nodes and the copies of the faulty ones, as they wait for sample 0."""
     return [
         NodeCopy(initial(config, node), receiver)
-        for node in range(config.nodes)
+        for node in list_running(config.nodes, crashed)
         for receiver in (range(config.nodes) if node in faulty else (None,))
         if receiver != node
     ]
@@ -157,6 +158,8 @@ class SampleResult(NamedTuple):
     sent: SentCounts
     is_given_up: bool
     """True if the simulation gave up the sample, because a node was stuck."""
+    is_stuck_by_crash: bool
+    """The result of :func:`is_stuck_by_crash`."""
     views: int
     """The result of :func:`count_views` for the first honest node."""
 
@@ -169,19 +172,28 @@ class MessageExchange:
         books: the rewards and decisions of each honest node.
         sent: the message counts so far.
         interventions: the samples that the simulation gave up, because a node was stuck.
+        stuck_by_crash: those of them for which :func:`is_stuck_by_crash` holds.
         latest_views: :func:`count_views` for the first honest node and the latest sample.
     """
 
-    def __init__(self, config: Config, faulty: Sequence[int], network: SendingOrder) -> None:
+    def __init__(
+        self,
+        config: Config,
+        faulty: Sequence[int],
+        network: SendingOrder,
+        crashed: Sequence[int] = (),
+    ) -> None:
         """Create nodes that wait for sample 0; ``network`` must be empty."""
         self.config = config
         self._network = network
+        self._crashed = crashed
+        self._most_timeouts = most_timeouts(config, crashed)
         self._numbers = Renumbering()
         self._steps = StepCache(config)
         self._known_samples: dict[tuple[object, ...], SampleResult] = {}
         self._all = [
             RunningNode(self._steps.waiting_state(state.node, 0, 0), receiver)
-            for state, receiver in initial_copies(config, faulty)
+            for state, receiver in initial_copies(config, faulty, crashed)
         ]
         self._nodes = [
             [node for node in self._all if node.node == number] for number in range(config.nodes)
@@ -192,6 +204,7 @@ class MessageExchange:
         self.sent: SentCounts = Counter()
         self._sent_for_sample: SentCounts = Counter()
         self.interventions: list[int] = []
+        self.stuck_by_crash: list[int] = []
         self.latest_views = 0
 
     def start_at(self, sample: int, view: int, rewards: tuple[Fraction, ...]) -> None:
@@ -293,6 +306,8 @@ class MessageExchange:
         self.latest_views = result.views
         if result.is_given_up:
             self.interventions.append(sample)
+        if result.is_stuck_by_crash:
+            self.stuck_by_crash.append(sample)
 
     def _clear_caches(self) -> None:
         """Clear all caches.  Call this only when no message is in flight."""
@@ -339,7 +354,8 @@ class MessageExchange:
         if self.config.counts_votes:  # The lowest label is the last resort in a tie.
             order = sorted(predicted)
         else:  # Numbering the labels from the primary onwards gives more cache hits.
-            primary = self._all.index(self._nodes[self.config.primary(view)][0])
+            copies = self._nodes[self.config.primary(view)]  # A crashed node has none.
+            primary = self._all.index(copies[0]) if copies else 0
             order = predicted[primary:] + predicted[:primary]
         indices = {label: self._numbers.index(label) for label in dict.fromkeys(order)}
         return [indices[label] for label in predicted]
@@ -370,12 +386,15 @@ class MessageExchange:
             if node.receiver is not None:
                 self._handle(node, event)
         self._deliver(arriving)
-        while self._run_out_timers(sample):
+        for _ in range(self._most_timeouts):
+            if not self._run_out_timers(sample):
+                break
             self._deliver(len(self._network))
-        views = count_views(before, self._honest[0].cached.state, sample)
-        is_given_up = any(is_undecided(node.cached.state, sample) for node in self._honest)
+        states = [node.cached.state for node in self._honest]
+        views = count_views(before, states[0], sample)
+        is_given_up = any(is_undecided(state, sample) for state in states)
         if is_given_up:
-            view = max(node.cached.state.view for node in self._honest) + 1
+            view = max(state.view for state in states) + 1
             for node in self._honest:
                 self._trigger(node, NextSample(sample + 1, view))
         assert not self._network.pending, "no message outlasts its sample"
@@ -384,6 +403,7 @@ class MessageExchange:
             entries=tuple(node.entries for node in self._honest),
             sent=self._sent_for_sample,
             is_given_up=is_given_up,
+            is_stuck_by_crash=is_stuck_by_crash(self.config, states, sample, self._crashed),
             views=views,
         )
 
@@ -461,6 +481,14 @@ class MessageExchange:
 def is_undecided(state: NodeState, sample: int) -> bool:
     """Return whether a node has neither decided ``sample`` nor moved on to a later one."""
     return state.sample <= sample and not state.decided
+
+
+def is_stuck_by_crash(
+    config: Config, honest: Sequence[NodeState], sample: int, crashed: Sequence[int]
+) -> bool:
+    """Return whether all honest nodes are stuck on ``sample``, under a crashed primary."""
+    are_stuck = all(is_undecided(state, sample) for state in honest)
+    return are_stuck and has_crashed_primary(config, honest, crashed)
 
 
 def next_view(state: NodeState) -> int:

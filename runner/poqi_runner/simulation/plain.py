@@ -15,12 +15,14 @@ from poqi_core.node.step_outputs import Decided, Output, Send, Settled
 from poqi_core.protocols.running_timers import collection_timer, round_end, time_out
 from poqi_runner.errors import DataError
 from poqi_runner.simulation.books import Disputes
+from poqi_runner.simulation.crashes import most_timeouts
 from poqi_runner.simulation.evidence import SignedLabels, read_signed_labels
 from poqi_runner.simulation.network import (
     NodeCopy,
     SendingOrder,
     SentCounts,
     count_views,
+    is_stuck_by_crash,
     is_undecided,
     next_view,
 )
@@ -53,12 +55,13 @@ class PlainExchange:
         honest: the honest nodes, in ascending order.
         sent: the message counts so far.
         interventions: the samples that were given up, because a node was stuck.
+        stuck_by_crash: those of them for which :func:`.is_stuck_by_crash` holds.
         latest_views: :func:`.count_views` for the first honest node and the latest sample.
         steps: a list to which the steps of honest nodes are added, if the caller sets one.
     """
 
     def __init__(self, config: Config, nodes: Iterable[NodeCopy], network: SendingOrder) -> None:
-        """Create nodes in the given states; ``network`` must be empty."""
+        """Create nodes in the given states; all others are crashed.  ``network`` must be empty."""
         self._config = config
         self._network = network
         self._all = [PlainNode(state, receiver) for state, receiver in nodes]
@@ -66,13 +69,15 @@ class PlainExchange:
             [node for node in self._all if node.state.node == number]
             for number in range(config.nodes)
         ]
+        self._crashed = [number for number, copies in enumerate(self._copies) if not copies]
         self.honest = [node for node in self._all if node.receiver is None]
         self.sent: SentCounts = Counter()
         self.interventions: list[int] = []
+        self.stuck_by_crash: list[int] = []
         self.latest_views = 0
         self.steps: list[TakenStep] | None = None
-        # With edited rules a sample may never end.  The shipped ones stay far below these limits.
-        self._most_timeouts = 4 * (config.nodes + config.conflict_after)
+        self._most_timeouts = most_timeouts(config, self._crashed)
+        # With edited rules a sample may never end.  The shipped ones stay far below this limit.
         self._most_messages = 25 * self._most_timeouts * len(self._all) ** 2
 
     def simulate_sample(
@@ -113,7 +118,10 @@ class PlainExchange:
 
     def _give_up(self, sample: int) -> None:
         self.interventions.append(sample)
-        view = max(node.state.view for node in self.honest) + 1
+        states = [node.state for node in self.honest]
+        if is_stuck_by_crash(self._config, states, sample, self._crashed):
+            self.stuck_by_crash.append(sample)
+        view = max(state.view for state in states) + 1
         for node in self.honest:
             self._handle(node, NextSample(sample + 1, view))
 

@@ -29,7 +29,7 @@ from poqi_common.garbage import collector_paused
 from poqi_core import Config, Label
 from poqi_core.history import Entry, Record
 from poqi_core.messages.message_types import SignedPrediction
-from poqi_core.messages.prediction import Batch
+from poqi_core.messages.prediction import ABSTAINS, Batch
 from poqi_core.node.state import awaited_sample
 from poqi_core.node.step_outputs import Decided, DecisionRule
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
@@ -156,6 +156,8 @@ class SimulatedRun:
         settings: None if the nodes only stand in for a count of the votes.
         reward_history: the table of the first honest node at even intervals, from the start to the
             end; only for the published protocol.
+        stuck_by_crash: the ``interventions`` at which all honest nodes were stuck, under a crashed
+            primary or leader.
     """
 
     honest: tuple[NodeRun, ...]
@@ -164,6 +166,7 @@ class SimulatedRun:
     sent_by_faulty: int
     settings: RunSettings | None = None
     reward_history: tuple[RewardPoint, ...] = ()
+    stuck_by_crash: tuple[int, ...] = ()
 
     @property
     def has_one_history(self) -> bool:
@@ -229,8 +232,8 @@ class Simulation:
     """Simulated nodes that decide the samples of a data set.
 
     Attributes:
-        predictions: the label of each node's own network, or -1 if all its outputs are equal;
-            int64, shape (nodes, samples).
+        predictions: the label of each node's own network, or -1 if all its outputs are equal or
+            the node is crashed; int64, shape (nodes, samples).
         signed: the label that honest nodes accept as each node's prediction, even if it is a lie;
             int64, shape (nodes, samples).
         is_cached: False once the run does without the caches.
@@ -256,6 +259,7 @@ class Simulation:
         self.config = replace(config, samples=None)
         self._vectors = vectors
         self.predictions = votes_in_protocol(config, vectors)
+        self.predictions[[*attack.crashed]] = ABSTAINS
         self.signed = self.predictions.copy() if attack.faulty else self.predictions
         self.attack = attack
         self.is_cached = True
@@ -269,8 +273,8 @@ class Simulation:
         self._reward_history: list[RewardPoint] = []
         self._choice = SampleChoice()
         self._is_check_due = False
-        self._exchange = MessageExchange(self.config, attack.faulty, network)
-        self._similar_samples = SimilarSamples(self.config, attack.faulty, network)
+        self._exchange = MessageExchange(self.config, attack.faulty, network, attack.crashed)
+        self._similar_samples = SimilarSamples(self.config, attack.faulty, network, attack.crashed)
         self._sent: SentCounts = Counter()
         """Counts of the messages that the nodes would have sent for the skipped samples."""
         self._first_skipped = 0
@@ -313,7 +317,7 @@ class Simulation:
         self.is_cached = False
         self.attack, network = self._at_the_start
         self.signed[:] = self.predictions
-        plain = PlainExchange(self.config, initial_copies(self.config, self.attack.faulty), network)
+        plain = PlainExchange(self.config, self._initial_copies(), network)
 
         def decide(sample: int, claimed: Mapping[int, Sequence[Label]]) -> None:
             plain.simulate_sample(sample, self.predictions[:, sample].tolist(), claimed)
@@ -326,7 +330,7 @@ class Simulation:
             (node.state.node, node.decided, node.state.rewards, node.disputes)
             for node in plain.honest
         ]
-        return self._result(nodes, plain.interventions, plain.sent)
+        return self._result(nodes, plain, plain.sent)
 
     def run_until(
         self, begin: int, end: int, progress: Callable[[int], object] = lambda done: None
@@ -354,7 +358,10 @@ class Simulation:
                 return end, None
         self.is_cached = False
         self.attack, self.network = self._at_the_start
-        return 0, initial_copies(self.config, self.attack.faulty)
+        return 0, self._initial_copies()
+
+    def _initial_copies(self) -> list[NodeCopy]:
+        return initial_copies(self.config, self.attack.faulty, self.attack.crashed)
 
     def draw_claims(
         self, sample: int, rewards: Callable[[], Sequence[Fraction]]
@@ -373,7 +380,7 @@ class Simulation:
             (books.node, books.decided, books.rewards, books.disputes)
             for books in self._exchange.books
         ]
-        return self._result(nodes, self._exchange.interventions, self._exchange.sent + self._sent)
+        return self._result(nodes, self._exchange, self._exchange.sent + self._sent)
 
     def _each_sample(
         self,
@@ -480,7 +487,7 @@ class Simulation:
     def _result(
         self,
         nodes: Iterable[tuple[int, Sequence[Decided], Sequence[Fraction], Disputes]],
-        interventions: Sequence[int],
+        exchange: MessageExchange | PlainExchange,
         messages: SentCounts,
     ) -> SimulatedRun:
         """Put a run together from each honest node's number, decisions, rewards and disputes."""
@@ -503,7 +510,7 @@ class Simulation:
             sent[kind] += number
         return SimulatedRun(
             honest=tuple(runs),
-            interventions=tuple(interventions),
+            interventions=tuple(exchange.interventions),
             sent_by_kind=dict(sent.most_common()),
             sent_by_faulty=sum(n for (_, by_faulty), n in messages.items() if by_faulty),
             settings=RunSettings(
@@ -514,6 +521,7 @@ class Simulation:
                 self.attack.seed,
             ),
             reward_history=tuple(self._reward_history),
+            stuck_by_crash=tuple(exchange.stuck_by_crash),
         )
 
     def _are_in_same_state(self) -> bool:
@@ -573,7 +581,9 @@ class Simulation:
         assert view is not None, "samples are predicted only for nodes in the same state"
         signed = enumerate(self.signed[:, begin:until].tolist())
         evidence = tuple(
-            SignedPrediction(node, begin, Batch(0, tuple(labels))) for node, labels in signed
+            SignedPrediction(node, begin, Batch(0, tuple(labels)))
+            for node, labels in signed
+            if node not in self.attack.crashed
         )
         rewards = tuple(self._exchange.books[0].rewards)
         outcome = compute_outcome(self.config, view, rewards, begin, evidence)

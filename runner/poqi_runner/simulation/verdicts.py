@@ -31,6 +31,7 @@ class RunVerdicts(NamedTuple):
         left_behind: those that were given up at some honest nodes, while others have finished.
         open_conflicts: the others of ``unfinished`` that are conflict samples where they are open.
         without_label: all honest nodes agree that the sample has no label, which violates nothing.
+        stuck_by_crash: the ``deadlocks`` under a crashed primary or leader.
     """
 
     disagreements: tuple[int, ...] = ()
@@ -41,6 +42,7 @@ class RunVerdicts(NamedTuple):
     left_behind: tuple[int, ...] = ()
     open_conflicts: tuple[int, ...] = ()
     without_label: tuple[int, ...] = ()
+    stuck_by_crash: tuple[int, ...] = ()
 
     @property
     def failed_samples(self) -> dict[str, tuple[int, ...]]:
@@ -96,6 +98,7 @@ def judge_run(run: SimulatedRun) -> RunVerdicts:
         tuple(sample for sample in sorted(given_up) if holders[sample]),
         tuple(sorted(unfinished - given_up - skipped)),
         tuple(one for one in samples if labels[one] == {None} and one not in unfinished),
+        run.stuck_by_crash,
     )
 
 
