@@ -77,6 +77,7 @@ class NodeAnswers(NamedTuple):
         key_columns: the columns from which ``samples`` was made; None if there are none.
         keeps_numbers: True if ``classes`` are only for display, and the answers are class numbers.
         answer_type: the dtype in which most estimators predict; empty if there are none.
+        agreeing_by_chance: the models of which a warning says that they agree only by chance.
     """
 
     votes: NDArray[np.int64] | SparseVotes
@@ -92,6 +93,7 @@ class NodeAnswers(NamedTuple):
     key_columns: KeyColumns | None = None
     keeps_numbers: bool = False
     answer_type: str = ""
+    agreeing_by_chance: tuple[str, ...] = ()
 
     @property
     def labels(self) -> NDArray[np.int64]:

@@ -69,15 +69,26 @@ def outsider_of(findings: VoteFindings) -> tuple[int, str] | None:
     return first, clause
 
 
-def suspicion_of(marked: Sequence[MarkedModel], models: int) -> ShortAnswer:
-    """Say who of a number of ``models`` is suspicious."""
+def suspicion_of(
+    marked: Sequence[MarkedModel], models: int, by_chance: Sequence[str]
+) -> ShortAnswer:
+    """Say who of a number of ``models`` is suspicious; those in ``by_chance`` have a warning."""
     if models < 3:
         return ShortAnswer("Unknown", "It takes three models to tell which one is at odds.")
+    if not marked and by_chance:
+        first, *others = by_chance
+        sentence = tag(
+            "span",
+            named(titled(first, "model")),
+            f" and {len(others):,} more agree" if others else " agrees",
+            " with the others only by chance, but the evidence is too weak to name a suspect.",
+        )
+        return ShortAnswer("Cannot tell", sentence, is_alarming=True)
     if not marked:
         return ShortAnswer(
             "Nobody",
-            "There is no firm evidence that a model guesses, replaces one class with another, or "
-            "has a backdoor; rare lies go unnoticed.",
+            "There is no firm evidence that a model guesses, is stuck, replaces one class with "
+            "another, or has a backdoor; rare lies go unnoticed.",
         )
     headline = counted(len(marked), "model") if marked[1:] else named(marked[0].name)
     return ShortAnswer(headline, marked[0].sentence, is_alarming=True)

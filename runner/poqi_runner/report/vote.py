@@ -104,7 +104,7 @@ def vote_report(
     properties = []
     if findings.run and not run and place == "sample":  # Edited rules have replaced the count.
         properties.append(properties_section(findings, findings.run))
-    suspicion = suspicion_of(marked, len(findings.node_names))
+    suspicion = suspicion_of(marked, len(findings.node_names), findings.agreeing_by_chance)
     if run and findings.faulty:  # The search for suspects does not see the simulated lies.
         suspicion = suspicion._replace(question="Who stands out before any lie is added?")
     sections = (

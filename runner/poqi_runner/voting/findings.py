@@ -68,6 +68,7 @@ class VoteFindings:
         edited_rules: the places at which ``poqi_core`` was edited; empty for the shipped rules.
         protocol: the profile, and the readings that differ from it; empty if that is unknown.
         renumbering: how PoQI has turned the true labels into classes, if it had to; or "".
+        agreeing_by_chance: the models of which a warning says that they agree only by chance.
     """
 
     labels: NDArray[np.int64]
@@ -97,6 +98,7 @@ class VoteFindings:
     edited_rules: tuple[str, ...] = ()
     protocol: str = ""
     renumbering: str = ""
+    agreeing_by_chance: tuple[str, ...] = ()
 
     def __setstate__(self, state: dict[str, object]) -> None:
         # Earlier releases stored the votes as predictions.
@@ -239,8 +241,11 @@ class VoteFindings:
         A voter outside a :attr:`bloc` is listed only if it is also a suspect without the bloc.
         """
         votes = self.evidence.votes if self.evidence and self.known else self.votes
+        able = better_than_vote(self)
+        # A stuck model can beat the vote if its class is frequent, so that alone does not clear it.
+        faultless = able and able & {*np.flatnonzero(voter_records(self).accuracy == 1).tolist()}
         suspects = suspicious_nodes(
-            votes, self.node_names, self.classes, better_than_vote(self), self.samples
+            votes, self.node_names, self.classes, able, self.samples, faultless=faultless
         )
         if not suspects or self.bloc_evidence is None:
             return suspects

@@ -1,9 +1,10 @@
 """Name the models whose answers look like lies or poison, without true labels.
 
 Each model is compared with the majority of the others.  To avoid reporting honest but weak models,
-only three cases count as suspicious:
+only four cases count as suspicious:
 
 - The model's answers are no better than chance.
+- The model is *stuck*: it gives one answer throughout, also where the others clearly give another.
 - The model is accurate on most classes, but systematically replaces one class by another, as after
   label poisoning.
 - The model turns some inputs of most classes into a target class, as a backdoor does, and the
@@ -26,9 +27,11 @@ from poqi_runner.voting.tally import (
     VoteTally,
     drawn_samples,
     excerpt_of,
+    find_constant_models,
     part_of,
     samples_answered_by,
     size_of,
+    tallies,
     votes_of_models,
 )
 
@@ -49,6 +52,12 @@ _CHANCE = 0.05
 
 A model counts as guessing if Cohen's kappa between its answers and the other models' majority is
 below this value.  Kappa is 0 for random answers, and 1 for perfect agreement.
+"""
+
+_CONTRADICTED = 20
+"""Number of samples on which the others must firmly contradict a model that has only one answer.
+
+An honest model can miss all samples of a rare class if there are only a few.
 """
 
 _REPLACED = 0.6
@@ -105,7 +114,7 @@ they give for dogs, one imaginary mistake other than "cat" is added.
 """
 
 _FIRM = 0.75
-"""Share of the other models that must agree on a sample for it to count as evidence of a backdoor.
+"""Share of the other models that must agree on a sample for it to count as a clear case.
 
 Honest mistakes gather on hard samples, whereas a trigger also turns the easy ones.
 """
@@ -311,12 +320,13 @@ def suspicious_nodes(
     able: Collection[int] = (),
     samples: Sequence[object] = (),
     among: Collection[int] | None = None,
+    faultless: Collection[int] = (),
 ) -> tuple[Suspect, ...]:
     """Return the models whose answers look like lies or poison, the most suspicious one first.
 
     The models in ``able`` are known not to guess, however much they differ from the others.
     ``samples`` has the names by which examples are called.  With ``among``, only these models are
-    judged.
+    judged.  The models in ``faultless`` are known not to be stuck.
     """
     drawn = drawn_samples(table, _VOTES_OF_A_MODEL * size_of(table)[0])
     tally = VoteTally(part_of(table, drawn))
@@ -338,18 +348,27 @@ def suspicious_nodes(
         ]
         sign = max(signs, key=lambda sign: round(sign.probability, 2), default=None)
         if sign is not None and sign.probability >= _SURE:
-            accused[node] = sign
+            target = None if sign.target is None else int(labels[sign.target])
+            accused[node] = sign._replace(target=target, samples=drawn[sign.samples])
+    stuck = {
+        node: sign
+        for node, sign in _stuck_models(table, classes)
+        if node not in faultless and (among is None or node in among)
+    }
     # If half of the models are suspicious, it is unclear which half lies.  A backdoor is different:
-    # the other suspects have agreed with the rest on the samples that it turns.
-    if 2 * len(accused) >= len(nodes):
+    # the other suspects have agreed with the rest on the samples that it turns.  And a stuck model
+    # is of no use, whoever lies.
+    if 2 * len(accused | stuck) >= len(nodes):
         accused = {node: sign for node, sign in accused.items() if sign.is_backdoor}
     suspects = []
-    for node, sign in sorted(accused.items(), key=lambda one: -one[1].probability):
-        examples = drawn[np.sort(sign.samples)[:_EXAMPLES]].tolist()
+    for node, sign in sorted((accused | stuck).items(), key=lambda one: -one[1].probability):
+        examples = np.sort(sign.samples)[:_EXAMPLES].tolist()
         has_examples = sign.target is not None and len(table.shape) == 2
         reason = sign.reason + _where(examples, samples) if has_examples else sign.reason
         suspect = Suspect(node, nodes[node], sign.probability, reason)
-        suspect.target = None if sign.target is None else names[sign.target]
+        suspect.target = (
+            classes[sign.target] if classes and sign.target is not None else sign.target
+        )
         suspect.examples = (*examples,)
         suspects.append(suspect)
     return tuple(suspects)
@@ -405,6 +424,33 @@ def _compare(tally: VoteTally, classes: Integers) -> tuple[Integers, _Comparison
     is_unanimous = supporters == tally.cast[sample] - 1
     every = _Comparison(classes[other], classes[own], sample, is_firm, is_unanimous)
     return tally.votes.model[counts], every.part(counts)
+
+
+def _stuck_models(table: VoteTable, classes: Sequence[object]) -> Iterator[tuple[int, _Sign]]:
+    """Yield each model that is stuck on one answer, with the sign of that.
+
+    All samples count, because an excerpt would have too few of a rare class.
+    """
+    constant = find_constant_models(table, _CONTRADICTED)
+    if not constant:
+        return
+    contradicted: dict[int, list[Integers]] = {node: [] for node in constant}
+    for tally in tallies(table):
+        model, votes = _compare(tally, tally.label)
+        differs = votes.is_firm & (votes.own != votes.others)
+        model, sample = model[differs], votes.sample[differs] + tally.where.start
+        for node, blocks in contradicted.items():
+            blocks.append(sample[slice(*model.searchsorted([node, node + 1]))])
+    answered = votes_of_models(table)
+    for node, label in constant.items():
+        samples = np.concatenate(contradicted[node])
+        if len(samples) >= _CONTRADICTED:
+            reason = (
+                f"it answers {classes[label] if classes else label} in all {answered[node]:,} "
+                f"cases; the others clearly give another answer in {len(samples):,}"
+            )
+            probability = _probability_above(0.5, len(samples), len(samples))
+            yield node, _Sign(probability, reason, label, samples)
 
 
 def _guessing(votes: _Comparison) -> Iterator[_Sign]:

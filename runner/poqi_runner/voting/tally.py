@@ -120,6 +120,21 @@ def find_unanswered(table: VoteTable) -> Integers:
     return np.flatnonzero(table.max(axis=0) == ABSTAINS)
 
 
+def find_constant_models(table: VoteTable, least_votes: int) -> dict[int, int]:
+    """Return model -> its label, for those with at least ``least_votes`` that all are the same."""
+    if isinstance(table, SparseVotes):
+        ends = table.model.searchsorted(np.arange(table.shape[0] + 1))
+        busy = np.flatnonzero(np.diff(ends) >= least_votes).tolist()
+        given = ((model, table.label[ends[model] : ends[model + 1]]) for model in busy)
+    else:
+        given = ((model, own[own != ABSTAINS]) for model, own in enumerate(_flat(table)))
+    return {
+        model: int(labels[0])
+        for model, labels in given
+        if len(labels) >= least_votes and (labels == labels[0]).all()
+    }
+
+
 def matches_of(table: VoteTable, labels: Integers) -> tuple[Integers, Integers]:
     """Count for each model the samples in which it gives ``labels``, and those with any answer.
 

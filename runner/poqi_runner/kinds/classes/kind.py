@@ -80,7 +80,8 @@ def _without_other_orders(job: Encoding, encoding: Encoded, votes: Indices) -> E
         for question in dict.fromkeys(map(_question_about_order, odd)):
             names = ", ".join(one.name for one in odd if _question_about_order(one) == question)
             job.complaints.warn(f"{names}: agrees with the others only by chance{question}")
-        return encoding
+        answers = encoding.answers._replace(agreeing_by_chance=tuple(one.name for one in odd))
+        return encoding._replace(answers=answers)
     # Their names must not be put on the columns of the other models.
     for model in odd:
         job.complaints.fault(
@@ -186,6 +187,7 @@ def _completed(result: Agreement, reading: LoadedAnswers, rules: Rules) -> Agree
         caveats=(*result.caveats, *reading.caveats),
         keeps_numbers=reading.answers.keeps_numbers,
         answer_type=reading.answers.answer_type,
+        agreeing_by_chance=reading.answers.agreeing_by_chance,
         counting=_counting(result, rules),
     )
 
