@@ -57,7 +57,9 @@ def format_explanation(sample: EvaluatedSample, footer: Sequence[str] = ()) -> s
     end = [
         *screen.part("Rule", describe_rules(sample)),
         *screen.part("Why", [_why(sample)]),
-        *screen.wrapped("Note", [*_describe_interventions(sample), sample.caveat]),
+        *screen.wrapped(
+            "Note", [*_describe_stand_ins(sample), *_describe_interventions(sample), sample.caveat]
+        ),
         *footer,
     ]
     for gap, views in ([""], phases[0]), ([""], phases[-1]), ([], phases[-1]):
@@ -108,6 +110,8 @@ def _headline(sample: EvaluatedSample) -> str:
         return f"{name} violates termination: {why} leaves {who} undecided."
     if not decided:
         return f"{name} has no label, and all honest nodes agree on that."
+    if sample.is_unanswered:
+        return f"{name} is undecided: no model answers it."
     return f"{name} is decided: every honest node has {letter(decided[0])}."
 
 
@@ -119,6 +123,21 @@ def _left_behind(sample: EvaluatedSample) -> list[int]:
     """Return the nodes without a result, if the sample was given up and others have one."""
     waiting = _list_undecided(sample)
     return waiting if sample.is_given_up and len(waiting) < len(sample.run.honest) else []
+
+
+def _describe_stand_ins(sample: EvaluatedSample) -> Iterator[str]:
+    """Yield on which votes the nodes ran, if no model answers the sample."""
+    if not sample.is_unanswered:
+        return
+    has_decision = any(sample.decisions.values())
+    no_label = "The evaluation gives no label to a sample that no model answers."
+    if not sample.run.config.uses_evidence:
+        yield (
+            f"The nodes {'decided' if has_decision else 'ran'} on stand-in votes for the first "
+            f"class, as the published protocol has no abstention. {no_label}"
+        )
+    elif has_decision and sample.rules.faulty:
+        yield f"The nodes decided on the liars' votes alone. {no_label}"
 
 
 def _describe_interventions(sample: EvaluatedSample) -> Iterator[str]:

@@ -21,7 +21,7 @@ from poqi_runner.voting.findings import VoteFindings, voter_records
 from poqi_runner.voting.known import KnownSamples
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.table import overruled_majorities
-from poqi_runner.voting.tally import matches_of
+from poqi_runner.voting.tally import find_unanswered, matches_of
 
 _MOST_LISTED = 100
 """Number of nodes up to which the rewards of a counted vote are repeated for each node."""
@@ -46,7 +46,7 @@ def _count_partly_decided(vote: VoteFindings) -> int:
     """Count the samples that only some honest nodes have decided."""
     if vote.run is None:
         return 0
-    is_undecided = vote.run.labels < 0
+    is_undecided = np.delete(vote.run.labels, find_unanswered(vote.votes), axis=1) < 0
     return int((is_undecided.any(axis=0) & ~is_undecided.all(axis=0)).sum())
 
 
@@ -144,8 +144,12 @@ def _decisions(vote: VoteFindings) -> dict[str, object]:
     if run is None:
         by_node = dict.fromkeys(range(len(vote.node_names)), decided_by)
     else:
+        unanswered = {*find_unanswered(vote.votes).tolist()}
         by_node = {
-            node.node: count_decisions(rule and rule.value for rule in node.rules)
+            node.node: count_decisions(
+                None if rule is None or sample in unanswered else rule.value
+                for sample, rule in enumerate(node.rules)
+            )
             for node in run.honest
         }
     verdicts = judge_run(run) if run else RunVerdicts()

@@ -24,6 +24,7 @@ from poqi_runner.voting.crowd import is_crowd
 from poqi_runner.voting.decisions import UNDECIDED
 from poqi_runner.voting.edited_vote import MOST_NODES
 from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.tally import find_unanswered
 from poqi_runner.voting.weights import summable
 from poqi_traces import Breach, Trace
 from poqi_traces.itf.file import LARGEST_FILE, is_too_large, write_readable
@@ -60,6 +61,7 @@ class EvaluatedSample:
         truth: the name of its true label; None if it has none.
         caveat: a sentence on what the run shows only in part; usually empty.
         first_given_up: the name of the first of the run's ``interventions``, if it has any.
+        is_unanswered: True if no model answers the sample, so that it counts as undecided.
     """
 
     number: int
@@ -69,6 +71,7 @@ class EvaluatedSample:
     tie: CountedTie | None = None
     caveat: str = ""
     first_given_up: str = ""
+    is_unanswered: bool = False
 
     @property
     def is_given_up(self) -> bool:
@@ -262,9 +265,9 @@ def evaluate_sample(
     true = ABSTAINS if reading.truth is None else int(reading.truth.values[sample])
     found = found._replace(run=replace(found.run, names=names))
     first_given_up = sample_name(found.interventions[0]) if found.interventions else ""
-    return EvaluatedSample(
-        sample, found, rules, None if true < 0 else class_name(true), tie, caveat, first_given_up
-    )
+    truth = None if true < 0 else class_name(true)
+    is_unanswered = sample in find_unanswered(reading.answers.votes)
+    return EvaluatedSample(sample, found, rules, truth, tie, caveat, first_given_up, is_unanswered)
 
 
 def _simulated(

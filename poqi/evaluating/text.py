@@ -35,7 +35,7 @@ from poqi_runner.voting.table import (
     summary_of,
     suspects_of,
 )
-from poqi_runner.voting.tally import votes_of_models
+from poqi_runner.voting.tally import find_unanswered, votes_of_models
 
 _SHOWN = 5
 """Maximum number of column names in each list of the report, such as the unused columns."""
@@ -117,7 +117,7 @@ def _about_classes(
     assert vote.accuracy is not None
     verdicts = judge_run(vote.run)
     yield "\n".join([*_accuracy_of_models(vote), *_suggest_truth(evaluator)])
-    yield _paragraph(_count_outcomes(vote, verdicts))
+    yield _paragraph(_count_outcomes(vote))
     yield details
     yield _paragraph(_suspicions(vote))
     accuracy = _accuracy_of_methods(vote.accuracy, f"PoQI, {rules.profile}")
@@ -317,7 +317,7 @@ def _answers(coverage: list[float], node: int) -> str:
     return f"answers {_figure(coverage[node]):>6} %" if coverage else ""
 
 
-def _count_outcomes(vote: VoteFindings, verdicts: RunVerdicts) -> Iterator[str]:
+def _count_outcomes(vote: VoteFindings) -> Iterator[str]:
     """Yield lines that count the samples by the way in which they have ended."""
     counts = count_decisions(vote.decided_by)
     otherwise = f"experts {counts['experts']:,}, most honest {counts['most_honest']:,}"
@@ -325,10 +325,15 @@ def _count_outcomes(vote: VoteFindings, verdicts: RunVerdicts) -> Iterator[str]:
         otherwise = f"tie-break {counts['tie_break']:,}"
     yield f"decided by every honest node: consensus {counts['consensus']:,}, {otherwise}"
     if len(vote.undecided):
-        differing = len({*vote.undecided.tolist()} & {*verdicts.disagreements})
+        differing = len(vote.disagreements)
         yield (
             f"without a common label: undecided {len(vote.undecided) - differing:,}, "
             f"disagreement {differing:,}"
+        )
+    if unanswered := len(find_unanswered(vote.votes)):
+        yield (
+            f"No model answers {counted(unanswered, 'sample')}. Such a sample counts as undecided, "
+            "but the verdicts judge what the nodes did with it."
         )
     yield from about_overruled_majorities(vote)
 

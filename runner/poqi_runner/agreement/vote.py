@@ -21,7 +21,7 @@ from poqi_runner.votes import NodeAnswers, VoteScores, scores_of_votes
 from poqi_runner.voting.blocs import choose_bloc, without_models
 from poqi_runner.voting.certainty import Evidence, evidence_of_nodes
 from poqi_runner.voting.crowd import is_crowd
-from poqi_runner.voting.decisions import BY_KNOWN, UNDECIDED, Decisions, decide
+from poqi_runner.voting.decisions import BY_KNOWN, UNDECIDED, Decisions, decide, without_unanswered
 from poqi_runner.voting.edited_vote import decide_by_nodes
 from poqi_runner.voting.known import KnownLabels, KnownSamples
 from poqi_runner.voting.rules import Rules, RulesError
@@ -107,6 +107,7 @@ def _vote_by_nodes(answers: NodeAnswers, rules: Rules) -> Agreement:
     decisions, run = decide_by_nodes(
         answers.votes, gate, rules, answers.scores, independent=independent
     )
+    decisions = without_unanswered(decisions, answers.votes)
     return replace(
         _agreement(answers, rules, decisions, Evidence(answers.votes, gate)),
         disagreements=np.flatnonzero(np.array(decisions.decided_by) == "disagreement"),
@@ -264,7 +265,7 @@ def simulate(
         )
     simulation = create_simulation(scores, rules, log)
     run = simulation.run(watch, progress)
-    labels, decided_by = run.agreed
+    labels, decided_by = without_unanswered(Decisions(*run.agreed), answers.votes)
     undecided = np.flatnonzero(labels == UNDECIDED)
     histories = {node.node: partial(_history_of_run, node, scores.kept) for node in run.honest}
     decisions = Decisions(scores.classes_at(labels), decided_by)

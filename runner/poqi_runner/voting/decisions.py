@@ -14,7 +14,14 @@ from numpy.typing import NDArray
 from poqi_core.node.step_outputs import DecisionRule
 from poqi_core.protocols.rules import most_faults
 from poqi_runner.votes import Probabilities
-from poqi_runner.voting.tally import Integers, VoteTable, VoteTally, size_of, tallies
+from poqi_runner.voting.tally import (
+    Integers,
+    VoteTable,
+    VoteTally,
+    find_unanswered,
+    size_of,
+    tallies,
+)
 from poqi_runner.voting.weights import Floats, Weights
 
 UNDECIDED = -1
@@ -119,6 +126,18 @@ def decide(
         ends = tally.votes.model.searchsorted(np.arange(models + 1))
         earned += np.diff(np.flatnonzero(earns).searchsorted(ends))
     return Decisions(labels, tuple(np.array(_RULES, dtype=np.object_)[rules].tolist()))
+
+
+def without_unanswered(decisions: Decisions, table: VoteTable) -> Decisions:
+    """Make the samples undecided that have no vote in the ``table``.
+
+    Simulated nodes can decide such a sample: on lies, or on the votes for the first class that
+    stand in for missing ones in the published protocol.
+    """
+    labels, decided_by = decisions.labels.copy(), [*decisions.decided_by]
+    for sample in find_unanswered(table).tolist():
+        labels[sample], decided_by[sample] = UNDECIDED, "undecided"
+    return Decisions(labels, tuple(decided_by))
 
 
 def count_decisions(decided_by: Iterable[str | None]) -> dict[str, int]:

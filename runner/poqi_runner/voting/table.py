@@ -8,6 +8,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.arguments import spell_either
+from poqi_common.errors import IN_COMMAND
 from poqi_common.fitted_tables import fitted_table, table_of_first_models
 from poqi_common.output import AGREED_SETS
 from poqi_common.words import counted, percent
@@ -22,6 +23,7 @@ from poqi_runner.voting.strays import without_strays
 from poqi_runner.voting.tally import (
     Integers,
     VoteTable,
+    find_unanswered,
     labels_of,
     matches_of,
     part_of,
@@ -127,15 +129,17 @@ def is_mask(agreement: VoteFindings) -> bool:
 def summary_of(agreement: VoteFindings) -> Iterator[str]:
     """Yield sentences that count the agreed, tied and undecided samples."""
     nodes, total = len(agreement.node_names), agreement.labels.size
-    decided = agreement.labels != UNDECIDED
-    agree_on = "agrees on" if nodes == 1 else "agree on"
+    decided = np.count_nonzero(agreement.labels != UNDECIDED)
+    # An evaluation counts each label that its accuracy counts.  To agree takes two models.
+    is_evaluated = agreement.accuracy is not None or IN_COMMAND.get()
+    agreed = f"{'agrees' if nodes == 1 else 'agree'} on {decided - agreement.rests_on_one.sum():,}"
+    outcome = f"decided {decided:,}" if is_evaluated else agreed
     holding = agreement.holds_if_one_lies.sum()
     holds = (
         f"; {holding:,} {'answer holds' if holding == 1 else 'answers hold'} if any one node lies"
     )
     yield (
-        f"{counted(nodes, 'node')} {spell_either(command='decided', call=agree_on)} "
-        f"{decided.sum() - agreement.rests_on_one.sum():,} of {total:,} "
+        f"{counted(nodes, 'node')} {outcome} of {total:,} "
         f"{'samples' if agreement.labels.ndim == 1 else 'places'}"
         f"{holds if agreement.known is None else ''}."
     )
@@ -146,6 +150,8 @@ def summary_of(agreement: VoteFindings) -> Iterator[str]:
         rule = rule_of(agreement.evidence)
         yield f"{rule[0].upper()}{rule[1:]}."
     yield from doubts_of(agreement)
+    if is_evaluated and agreement.tied.any():
+        yield "A tie gets one of its labels, and counts as decided."
     if agreement.unreadable:
         yield f"T{about_unread(agreement.unreadable)[1:]}."
 
@@ -182,6 +188,7 @@ def doubts_of(agreement: VoteFindings, among: NDArray[np.bool_] | bool = True) -
         return int((flags.ravel() & among).sum())
 
     is_undecided, is_empty = agreement.labels == UNDECIDED, agreement.cast == 0
+    is_empty.flat[find_unanswered(agreement.votes)] = True  # Simulated liars vote there too.
     is_undecided.flat[agreement.disagreements.astype(np.int64)] = False
     is_split = (agreement.labels == UNDECIDED) & ~is_undecided
     differing = "different labels at honest nodes"

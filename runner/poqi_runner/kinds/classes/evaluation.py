@@ -72,7 +72,7 @@ def label_by_counting(reading: LoadedAnswers, vote: VoteFindings, of_models: Flo
     decided = np.tile(vote.labels, (len(METHODS), 1, 1))
     if reading.truth is not None:  # Without it, nothing is reported of the baselines.
         decided[:-1, 0] = _baselines(reading.answers, np.nan_to_num(of_models), vote.faults)
-    decided[..., find_unanswered(reading.answers.votes)] = UNDECIDED
+    decided[:-1, :, find_unanswered(reading.answers.votes)] = UNDECIDED
     return decided
 
 
