@@ -111,7 +111,9 @@ class Certification:
                 f" That is for the rule {self.rule} inside {self.profile}. It is about the rule "
                 f"applied to one sample at a time.{remark}"
             )
-        answer = certified_answer(liars, who, self.profile, self.certified, self.breakable, remark)
+        answer = certified_answer(
+            liars, who, self.profile, self.faults, self.certified, self.breakable, remark
+        )
         return as_estimate(answer, self.undetermined)
 
     def _repr_html_(self) -> str | None:

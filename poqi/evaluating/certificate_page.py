@@ -70,7 +70,9 @@ def _answer_briefly(certificates: Certificates, reading: LoadedAnswers) -> Short
         who = _name_liars(scenario, 0)
     harm = figures.harm
     remark = about_other_f(scenario.faults, scenario.outputs.nodes, is_crowd=reading.is_crowd)
-    answer = certified_answer(lying, who, profile, harm.certified, harm.breakable, remark)
+    answer = certified_answer(
+        lying, who, profile, scenario.faults, harm.certified, harm.breakable, remark
+    )
     return as_estimate(answer, figures.undetermined)
 
 

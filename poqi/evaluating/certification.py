@@ -43,6 +43,7 @@ from poqi_runner.report.page import ShortAnswer
 from poqi_runner.voting.accuracy import accuracy_of_models
 from poqi_runner.voting.decisions import Gate, decide
 from poqi_runner.voting.edited_vote import decide_by_nodes
+from poqi_runner.voting.premises import describe_late_votes
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
 
@@ -141,8 +142,18 @@ def about_other_f(faults: int, nodes: int, *, is_crowd: bool) -> str:
     return f" That is in a vote with {setting('faults', faults)}; by default, f is {default}."
 
 
+def describe_setting(profile: str, faults: int) -> str:
+    """Return a sentence on the network for which a certificate of ``profile`` holds."""
+    premise = {
+        "label": "messages can come in any order",
+        "evidence": describe_late_votes(faults),
+        "broadcast": "every honest vote counts, given lock-step rounds",
+    }[profile_named(profile).agree_on]
+    return f"That is between machines, where {premise}."
+
+
 def certified_answer(
-    liars: int, who: str, profile: str, certified: Flags, breakable: Flags, remark: str
+    liars: int, who: str, profile: str, faults: int, certified: Flags, breakable: Flags, remark: str
 ) -> ShortAnswer:
     """Say what a number of ``liars`` can do, such as "any 2 of 7 models"; add a ``remark``."""
     # Under the published protocol, a silent liar can keep any sample from getting a label.
@@ -156,7 +167,8 @@ def certified_answer(
     return ShortAnswer(
         f"{share} %",
         f"If {who} {'lies' if liars == 1 else 'lie'}, {share}% of {len(certified):,} samples "
-        f"{promise}, and {bound}{damage}% can get a wrong one.{remark}",
+        f"{promise}, and {bound}{damage}% can get a wrong one. "
+        f"{describe_setting(profile, faults)}{remark}",
         question="" if liars == 1 else f"What if {liars} lie?",
     )
 

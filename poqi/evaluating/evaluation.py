@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Unpack
 from poqi.arguments.calls import call_from_python, warn_at_call
 from poqi.arguments.readings import GivenReadings, list_readings
 from poqi.arguments.values import unwrap_scalar
+from poqi.evaluating.between_machines import build_evaluation_page
 from poqi.evaluating.evaluator import Evaluator, load_evaluator
 from poqi.evaluating.explanation import format_explanation
 from poqi.evaluating.fields import AccuracyFields, list_accuracies
@@ -31,7 +32,6 @@ from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.reading.schema import GivenSchema
 from poqi_runner.report.page import Report
 from poqi_runner.report.verdicts import name_of_sample
-from poqi_runner.report.vote import vote_report
 from poqi_runner.simulation.verdicts import RunVerdicts, judge_run
 from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.table import make_frame
@@ -122,7 +122,7 @@ class Evaluation:
             save(Path(path), Results(table, report=self._report))
 
     def _report(self) -> Report:
-        return with_warnings(vote_report(self.vote), self._warnings)
+        return with_warnings(build_evaluation_page(self._evaluator, self.vote), self._warnings)
 
     def _repr_html_(self) -> str:
         return self._report().fragment()

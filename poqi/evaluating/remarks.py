@@ -7,6 +7,7 @@ from poqi.evaluating.certification import AttackScenario
 from poqi.evaluating.whole_run import WholeRun
 from poqi_common.words import counted, joined, percent
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.voting.premises import describe_late_votes
 
 
 def remarks(certificates: Certificates, reading: LoadedAnswers) -> Iterator[str]:
@@ -37,7 +38,7 @@ def remarks(certificates: Certificates, reading: LoadedAnswers) -> Iterator[str]
     if (hardened := certified.get("hardened")) is not None:
         yield (
             f"hardened: the quorum is {hardened.quorum} of {nodes} nodes. It is never blocked, but "
-            f"liars can keep the answers of {counted(faults, 'honest node')} out of the vote."
+            f"between machines, {describe_late_votes(faults)}."
         )
     if "synchronous" in certified:
         cost = " The difference to hardened is the cost of an asynchronous network."
@@ -45,6 +46,7 @@ def remarks(certificates: Certificates, reading: LoadedAnswers) -> Iterator[str]
             "synchronous: it assumes lock-step rounds, so every honest answer counts."
             + ("" if hardened is None else cost)
         )
+    yield f"{joined([*certificates.baselines])}: every honest vote counts, as on one machine."
     rules = [title for title, row in certificates.rules.items() if isinstance(row, Certified)]
     if rules:
         yield (

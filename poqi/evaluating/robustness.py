@@ -19,6 +19,7 @@ from poqi.evaluating.certification import (
 from poqi.evaluating.harm import Placement
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.analyses.worst_case import RepairedProtocol
+from poqi_common.arguments import spell_either
 from poqi_common.core_edits import edited_rules
 from poqi_common.fitted_tables import fitted_table
 from poqi_common.parallel import in_processes
@@ -38,6 +39,7 @@ from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import Simulation
 from poqi_runner.voting.decisions import Gate, decide
 from poqi_runner.voting.findings import VoteFindings
+from poqi_runner.voting.premises import describe_late_votes
 from poqi_runner.voting.rules import Rules
 
 MOST_LIARS = 2
@@ -139,7 +141,7 @@ class Robustness:
             headline = "Undetermined"
         figures = figure_table(_HEADER, _titled_rows(self), _FORMATS)
         return vote_report(self.vote).with_analysis(
-            ShortAnswer(headline, self.sentence, is_alarming=not share),
+            ShortAnswer(headline, _summarize(self), is_alarming=not share),
             section("If one or two lie", self.scope, figures),
         )
 
@@ -161,6 +163,23 @@ class Robustness:
 def _protocol_of(answer: Robustness) -> str:
     changed = ", ".join(Rules(changed_readings=answer.readings).changes)
     return f"profile hardened with f = {answer.faults}{changed and f' and {changed}'}"
+
+
+def _summarize(answer: Robustness) -> str:
+    """Return the result in one sentence, followed by its setting."""
+    setting = f"The protocol runs between machines, where {describe_late_votes(answer.faults)}."
+    return " ".join([answer.sentence, setting, *_compare_with_certify(answer)])
+
+
+def _compare_with_certify(answer: Robustness) -> Iterator[str]:
+    """Yield why the figure for one liar can be above that of ``certify`` with the same f."""
+    if faults := answer.faults:
+        certify = spell_either(command="poqi certify -f ", call="poqi.certify with faults=")
+        liars = "liar" if faults == 1 else f"{faults} liars"
+        yield (
+            f"Here a liar is the same model on all samples; {certify}{faults} takes the worst "
+            f"{liars} for each sample, so its figure can be lower."
+        )
 
 
 def _worst_pair_of(answer: Robustness) -> str:
@@ -283,4 +302,4 @@ def as_text(answer: Robustness) -> str:
         ("worst pair", _worst_pair_of(answer)),
         ("code proved", answer.code_proved or ""),
     ]
-    return "\n".join([fitted(answer.sentence), "", fitted_table(rows), "", scope_table(scope)])
+    return "\n".join([fitted(_summarize(answer)), "", fitted_table(rows), "", scope_table(scope)])

@@ -7,6 +7,7 @@ from math import isnan, nan
 from pathlib import Path
 from statistics import fmean
 
+from poqi.evaluating.between_machines import suggest_robustness
 from poqi.evaluating.details import list_details
 from poqi.evaluating.evaluator import Evaluator
 from poqi.evaluating.inputs import describe_reading
@@ -53,10 +54,12 @@ def format_report(
     *,
     is_verbose: bool,
     command: Sequence[str],
+    source_options: Sequence[str],
 ) -> str:
     """Return the command's whole report on any kind of answers.
 
     ``command`` has the words that repeat this evaluation, to which the report adds ``--explain``.
+    ``source_options`` are those of them that name the answers.
     """
     source, reading, rules = evaluator.request.source, evaluator.reading, evaluator.rules
     if not reading.has_classes:
@@ -71,16 +74,21 @@ def format_report(
     more = fitted(f"--verbose adds {joined([*details])}.")
     if is_verbose:
         more = _join(format_detail() for format_detail in details.values())
+    robustness = without_passwords(shlex.join(["poqi", "robustness", *source_options]))
     if is_brief:
+        guarantee = _paragraph(suggest_robustness(evaluator, vote, robustness))
         renumbered = fitted(f"Renumbered: {vote.renumbering}.") if vote.renumbering else ""
         hints = "\n".join([*_suggest_truth(evaluator), *_suggest_profiles(evaluator)])
-        return _join([fitted(vote_report(vote).text()), renumbered, hints, more])
-    return _join(_about_classes(evaluator, vote, more, partial(_spell_command, command)))
+        return _join([fitted(vote_report(vote).text()), renumbered, guarantee, hints, more])
+    return _join(
+        _about_classes(evaluator, vote, more, partial(_spell_command, command), robustness)
+    )
 
 
 def format_for_python(evaluator: Evaluator, vote: VoteFindings) -> str:
     """Return the command's report on classes, with calls in place of the commands in its hints."""
-    return _join(_about_classes(evaluator, vote, "", lambda name: f"result.explain({name!r})"))
+    explain, robustness = "result.explain({!r})".format, "poqi.robustness(answers, truth)"
+    return _join(_about_classes(evaluator, vote, "", explain, robustness))
 
 
 def _join(paragraphs: Iterable[str]) -> str:
@@ -99,10 +107,15 @@ def _about_other_kinds(comparison: TruthComparison[object], rules: Rules) -> Ite
 
 
 def _about_classes(
-    evaluator: Evaluator, vote: VoteFindings, details: str, spell: Callable[[Hashable], str]
+    evaluator: Evaluator,
+    vote: VoteFindings,
+    details: str,
+    spell: Callable[[Hashable], str],
+    robustness: str,
 ) -> Iterator[str]:
     """Yield the paragraphs on a vote; ``spell`` says how to ask for a sample's explanation.
 
+    ``robustness`` is the command or call for the guarantee between machines.
     The protocol's accuracy and the verdicts come last, so that they stay on the screen.
     """
     source, reading, rules = evaluator.request.source, evaluator.reading, evaluator.rules
@@ -111,6 +124,7 @@ def _about_classes(
     if vote.run is None:
         yield "\n".join([_format_accuracy(vote, rules), *_suggest_truth(evaluator)])
         yield _paragraph([" ".join(summary_of(vote))])
+        yield _paragraph(suggest_robustness(evaluator, vote, robustness))
         yield _paragraph(_suspicions(vote))
         yield details
         return
@@ -118,6 +132,7 @@ def _about_classes(
     verdicts = judge_run(vote.run)
     yield "\n".join([*_accuracy_of_models(vote), *_suggest_truth(evaluator)])
     yield _paragraph(_count_outcomes(vote))
+    yield _paragraph(suggest_robustness(evaluator, vote, robustness))
     yield details
     yield _paragraph(_suspicions(vote))
     accuracy = _accuracy_of_methods(vote.accuracy, f"PoQI, {rules.profile}")

@@ -133,6 +133,9 @@ With more classes, as with free-text answers, such vectors would waste memory.  
 then have entries only for the classes that received votes, plus a few that liars could choose.
 """
 
+_SPARE_CLASSES = 2
+"""Number of classes without a vote that such a sample has entries for, at least."""
+
 _MOST_SCORES = 1 << 28
 """Maximum total number of one-hot scores, which amounts to 2 GB."""
 
@@ -198,6 +201,12 @@ def scores_of_votes(
     return VoteScores(vectors, kept)
 
 
+def fits_as_scores(models: int, samples: int, classes: int) -> bool:
+    """Return whether :func:`scores_of_votes` takes a table of this size with its true labels."""
+    kept = classes if classes <= _MOST_CLASSES else models + 1 + _SPARE_CLASSES
+    return models * samples * kept <= _MOST_SCORES
+
+
 def _kept_classes(labels: NDArray[np.int64]) -> NDArray[np.int64]:
     """Choose for each sample the classes that its one-hot vectors have entries for.
 
@@ -212,7 +221,7 @@ def _kept_classes(labels: NDArray[np.int64]) -> NDArray[np.int64]:
         The numbers of the chosen classes in ascending order; shape (samples, classes).
     """
     # The spares are the lowest unused classes: these win ties, so liars gain nothing from others.
-    number = len(labels) + 2
+    number = len(labels) + _SPARE_CLASSES
     ascending = np.sort(labels, axis=0)
     is_new = ascending >= 0
     is_new[1:] &= ascending[1:] != ascending[:-1]

@@ -188,7 +188,8 @@ def test_the_published_protocol_can_disagree_where_the_repaired_one_does_not() -
 def test_a_result_shows_its_first_samples() -> None:
     result = poqi.agree(FOUR_NODES, faulty=[3])
     assert repr(result).splitlines()[:6] == [
-        "4 nodes agree on 2 of 3 samples; 0 answers hold if any one node lies. An answer needs 2 "
+        "4 nodes agree on 2 of 3 samples; 0 answers hold if any one node lies. That assumes that "
+        "all votes are counted on one machine. An answer needs 2 "
         "votes, with f = 1 for 4 nodes. 1 is undecided, as no answer has enough votes; faults=0 "
         "takes the leading one, which may be a liar's.",
         "",

@@ -28,6 +28,7 @@ from poqi_runner.voting.capture import advice
 from poqi_runner.voting.crowd import is_crowd
 from poqi_runner.voting.findings import VoteFindings, has_truth, voter_records
 from poqi_runner.voting.picture import models_to_draw, shares_of_equal_answers
+from poqi_runner.voting.premises import ON_ONE_MACHINE
 from poqi_runner.voting.significance import SIGNIFICANCE, p_as_text, paired_test
 from poqi_runner.voting.strays import without_strays
 from poqi_runner.voting.table import about_unread, doubts_of, is_mask, rule_of
@@ -265,7 +266,7 @@ def _lies(findings: VoteFindings, place: str) -> ShortAnswer:
     return ShortAnswer(
         f"{percent_at_least(holding / max(total, 1))} %",
         f"The agreed answer stays the same on {holding:,} of {counted(total, place)}, whatever "
-        "any one model answers.",
+        f"any one model answers. {ON_ONE_MACHINE}",
     )
 
 

@@ -19,6 +19,7 @@ from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.certainty import Evidence
 from poqi_runner.voting.decisions import UNDECIDED, Gate, decide
 from poqi_runner.voting.findings import VoteFindings
+from poqi_runner.voting.premises import ON_ONE_MACHINE
 from poqi_runner.voting.strays import without_strays
 from poqi_runner.voting.tally import (
     Integers,
@@ -143,6 +144,8 @@ def summary_of(agreement: VoteFindings) -> Iterator[str]:
         f"{'samples' if agreement.labels.ndim == 1 else 'places'}"
         f"{holds if agreement.known is None else ''}."
     )
+    if agreement.known is None and agreement.evidence is not None:
+        yield ON_ONE_MACHINE
     yield from (f"Warning: {caveat}." for caveat in agreement.caveats)
     if agreement.known is not None:
         yield from agreement.known.sentences()

@@ -16,6 +16,7 @@ from poqi_runner.agreement.vote import describe_edited_vote
 from poqi_runner.errors import setting
 from poqi_runner.votes import KeyColumns
 from poqi_runner.voting.decisions import Gate
+from poqi_runner.voting.premises import ON_ONE_MACHINE
 from poqi_runner.voting.table import SAMPLE, apart_from, make_frame
 
 if TYPE_CHECKING:
@@ -148,7 +149,8 @@ class AgreedNumbers:
             name = ", ".join(map(str, (sample, *index[1:])))
             rows.append([name, f"{self.answers[index]:g}", between, *cells])
         safety = [
-            f"With up to {liars} among them, the median of the honest nodes is in the range shown."
+            f"With up to {liars} among them, the median of the honest nodes is in the range shown. "
+            f"{ON_ONE_MACHINE}"
             if self.faults
             else "No liar is tolerated, which takes four nodes."
         ]

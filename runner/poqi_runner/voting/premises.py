@@ -1,0 +1,16 @@
+"""The two settings of a promise against liars, in the words that all reports use.
+
+One machine counts all votes.  Between machines, nodes cannot wait for more than N-f votes, so the
+same liars can change more answers.
+"""
+
+from poqi_common.words import counted
+
+ON_ONE_MACHINE = "That assumes that all votes are counted on one machine."
+
+
+def describe_late_votes(faults: int) -> str:
+    """Return a clause on what ``hardened`` has to allow for between machines."""
+    if not faults:
+        return "f = 0 tolerates no liar and no late vote"
+    return f"{counted(faults, 'honest vote')} can come too late"
