@@ -18,6 +18,11 @@ from poqi.checking.scope import Scope
 from poqi_checker.answer import answer
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.planner.omitted import judge_omitted
+from poqi_checker.poqi_protocol.planner.postponed import (
+    answer_rest,
+    with_open_verdicts,
+    without_proof_of_termination,
+)
 from poqi_checker.poqi_protocol.planner.second_sample import try_second_sample
 from poqi_checker.progress import SearchProgress
 from poqi_checker.question import Question
@@ -80,17 +85,33 @@ def _answer_question(
         progress = stack.enter_context(SearchProgress(lists_verdicts=is_alone))
         may_be_brief = request.is_plain and question.config.votes_on_other_views
         ask = answer_until_violated if may_be_brief else answer
-        answered = ask(question, limits.since(started), progress.report)
+        first = without_proof_of_termination(question) if request.is_plain else question
+        answered = ask(
+            first,
+            limits.since(started),
+            lambda now: progress.report(with_open_verdicts(question, now)),
+        )
         second_sample = None
         left = limits.since(started)
         if _leaves_second_sample_open(request, question):
-            second_sample = try_second_sample(question, answered, left, progress.report)
+            second_sample = try_second_sample(first, answered, left, progress.report)
         omitted = () if request.properties else judge_omitted(question)
-        report = build_report(Scope(profile, question, answered), omitted, second_sample)
+        report = build_report(Scope(profile, first, answered), omitted, second_sample)
         report = replace(report, limits=left)
         if not request.is_plain:
             return report
-        return check_four_properties(report, limits.since(started), progress.report)
+        plain = check_four_properties(report, limits.since(started), progress.report)
+        if first == question:
+            return plain
+        answered = answer_rest(
+            question,
+            answered,
+            limits.since(started),
+            progress.report,
+            is_interrupted=plain.is_interrupted,
+        )
+        whole = build_report(Scope(profile, question, answered), omitted, second_sample)
+        return replace(plain, scope=whole.scope, verdicts=whole.verdicts, notes=whole.notes)
 
 
 def _leaves_second_sample_open(request: CheckRequest, question: Question) -> bool:

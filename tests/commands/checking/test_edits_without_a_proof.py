@@ -87,6 +87,7 @@ def test_a_comparison_asks_no_second_question_without_a_proof(
         step = ForbiddenStep(question.config, initial(question.config, 0), (), "errs", False)
         return replace(unanswered(question, None), forbidden_step=step, random_runs=7)
 
+    monkeypatch.setattr("poqi_checker.poqi_protocol.planner.postponed.ask_in_order", lambda _: None)
     for module in "search", "plain_check":
         monkeypatch.setattr(f"poqi.checking.{module}.answer", answer)
     assert main(["check", "-n", "4", "-f", "1", "--profile", "hardened", "--json", *options]) == 3

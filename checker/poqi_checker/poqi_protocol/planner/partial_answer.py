@@ -133,6 +133,13 @@ class PartialAnswer:
         merged = tuple(new.get(result.name, result) for result in self._found.results)
         self._found = replace(self._found, results=merged)
 
+    def resume(self, earlier: QuestionResult) -> None:
+        """Begin with the final answer for some of the properties, and with its counts."""
+        self._found = replace(earlier, results=self._found.results)
+        self.take(earlier.results)
+        self._obstacles = {result.name: [*result.obstacles] for result in earlier.results}
+        self.close(entry for entry in self.question.properties if entry.name in self._obstacles)
+
     def take_untested(self, results: Sequence[PropertyResult]) -> None:
         """Take verdicts of which each ``holds`` must still survive random runs."""
         self.take(results)
