@@ -15,6 +15,7 @@ from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.searches import with_true_symmetry
 from poqi_checker.poqi_protocol.planner.shortest import shorten_runs
 from poqi_checker.poqi_protocol.results.tested_in_ci import are_premises_tested
+from poqi_checker.poqi_protocol.results.vacuity import by_partition
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
@@ -42,6 +43,7 @@ def conclude(answer: PartialAnswer) -> QuestionResult:
         answer.count_cases_without_a_search(question.properties)
         _test_what_holds(answer, question)
         _doubt_large_edits(answer, question)
+        _note_partition(answer, question)
         with answer.up_to_a_limit():
             _shorten(answer, question)
     with suppress(KeyboardInterrupt):  # The answer is complete, and must not be lost now.
@@ -108,6 +110,16 @@ def _vacuous_without_decisions(
         return []
     reason = "a run without faults decides nothing"
     return [replace(result, vacuous=True, reason=reason) for result in holding]
+
+
+def _note_partition(answer: PartialAnswer, question: Question) -> None:
+    """Qualify a proved ``holds`` of edited rules, if the shipped rules could not decide."""
+    reason = "perhaps vacuously: no group of the partition has a quorum"
+    answer.take(
+        replace(result, reason=result.reason or reason)
+        for entry, result in zip(question.properties, _results(answer, question), strict=True)
+        if result and result.method is CheckMethod.PROOF and by_partition(question, entry)
+    )
 
 
 def _doubt_large_edits(answer: PartialAnswer, question: Question) -> None:

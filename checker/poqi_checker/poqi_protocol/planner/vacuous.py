@@ -5,7 +5,11 @@ The reasons are facts about the shipped rules, so edited rules get the proof or 
 
 from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
-from poqi_checker.poqi_protocol.results.vacuity import build_vacuous_result, by_protocol
+from poqi_checker.poqi_protocol.results.vacuity import (
+    build_vacuous_result,
+    by_partition,
+    by_protocol,
+)
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.provable import obstacle_to_agreement
 from poqi_checker.question import Question
@@ -15,8 +19,12 @@ from poqi_core.properties import Property
 def is_vacuous(question: Question, entry: Property) -> bool:
     """Return whether ``entry`` is vacuous whatever a proof or a search would find."""
     config = question.config
+    if not config.uses_evidence or question.named_engine is not None:
+        return False
+    if by_partition(question, entry) is not None:
+        return not is_edited(config)
     vacuity = by_protocol(config, question.samples, entry)
-    if vacuity is None or not config.uses_evidence or question.named_engine is not None:
+    if vacuity is None:
         return False
     # That a node finishes its one sample only once is known where the proof applies.
     is_known = not vacuity.needs_samples or obstacle_to_agreement(question) is None
@@ -26,5 +34,8 @@ def is_vacuous(question: Question, entry: Property) -> bool:
 def by_vacuity(answer: PartialAnswer, question: Question) -> None:
     """Say that the properties hold, and why that says nothing."""
     for entry in question.properties:
-        if (vacuity := by_protocol(question.config, question.samples, entry)) is not None:
+        vacuity = by_protocol(question.config, question.samples, entry)
+        if vacuity is None or vacuity.needs_samples:  # No second sample helps against a partition.
+            vacuity = by_partition(question, entry) or vacuity
+        if vacuity is not None:
             answer.take([build_vacuous_result(entry, vacuity, CheckMethod.VACUOUS)])

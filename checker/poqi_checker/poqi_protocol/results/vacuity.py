@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Finding, PropertyResult, Status
+from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_core.config import Config
 from poqi_core.properties import EVERY_PROPERTY, Property
@@ -107,6 +108,33 @@ def by_protocol(config: Config, samples: int, entry: Property) -> Vacuity | None
     if name in ("validity", "participation") and config.has_ballots:
         return Vacuity("no node broadcasts its prediction; it goes to the leader alone")
     return None
+
+
+def by_partition(question: Question, entry: Property) -> Vacuity | None:
+    """Return that a lasting partition lets no ballot decide, if ``entry`` is about decisions.
+
+    A node commits only on the prepares of a quorum, and takes each only from its author.  So liars
+    add their own votes to every group, but cannot pass on those of another group.
+    """
+    config, partition = question.config, question.partition
+    if not config.has_ballots or partition is None or partition.first is not None:
+        return None
+    if not (_is_built_in(config, entry) and entry.facets) or entry.when_stuck:
+        return None
+    if any(_count_voters(question, group) >= config.quorum for group in partition.groups):
+        return None
+    return Vacuity(f"nobody decides, as no group of the partition has a quorum of {config.quorum}")
+
+
+def _count_voters(question: Question, group: tuple[int, ...]) -> int:
+    """Return the most nodes whose votes reach ``group``, over all choices of faulty nodes."""
+    if question.fault.crashes:
+        return len(group)
+    if question.sweeps_placements:
+        honest = min(len(group), question.nodes - question.faulty_count)
+    else:
+        honest = len({*group} - {*question.placements[0]})
+    return honest + (question.faulty_count if question.fault.forges else 0)
 
 
 def by_bounds(instance: Instance, entry: Property) -> Vacuity | None:
