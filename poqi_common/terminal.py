@@ -4,6 +4,7 @@ import errno
 import io
 import os
 import re
+import select
 import shutil
 import sys
 import textwrap
@@ -139,7 +140,7 @@ class _Stream(io.RawIOBase):
         buffer = stream.buffer
         self._opened = buffer.raw if isinstance(buffer, io.BufferedWriter) else buffer
         self._reports_errors = reports_errors
-        self._failed = False
+        self.has_failed = False
 
     def writable(self) -> bool:
         return True
@@ -157,17 +158,29 @@ class _Stream(io.RawIOBase):
             CommandError: standard output cannot be written, for example because the disk is full.
                 A closed pipe is not an error.
         """
-        if not self._failed:
+        if not self.has_failed:
             try:
                 return self._opened.write(data)
             except OSError as error:
-                self._failed = True
+                self.has_failed = True
                 if self._reports_errors and error.errno not in _CLOSED_PIPE:
                     raise CommandError(
                         f"cannot write to standard output: {os.strerror(error.errno or 0)}",
                         Exit.FAILED,
                     ) from None
         return memoryview(data).nbytes
+
+
+def has_reader_left() -> bool:
+    """Return whether the standard output of a command is a pipe that nobody reads any more."""
+    stream = getattr(getattr(sys.stdout, "buffer", None), "raw", None)
+    if not isinstance(stream, _Stream):
+        return False
+    if stream.has_failed or not hasattr(select, "poll"):  # On Windows, only a write tells.
+        return stream.has_failed
+    watcher = select.poll()
+    watcher.register(stream, select.POLLOUT)
+    return any(events & (select.POLLERR | select.POLLHUP) for _, events in watcher.poll(0))
 
 
 def open_standard_streams() -> None:

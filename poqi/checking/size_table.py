@@ -37,7 +37,7 @@ def print_sizes(
             print_message(line, sys.stderr)
         return judge_sizes(results)
     reports = [result.report for result in results if result.report is not None]
-    lines = [*_describe_left_out(request), *_explain_cells(results)]
+    lines = [*_describe_left_out(request), *_explain_cells(results), *_warn_of_weak_holds(results)]
     if is_verbose:
         for report in reports:
             print(f"\n{fitted(format_table(report.build_table(is_verbose=True)))}")
@@ -87,6 +87,33 @@ def _explain_cells(results: Sequence[SizeResult]) -> Iterator[str]:
             sizes.setdefault(remark, []).append(result.size)
     for remark, some in sizes.items():
         yield remark if len(some) == len(results) else f"{', '.join(map(str, some))}: {remark}"
+
+
+def _warn_of_weak_holds(results: Sequence[SizeResult]) -> Iterator[str]:
+    """Yield why some rows look safer than they are."""
+    reports = {size: report for size, report, _ in results if report is not None}
+    if sizes := [size for size in reports if _needs_faulty_node(reports[size].scope.question)]:
+        yield (
+            f"{', '.join(map(str, sizes))}: a quorum needs a faulty node, so the faulty nodes can "
+            "block every decision by staying silent."
+        )
+    if any(map(_has_order_without_agreement, reports.values())):
+        yield (
+            "total-order can hold where agreement is violated: it leaves out conflict samples, "
+            "on which the vote failed. total-order-strict counts them too."
+        )
+
+
+def _needs_faulty_node(question: Question) -> bool:
+    """Return whether the honest nodes are too few for a quorum; a broadcast waits for none."""
+    honest = question.nodes - question.faulty_count
+    return not question.config.has_broadcast and honest < question.config.quorum
+
+
+def _has_order_without_agreement(report: QuestionReport) -> bool:
+    verdicts = {entry.name: entry.verdict for entry in report.verdicts if not entry.is_vacuous}
+    is_ordered = verdicts.get("total-order") is Verdict.HOLDS
+    return is_ordered and verdicts.get("agreement") is Verdict.VIOLATED
 
 
 def _list_remarks(result: SizeResult) -> Iterator[str]:

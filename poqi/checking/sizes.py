@@ -1,6 +1,7 @@
 """One question for several sizes: an ordinary check for each N and f."""
 
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import product
 from typing import NamedTuple
@@ -13,11 +14,12 @@ from poqi.checking.scope import Scope
 from poqi_checker.answer import answer
 from poqi_checker.budget import STOP_REASONS, Resource
 from poqi_checker.instance import QuestionError
-from poqi_checker.progress import SearchProgress
+from poqi_checker.progress import Progress, SearchProgress
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.errors import CommandError, Exit
 from poqi_common.interrupt import interrupted
+from poqi_common.terminal import has_reader_left
 from poqi_core.properties import OF_THE_PAPER
 from poqi_core.runs.faults_and_networks import FAULTS
 from poqi_core.version import format_fields
@@ -121,8 +123,14 @@ class SizeResult(NamedTuple):
         return {**head, **version, "verdict": self.verdict.value, "results": []}
 
 
+class _ReaderLeftError(Exception):
+    """Ends a check whose row nobody would read."""
+
+
 def check_sizes(request: SizesRequest, warn: Callable[[str], None]) -> Iterator[SizeResult]:
     """Give each warning once, and return an iterator that checks one size after the other.
+
+    It ends early if nobody reads the output, once a violation has settled the exit status.
 
     Raises:
         CommandError: all sizes are refused.
@@ -132,20 +140,33 @@ def check_sizes(request: SizesRequest, warn: Callable[[str], None]) -> Iterator[
     for warning in dict.fromkeys(text for question in asked for text in find_warnings(question)):
         warn(warning)
     note_single_node(asked)
+    return _check_each(request, questions)
 
-    def check_each() -> Iterator[SizeResult]:
-        lists_verdicts = True
+
+def _check_each(
+    request: SizesRequest, questions: dict[Size, Question | str]
+) -> Iterator[SizeResult]:
+    is_settled = False
+
+    def stop_if_unread() -> None:
+        if is_settled and has_reader_left():
+            raise _ReaderLeftError
+
+    def report(progress: Progress) -> None:
+        stop_if_unread()
+        line.report(progress)
+
+    with suppress(_ReaderLeftError):
         for size, question in questions.items():
-            with SearchProgress(lists_verdicts=lists_verdicts) as progress:
-                result = _check_size(request, size, question, progress)
-            lists_verdicts = progress.lists_verdicts
+            stop_if_unread()
+            with SearchProgress() as line:
+                result = _check_size(request, size, question, report)
+            is_settled |= result.verdict is Verdict.VIOLATED
             yield result
-
-    return check_each()
 
 
 def _check_size(
-    request: SizesRequest, size: Size, question: Question | str, progress: SearchProgress
+    request: SizesRequest, size: Size, question: Question | str, report: Callable[[Progress], None]
 ) -> SizeResult:
     if isinstance(question, str):
         return SizeResult(size, None, question)
@@ -155,7 +176,7 @@ def _check_size(
     seconds = SECONDS_OF_A_SIZE if limits.seconds is None else limits.seconds
     limits = replace(limits, seconds=seconds, shortest_work=0, shrinks=False, shows_runs=False)
     try:
-        answered = answer(question, limits, progress.report)
+        answered = answer(question, limits, report)
     except QuestionError as error:
         return SizeResult(size, None, str(error))
     return SizeResult(size, build_report(Scope(request.question.profile, question, answered)))

@@ -1,8 +1,12 @@
 """``poqi check`` with ranges: ``options.sizes``, ``checking.sizes`` and ``checking.size_table``."""
 
 import json
+import os
 import shlex
 import signal
+import subprocess
+import sys
+from copy import copy
 from dataclasses import replace
 from types import SimpleNamespace
 
@@ -10,9 +14,12 @@ import pytest
 
 from poqi.checking import question_report, sizes
 from poqi.main import main
+from poqi_checker import progress
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, unanswered
 from poqi_checker.question import TooManyInstancesError
+from poqi_checker.verdict import Verdict
+from poqi_common import progress as progress_line
 from poqi_core.properties import OF_THE_PAPER
 from tests.checker.helpers.check_command import refusal, report
 from tests.checker.helpers.partial_answers import holding
@@ -57,7 +64,7 @@ def test_each_row_appears_before_the_next_size_is_checked(checks, capsys) -> Non
         "N  f  validity      agreement     integrity     total-order",
     ]
     assert checks[1].before.out == "3  1  holds         holds         holds         holds\n"
-    assert "\nLeft out: 2 sizes with N < 2f+1.\nTested, not proved" in capsys.readouterr().out
+    assert "\nLeft out: 2 sizes with N < 2f+1.\nN=3 f=1" in capsys.readouterr().out
     assert {(call.limits.seconds, call.limits.shrinks) for call in checks} == {(60, False)}
 
 
@@ -173,3 +180,106 @@ def test_a_row_has_the_four_verdicts_of_the_plain_check(profile, capsys) -> None
         verdicts = [[result["verdict"] for result in each["results"]] for each in (row, plain)]
         assert verdicts[0] == verdicts[1]
         assert "undetermined" not in verdicts[0]
+
+
+@pytest.mark.parametrize(
+    ("options", "rows"),
+    [
+        ("-n 3-7 -f 1-2", ["N=3 f=1, N=5 f=2, N=6 f=2"]),
+        ("-n 3-3 -f 1 --fault crash", ["N=3 f=1"]),
+        ("-n 3,4 -f 1 --profile hardened", ["N=3 f=1"]),
+        ("-n 3,4 -f 1 --profile synchronous", []),
+        ("-n 3,4 -f 1 --reading quorum=majority", []),
+        ("-n 3,4 -f 1 --fault none", []),
+        ("-n 1,3 -f 0", []),
+    ],
+)
+def test_one_remark_names_the_rows_whose_quorum_needs_a_faulty_node(options, rows, checks, capsys):
+    check(options)
+    lines = [line.partition(": a quorum needs") for line in capsys.readouterr().out.splitlines()]
+    assert [named for named, remark, _ in lines if remark] == rows
+
+
+@pytest.fixture
+def rows(checks, monkeypatch) -> SimpleNamespace:
+    """Change the made-up results by ``changes[nodes, name]``; note the checks that end."""
+    script, made_up = SimpleNamespace(changes={}, ended=[]), sizes.answer
+
+    def answer(question, limits, tell):
+        answered = made_up(question, limits, tell)
+        tell(progress.Progress(0, 1, 7, 0, 0, 0, verdicts=(("agreement", "holds"),)))
+        script.ended.append(question.nodes)
+        results = (
+            replace(one, **script.changes.get((question.nodes, one.name), {}))
+            for one in answered.results
+        )
+        return replace(answered, results=tuple(results))
+
+    monkeypatch.setattr(sizes, "answer", answer)
+    return script
+
+
+VIOLATED, UNDETERMINED = {"verdict": Verdict.VIOLATED}, {"verdict": Verdict.UNDETERMINED}
+
+
+@pytest.mark.parametrize(
+    ("agreement", "order", "count"),
+    [
+        (VIOLATED, {}, 1),
+        ({}, {}, 0),
+        (UNDETERMINED, {}, 0),
+        (VIOLATED, VIOLATED, 0),
+        (VIOLATED, {"vacuous": True}, 0),
+    ],
+)
+def test_order_without_agreement_is_explained(agreement, order, count, rows, capsys) -> None:
+    rows.changes = {(4, "agreement"): agreement, (4, "total-order"): order}
+    check("-n 4,5 -f 1")
+    assert capsys.readouterr().out.count("total-order-strict") == count
+
+
+def test_a_long_row_has_a_progress_line_and_no_list_of_verdicts(rows, monkeypatch, capsys) -> None:
+    monkeypatch.setattr(progress, "SECONDS_BEFORE_VERDICTS", 0)
+    monkeypatch.setenv("POQI_SINCE", "0")
+    monkeypatch.setattr(progress_line, "progress_times", copy(progress_line.progress_times))
+    monkeypatch.setattr(progress_line, "_PAUSE", 0)
+    monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
+    check("-n 4-4 -f 1")
+    err = capsys.readouterr().err
+    assert "7 states" in err
+    assert err.endswith("\r\x1b[K")
+    assert "\n" not in err
+
+
+@pytest.mark.parametrize(
+    ("change", "leaves_at", "status", "begun", "ended"),
+    [
+        (VIOLATED, 0, 1, 2, 2),
+        (VIOLATED, 4, 1, 4, 3),
+        (VIOLATED, 9, 1, 5, 5),
+        (UNDETERMINED, 0, 3, 5, 5),
+    ],
+)
+def test_without_a_reader_it_ends_once_the_status_is_settled(
+    change, leaves_at, status, begun, ended, rows, checks, monkeypatch
+) -> None:
+    rows.changes = {(4, "agreement"): change}
+    monkeypatch.setattr(sizes, "has_reader_left", lambda: len(checks) >= leaves_at)
+    assert check("-n 3-7 -f 1") == status
+    assert len(checks) == begun
+    assert len(rows.ended) == ended
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_left", [False, True])
+@pytest.mark.parametrize("before", ["pass", "del select.poll; print(flush=True)"])
+def test_a_real_pipe_tells_whether_its_reader_has_left(has_left, before) -> None:
+    program = (
+        "import select; from poqi_common import terminal; terminal.open_standard_streams(); "
+        f"{before}; raise SystemExit(10 + terminal.has_reader_left())"
+    )
+    reading, writing = os.pipe()
+    with os.fdopen(reading) as reader, os.fdopen(writing, "w") as writer:
+        if has_left:
+            reader.close()
+        assert subprocess.call([sys.executable, "-c", program], stdout=writer) == 10 + has_left
