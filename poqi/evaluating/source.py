@@ -87,6 +87,7 @@ class AnswerSource:
             while ``models`` have still to be asked.
         truth: the true labels, or their file; None to look for them beside the answers.
         truth_keys: the keys or the index of ``truth``, if it was a dict or a Series.
+        truth_width: the width of the rows of ``truth``, if they were one-hot; or 0.
         inputs: the files of the samples themselves, for ``models`` and for the report.
         previews: the ``inputs``, once they have been read.
         schemas: where things are in the tables; empty to infer that.
@@ -95,6 +96,7 @@ class AnswerSource:
     answers: Networks | None = None
     truth: Path | tuple[Hashable, ...] | None = None
     truth_keys: TruthKeys | None = None
+    truth_width: int = 0
     data_set: str | None = None
     inputs: tuple[Path, ...] | None = None
     models: ModelsToAsk = field(default_factory=ModelsToAsk)
@@ -209,6 +211,7 @@ class AnswerSource:
             first=self.samples,
             truth=self.truth,
             truth_keys=self.truth_keys,
+            truth_width=self.truth_width,
             text_type=self.text_type,
         )
 
@@ -230,12 +233,13 @@ def build_source(
     """
     if unknown := sorted(options.keys() - AnswerOptions.__optional_keys__):
         raise TypeError(f"got an unexpected keyword argument {unknown[0]!r}")
-    given = read_truth(truth)
+    given = read_truth(truth, answers)
     label_col = options.get("label_col") if given.column is None else given.column
     return AnswerSource(
         answers=_list_paths(answers) or answers,
         truth=given.labels,
         truth_keys=given.keys,
+        truth_width=given.width,
         data_set=options.get("data_set"),
         samples=options.get("samples"),
         nodes=list_names(options.get("nodes")),

@@ -104,9 +104,9 @@ def truth_of(truth, names=None, votes=(0, 1, 2, 3), **options) -> list[int]:
         ([*"abcd"], [*"bacxd"], [1, 0, 2, 4]),
         ([7, 3, 9, 1], ["3", "7", "9", "1"], [1, 0, 2, 3]),
         (["a, 1", "a, 2", "b, 1", "b, 2"], [[*"aabb"], [2, 1, 1, 2]], [1, 0, 2, 3]),
-        ([1, 0, 2, 3], [0, 1, 3, 2], [1, 0, 3, 2]),
-        ([1, 0, 2, 3], [0, 1, 2, 3], [0, 1, 2, 3]),
-        ([0, 1, 2, 3], [1, 0, 2, 3], [0, 1, 2, 3]),
+        ([1, 0, 2, 3], [*"0132"], [1, 0, 3, 2]),
+        ([1, 0, 2, 3], [*"0123"], [0, 1, 2, 3]),
+        ([0, 1, 2, 3], [*"1023"], [0, 1, 2, 3]),
         (None, [1, 0, 2, 3], [0, 1, 2, 3]),
         ([*"abcd"], [*"abcx"], [0, 1, 2, 3]),
         ([*"aabc"], [*"aabc"], [0, 1, 2, 3]),
@@ -124,7 +124,7 @@ def test_a_series_that_goes_by_position_against_its_index_gets_a_warning(names, 
 
 def test_so_does_a_shuffled_series_beside_a_column_that_numbers_the_samples() -> None:
     votes = pd.DataFrame({"task": range(4), **{name: [*"xyyx"] for name in MODELS}})
-    truth = pd.Series([*"yxyx"], [1, 0, 2, 3])
+    truth = pd.Series([*"yxyx"], [*"1023"])
     with pytest.warns(UserWarning, match=r"go by position.*give truth\.to_dict\(\)"):
         assert poqi.evaluate(votes, truth, index_col="task").accuracy["poqi"] == 0.5
     assert poqi.evaluate(votes, truth.to_dict(), index_col="task").accuracy["poqi"] == 1

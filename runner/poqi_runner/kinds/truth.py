@@ -6,6 +6,7 @@ tries every combination, and picks the one under which the models are most accur
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import product
 from pathlib import Path
 from typing import NamedTuple, TypeAlias
@@ -18,6 +19,7 @@ from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.cells import as_text, has_no_number, is_missing, markers_among
 from poqi_runner.formats.coded import Coded, text_of
+from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.numpy import table_of_arrays
 from poqi_runner.formats.table import Column, Table, column_of_text
 from poqi_runner.kinds.checks import SAME_LABELS, compared_samples
@@ -42,10 +44,13 @@ from poqi_runner.reading.spelling import (
     same_samples,
     samples_in_common,
 )
-from poqi_runner.reading.truth_keys import MATCH_BY_INDEX, match_keys
+from poqi_runner.reading.truth_keys import MATCH_BY_INDEX, SampleNames, match_integers, match_keys
 from poqi_runner.votes import NodeAnswers, SparseVotes
 
 LabelNumbers: TypeAlias = NDArray[np.int64]
+
+TextReader: TypeAlias = Callable[[LabelNumbers, Sequence[str]], tuple[LabelNumbers, LabelNumbers]]
+"""Function ``(samples, true texts)`` -> the classes that each model and these texts state."""
 
 
 class TrueLabels(NamedTuple):
@@ -143,6 +148,15 @@ class TruthSearch(NamedTuple):
         unused = [name for name, key in self.used.items() if not key and self.find]
         return self.schema.truth or next(iter(called_true(unused)), None)
 
+    def key_columns(self) -> set[str]:
+        """Return what the user's columns or indexes with the names of the samples are called."""
+        if self.files.authors:  # In the files of models that PoQI has asked, the column is its own.
+            return set()
+        if self.used:
+            return {name for name, key in self.used.items() if key == "sample"}
+        # No schema reads a Series for each model, whose table begins with the index.
+        return {table.columns[0].name for table in self.files.tables if table.columns[1:]}
+
 
 class Known(NamedTuple):
     """What the models say, with which the true labels must fit.
@@ -155,6 +169,8 @@ class Known(NamedTuple):
         are_texts: True if their texts are still unread, so that every true label is new.
         compared: the positions of some samples.
         answers: the classes that some models give for these samples; shape (models, samples).
+        votes: the classes that they give for all samples that are read.
+        read_texts: reads some of the unread texts, for which ``votes`` has no rows.
     """
 
     classes: tuple[str, ...] = ()
@@ -164,6 +180,8 @@ class Known(NamedTuple):
     are_texts: bool = False
     compared: LabelNumbers = np.zeros(1, np.int64)
     answers: LabelNumbers = np.full((1, 1), -1)
+    votes: LabelNumbers = np.full((1, 1), -1)
+    read_texts: TextReader | None = None
 
     @classmethod
     def of(cls, answers: NodeAnswers, count: int, ordered: bool, *, are_votes: bool) -> "Known":
@@ -174,7 +192,7 @@ class Known(NamedTuple):
             some[0, votes.sample] = votes.label
             votes = some
         names = tuple(map(text_of, answers.classes))
-        return cls(names, count, ordered, are_votes, False, compared, votes[:, compared])
+        return cls(names, count, ordered, are_votes, False, compared, votes[:, compared], votes)
 
     def accuracy(self, labels: LabelNumbers) -> NDArray[np.float64]:
         """Return for each model the share of its answers that equal the known ``labels``."""
@@ -243,38 +261,87 @@ def _given_labels(given: Sequence[object], search: TruthSearch, known: Known) ->
         DataError: they do not fit.
     """
     path, texts = Path("truth"), [*map(text_of, given)]
-    order, rows = _match_given_rows(texts, search)
-    if not known.classes and not known.are_texts and "".join(texts).isdecimal():
-        values = np.array([int(text or ABSTAINS) for text in texts])
-        is_given = values != ABSTAINS
-        # Unlike those in a file, these numbers may have classes that no model scores.
-        found = _meaning_of_numbers(values[is_given], known, is_open=known.are_votes)
-        meaning, values[is_given] = found or ("", values[is_given])
+    if width := search.request.truth_width:
+        marked = np.array(given, np.int64)
+        if _are_columns_of_scores(marked, width, known):
+            texts = _name_columns(marked, known).tolist()
+    known = known._replace(are_votes=bool(known.classes) or known.are_votes)
+    order, rows = _match_given_rows(texts, search, known)
+    if numbers := _given_numbers(texts, known):
+        meaning, values = numbers
         return TrueLabels(path, np.where(rows < 0, ABSTAINS, values[rows]), meaning=meaning)
     table = Table(path, (Column("truth", column_of_text(texts)),))
-    known = known._replace(are_votes=bool(known.classes) or known.are_votes)
     return _choose_labels(table, _candidates(table, None, known), {order: rows}, search, known)
 
 
-def _match_given_rows(texts: Sequence[str], search: TruthSearch) -> tuple[str, LabelNumbers]:
+def _given_numbers(texts: Sequence[str], known: Known) -> tuple[str, LabelNumbers] | None:
+    """Return the meaning and the classes of labels from Python, if they number unnamed classes."""
+    if known.classes or known.are_texts or not "".join(texts).isdecimal():
+        return None
+    values = np.array([int(text or ABSTAINS) for text in texts])
+    is_given = values != ABSTAINS
+    # Unlike those in a file, these numbers may have classes that no model scores.
+    found = _meaning_of_numbers(values[is_given], known, is_open=known.are_votes)
+    meaning, values[is_given] = found or ("", values[is_given])
+    return meaning, values
+
+
+def _match_given_rows(
+    texts: Sequence[str], search: TruthSearch, known: Known
+) -> tuple[str, LabelNumbers]:
     """Return how labels from Python are matched to the samples, as :func:`_orders` does.
 
     Raises:
         DataError: their keys do not fit; or they go by position, and not each sample has one.
     """
-    if (keys := search.request.truth_keys) is not None:
+    keys, rows = search.request.truth_keys, None
+    if keys is not None and keys.are_integers:
+        names = SampleNames(search.axis.names, search.total, search.key_columns())
+        lead_of = partial(_lead_over_position, texts, search.schema, known)
+        rows = match_integers(keys, texts, names, lead_of, search.files.warnings)
+    elif keys is not None:
         samples = search.axis.names or range(search.total)
-        # In the files of models that PoQI has asked, that column is PoQI's own.
-        has_column = "sample" in search.used.values() and not search.files.authors
+        has_column = bool(search.key_columns())
         rows = match_keys(keys, texts, samples, search.files.warnings, has_key_column=has_column)
-        if rows is not None:
-            return " by name", rows
+    if rows is not None:
+        return " by name", rows
     if len(texts) != search.total:
-        advice = "" if keys is None else f"; {MATCH_BY_INDEX}"
+        # Unnamed integers may number former rows, and then the advice would mix up the labels.
+        may_be_names = keys is not None and (keys.name or not keys.are_integers)
+        advice = f"; {MATCH_BY_INDEX}" if may_be_names else ""
         raise DataError(f"there are {search.total} samples, but {len(texts)} labels{advice}")
     if "" in texts:
         raise DataError(f"the true label of sample {texts.index('')} is missing")
     return "", np.arange(search.total)
+
+
+def _lead_over_position(
+    texts: Sequence[str], schema: Schema, known: Known, samples: LabelNumbers, rows: LabelNumbers
+) -> float:
+    """Say how much better the median model fits the labels in ``rows`` than those in ``samples``.
+
+    The result is in standard deviations of a fair coin that is tossed for each answer.
+    """
+    read = np.count_nonzero(samples < known.votes.shape[1])
+    if not read:
+        return 0
+    some = compared_samples(int(read))
+    samples, rows, cells = samples[some], rows[some], column_of_text([*texts])
+    if known.read_texts:
+        votes, by_name = known.read_texts(samples, cells[rows].tolist())
+        _, by_position = known.read_texts(samples, cells[samples].tolist())
+    else:
+        meanings = _meanings(_with_blanks(cells, schema, known), known)
+        if not (found := _given_numbers(texts, known) or next(meanings, None)):
+            return 0
+        _, labels = found
+        votes, by_name, by_position = known.votes[:, samples], labels[rows], labels[samples]
+    leads = [
+        ((own == by_name)[given].sum() - (own == by_position)[given].sum()) / given.sum() ** 0.5
+        for own, given in zip(votes, votes != ABSTAINS, strict=True)
+        if given.any()
+    ]
+    return float(np.median(leads or [0]))
 
 
 def labels_in_column(
@@ -374,7 +441,7 @@ def _choose_labels(
     found = _interpretations(orders, candidates, known)
     if not found:
         raise _unknown_label_error(table.path, next(iter(candidates.values())), known)
-    best = _best(found, table, known)
+    best = _best(found, table, candidates, known)
     # Without names, a gap is more likely a shifted row than an unknown label.
     is_by_name = best.order not in ("", _BY_ROW) or any(map(names_samples, table.scalars))
     if not is_by_name and (lacking := np.flatnonzero(found[best] < 0)).size:
@@ -619,7 +686,9 @@ def _candidates(table: Table, column: str | None, known: Known) -> dict[str, Any
         cells = one.cells[:, 0] if one.cells.shape[1:] == (1,) else one.cells
         if cells.ndim > 1:
             if are_one_hot(cells):
-                found[one.name] = cells.argmax(axis=1).astype(str)
+                marked = cells.argmax(axis=1)
+                is_scored = _are_columns_of_scores(marked, cells.shape[1], known)
+                found[one.name] = _name_columns(marked, known) if is_scored else marked.astype(str)
             continue
         texts = as_text(cells)
         truths = [*map(str.casefold, texts)]
@@ -629,8 +698,25 @@ def _candidates(table: Table, column: str | None, known: Known) -> dict[str, Any
             found[one.name] = column_of_text(texts)
     marks = np.array([*one_hot.values()]).T
     if len(one_hot) > 1 and are_one_hot(marks):
-        return {"columns": np.array([*one_hot])[marks.argmax(axis=1)]}
+        marked = marks.argmax(axis=1)
+        if all(map(is_unnamed, one_hot)) and _are_columns_of_scores(marked, len(one_hot), known):
+            return {"columns": _name_columns(marked, known)}
+        return {"columns": np.array([*one_hot])[marked]}
     return _best_named(found)
+
+
+def _are_columns_of_scores(marked: LabelNumbers, width: int, known: Known) -> bool:
+    """Return whether column k of unnamed one-hot rows is column k of the scores."""
+    if known.are_votes or not known.ordered:
+        return False
+    # For the labels 1 to 5, to_categorical writes six columns, and leaves the first empty.
+    return width == known.size or (0 in marked and marked.max() < known.size)
+
+
+def _name_columns(columns: LabelNumbers, known: Known) -> AnyArray:
+    """Return the class of these columns of the scores; its number unless the names are distinct."""
+    has_names = len({*known.classes} - {""}) == known.size
+    return np.array(known.classes)[columns] if has_names else columns.astype(str)
 
 
 def _may_hold_labels(one: Column, named: str | None) -> bool:
@@ -800,7 +886,10 @@ def _unknown_label_error(path: Path, cells: AnyArray, known: Known) -> DataError
 
 
 def _best(
-    found: dict[_Interpretation, LabelNumbers], table: Table, known: Known
+    found: dict[_Interpretation, LabelNumbers],
+    table: Table,
+    candidates: Mapping[str, AnyArray],
+    known: Known,
 ) -> _Interpretation:
     """Choose the interpretation of the true labels under which the models are most accurate.
 
@@ -829,8 +918,7 @@ def _best(
         if one not in guesses or right[one] > 1 / known.size + clear
     ]
     if not sure:
-        cells = _candidates(table, interpretations[0].column, known)[interpretations[0].column]
-        raise _unknown_label_error(table.path, cells, known)
+        raise _unknown_label_error(table.path, candidates[interpretations[0].column], known)
     if len(sure) == 1 or right[sure[0]] - right[sure[1]] > 2 * clear:
         return sure[0]
     shown = " or ".join("".join(one) for one in sure[:3])

@@ -53,6 +53,7 @@ class ReadRequest(NamedTuple):
         file_names: a file or folder -> the name of its model, if the user gives them in a dict.
         keeps_probabilities: True to leave a row as it is if it sums to 1 but for rounding.
         truth_keys: the key of each label in ``truth``; None if the labels go by position.
+        truth_width: if ``truth`` has the marked column of each one-hot row, the rows' width; or 0.
     """
 
     schemas: tuple[Schema, ...] = ()
@@ -76,6 +77,7 @@ class ReadRequest(NamedTuple):
     file_names: Mapping[Path, str] = MappingProxyType({})
     keeps_probabilities: bool = False
     truth_keys: TruthKeys | None = None
+    truth_width: int = 0
 
     @property
     def parts(self) -> tuple[Schema, ...]:

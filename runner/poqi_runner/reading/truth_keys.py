@@ -1,27 +1,45 @@
 """Match true labels from Python to the samples, by the keys of a dict or the index of a Series.
 
-The keys of a dict always name samples.  An index often only numbers the rows of some larger table,
-so it counts only if it has the name of every sample.
+The keys of a dict always name samples.  An index of texts counts if it has the name of every
+sample.  An index of integers can have ids, or only number the former rows of a table, so the
+models' answers may have to decide.
 """
 
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
+from numbers import Real
 from typing import NamedTuple
 
 import numpy as np
 
+from poqi_common.words import counted
 from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import Indices, text_of
+from poqi_runner.formats.table import cleaned
 from poqi_runner.reading.spelling import same_samples, samples_in_common
 
 MATCH_BY_INDEX = "to match the labels by their index, give truth.to_dict()"
 """Advice for a Series whose index does not count."""
 
+_CLEAR_LEAD = 2
+"""Number of standard deviations above which one order of the labels fits clearly better."""
+
 
 class TruthKeys(NamedTuple):
-    """The key of each true label, as text.  ``is_index`` is False for the keys of a dict."""
+    """The keys of true labels.
+
+    Attributes:
+        texts: the key of each label.
+        is_index: False for the keys of a dict.
+        name: the name of the index; empty if it has none.
+        are_integers: True for an index of integers.
+        is_shared: True if the answers are a frame with an equal index of the same name.
+    """
 
     texts: tuple[str, ...]
     is_index: bool
+    name: str = ""
+    are_integers: bool = False
+    is_shared: bool = False
 
     @classmethod
     def of_dict(cls, keys: Iterable[Hashable]) -> "TruthKeys":
@@ -29,10 +47,96 @@ class TruthKeys(NamedTuple):
         return cls(tuple(map(_spell_name, keys)), is_index=False)
 
     @classmethod
-    def of_index(cls, index: Iterable[Hashable]) -> "TruthKeys | None":
-        """Take the index of a Series; return None if it only counts the rows."""
-        texts = tuple(map(_spell_name, index))
-        return None if _are_row_numbers(texts) else cls(texts, is_index=True)
+    def of_index(cls, index: Iterable[Hashable], *, is_shared: bool) -> "TruthKeys | None":
+        """Take the index of a Series; return None if it has texts that only count the rows."""
+        texts, name = tuple(map(_spell_name, index)), cleaned(text_of(getattr(index, "name", None)))
+        are_numbers = all(issubclass(kind, Real) for kind in {*map(type, index)})
+        are_integers = are_numbers and all(text.removeprefix("-").isdecimal() for text in texts)
+        if not are_integers and _are_row_numbers(texts):
+            return None
+        return cls(texts, True, name, are_integers, is_shared)
+
+
+class SampleNames(NamedTuple):
+    """The samples to which an index of integers is matched.
+
+    Attributes:
+        names: their names; empty if these are only the numbers from 0.
+        total: their number, of which ``names`` may have only the first.
+        columns: what the user's columns or indexes with these names are called.
+    """
+
+    names: Sequence[Hashable]
+    total: int
+    columns: Collection[str]
+
+
+def match_integers(
+    keys: TruthKeys,
+    labels: Sequence[str],
+    samples: SampleNames,
+    lead_of: Callable[[Indices, Indices], float],
+    warnings: list[str],
+) -> Indices | None:
+    """Return the position of each sample's label; None if the labels are read like a list.
+
+    ``lead_of(samples, rows)`` says by how many standard deviations the labels in ``rows`` fit the
+    answers to these samples better than the labels at the samples' own positions.
+
+    Raises:
+        DataError: there are more labels than samples, and a sample has two different ones.
+    """
+    names = [*map(_spell_name, samples.names or range(samples.total))]
+    is_key = bool(keys.name) and keys.name in samples.columns
+    rows = _find_rows(keys, names)
+    if is_key and rows.min() >= 0 and not _has_conflict(keys.texts, labels, rows):
+        return rows
+    if len(labels) != samples.total:
+        if _are_row_numbers(keys.texts):
+            return None
+        return match_keys(keys, labels, names, [], has_key_column=False)
+    are_distinct = bool(samples.names or samples.columns) and len({*names}) == len(names)
+    has_all = are_distinct and {*names} <= {*keys.texts}
+    cells = np.array(labels, np.object_)
+    differing = np.flatnonzero((rows >= 0) & (cells[rows] != cells[: len(rows)]))
+    if len(differing):
+        lead = lead_of(differing, rows[differing])
+        is_open = has_all and not keys.is_shared
+        if is_open and lead > 0:
+            warnings.append(_about_choice("their index", "position", len(differing), "worse"))
+            return rows
+        if is_open or is_key or lead > _CLEAR_LEAD:
+            fit = "better" if lead > 0 else "no better"
+            warnings.append(_about_choice("position", "their index", len(differing), fit))
+    # Unlike a list, a Series that has the names of all samples can have gaps.
+    may_have_gaps = has_all and not _are_row_numbers(names) and not _are_row_numbers(keys.texts)
+    return np.arange(samples.total) if may_have_gaps else None
+
+
+def _find_rows(keys: TruthKeys, names: Sequence[str]) -> Indices:
+    """Return a row of the index that has each name, or -1; a sample's own row comes first."""
+    row_of = {key: row for row, key in enumerate(keys.texts)}
+    is_default = not keys.name and _are_row_numbers(keys.texts)
+    if not is_default and not row_of.keys() >= {*names}:  # pandas reads the id 007 as 7.
+        row_of |= {name: row_of[key] for key, name in _find_samples([*row_of], names).items()}
+    rows = np.array([row_of.get(name, -1) for name in names])
+    own = np.flatnonzero([key == name for key, name in zip(keys.texts, names, strict=False)])
+    rows[own] = own
+    return rows
+
+
+def _has_conflict(keys: Sequence[str], labels: Sequence[str], rows: Indices) -> bool:
+    """Return whether the key in one of the ``rows`` has another label elsewhere."""
+    label_of = {keys[row]: labels[row] for row in rows.tolist()}
+    return any(label_of.get(key, label) != label for key, label in zip(keys, labels, strict=True))
+
+
+def _about_choice(chosen: str, other: str, differing: int, fit: str) -> str:
+    return (
+        f"the true labels go by {chosen}; matching by {other} would change the labels of "
+        f"{counted(differing, 'sample')}, and fit the models {fit}; give truth.to_numpy() to match "
+        "by position, or truth.to_dict() to match by index"
+    )
 
 
 def match_keys(

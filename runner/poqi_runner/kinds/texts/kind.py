@@ -42,18 +42,19 @@ class TextVotes(NamedTuple):
 
 def read(aligned: AlignedAnswers) -> LoadedAnswers:
     """Read the answers that the texts state, and the true ones."""
-    job, request = aligned.job, aligned.search.request
-    texts = matched(job)
-    truth = true_labels(aligned.search, Known(are_votes=True, are_texts=True))
+    job, texts = aligned.job, matched(aligned.job)
+    known = Known(
+        are_votes=True,
+        are_texts=True,
+        votes=np.empty((0, job.axis.size), np.int64),
+        read_texts=partial(_read_some, aligned, texts),
+    )
+    truth = true_labels(aligned.search, known)
     values = np.empty(0, np.int64) if truth is None else truth.values[: job.axis.size].copy()
     is_known = values != ABSTAINS
     true = [None if n < 0 else truth.never_predicted[n] for n in values.tolist()] if truth else []
     true += [None] * (job.axis.size - len(true))
-    options = request.options or [*map(text_of, job.classes)]
-    try:
-        answers, stated = _votes_of(texts, options, request.match, request.text_type, true)
-    except ValueError as error:
-        raise DataError(str(error)) from None
+    answers, stated = _read_all(aligned, texts, true)
     classes = tuple(dict.fromkeys([*answers.classes, *filter(None, stated)]))
     if truth is not None:
         numbers = {name: number for number, name in enumerate(classes)}
@@ -61,6 +62,33 @@ def read(aligned: AlignedAnswers) -> LoadedAnswers:
         truth = truth._replace(values=values, never_predicted=())
     answers = answers._replace(classes=classes)
     return LoadedAnswers(answers, aligned.sources("votes"), len(classes), truth, "texts")
+
+
+def _read_all(aligned: AlignedAnswers, texts: MatchedAnswers, true: _Column) -> TextVotes:
+    """Read the texts with the user's settings.
+
+    Raises:
+        DataError: the settings conflict, or do not fit the texts.
+    """
+    request = aligned.search.request
+    options = request.options or [*map(text_of, aligned.job.classes)]
+    try:
+        return _votes_of(texts, options, request.match, request.text_type, true)
+    except ValueError as error:
+        raise DataError(str(error)) from None
+
+
+def _read_some(
+    aligned: AlignedAnswers, texts: MatchedAnswers, samples: Integers, true: Sequence[str]
+) -> tuple[Integers, Integers]:
+    """Return the votes on some samples, and the class of each ``true`` text; -1 if it has none."""
+    every = range(aligned.job.axis.size)
+    is_wanted, true_of = np.isin(every, samples), dict(zip(samples.tolist(), true, strict=True))
+    nodes = {name: np.where(is_wanted, own, "") for name, own in texts.nodes.items()}
+    answers, stated = _read_all(aligned, texts._replace(nodes=nodes), [*map(true_of.get, every)])
+    numbers = {name: number for number, name in enumerate(answers.classes)}
+    labels = [numbers.get(stated[sample], ABSTAINS) for sample in true_of]
+    return answers.labels[:, samples], np.array(labels)
 
 
 def _votes_of(
