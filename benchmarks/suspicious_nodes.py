@@ -38,6 +38,9 @@ SIZES = (1000, 300)
 PANELS = 500
 """Number of panels of honest models that are drawn for each data set."""
 
+INSPECTIONS = 200
+"""Number of panels of cameras that are drawn for each number of defects."""
+
 
 def networks() -> tuple[dict[str, Answers], Answers]:
     """Return the answers of seven networks for each kind of lie, and the true classes.
@@ -183,6 +186,36 @@ def measure_honest(folder: Path | None, seed: int) -> None:
         )
 
 
+def inspection(defects: int, parts: int, random: np.random.Generator) -> Answers:
+    """Return the answers of three to seven honest cameras; 1 is a defect, and 0 a sound part.
+
+    Each camera finds 50 to 100 % of the defects, and has false alarms on 0 to 2 % of the rest.
+    """
+    cameras = int(random.integers(3, 8))
+    recall = random.uniform(0.5, 1, (cameras, 1))
+    false_alarms = random.choice([0, 0.001, 0.02], (cameras, 1))
+    rates = np.where(random.permutation(parts) < defects, recall, false_alarms)
+    return np.asarray(random.random((cameras, parts)) < rates, dtype=np.int64)
+
+
+def measure_rare_class(seed: int) -> None:
+    """Print how often cameras are suspects if defects are rare, without and with a stuck one."""
+    print(
+        f"\nof {INSPECTIONS} panels of cameras\ndefects  honest: with a suspect  stuck: named  others"
+    )
+    random = np.random.default_rng(seed)
+    for defects in 1, 2, 3, 4, 5, 30, 150:
+        accused = named = others = 0
+        for parts in islice(cycle((1000, 5000)), INSPECTIONS):
+            answers = inspection(defects, parts, random)
+            accused += bool(poqi.agree(answers).suspects)
+            answers[0] = 0
+            suspects = {suspect.node for suspect in poqi.agree(answers).suspects}
+            named += 0 in suspects
+            others += bool(suspects - {0})
+        print(f"{defects:7}{accused:24}{named:14}{others:8}", flush=True)
+
+
 def measure_published(file: Path, seed: int) -> None:
     """Print how many panels of four to seven published models have a suspect."""
     random = np.random.default_rng(seed)
@@ -217,6 +250,7 @@ def main() -> None:
         measure(answers, truth, draws)
     if arguments.folder is not None:
         measure_backdoors(arguments.folder, draws, arguments.seed)
+    measure_rare_class(arguments.seed)
     measure_honest(arguments.folder, arguments.seed)
 
 

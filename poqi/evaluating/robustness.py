@@ -32,6 +32,7 @@ from poqi_runner.agreement.export import Results, save
 from poqi_runner.errors import DataError
 from poqi_runner.kinds.outputs import LabelledScores
 from poqi_runner.report.charts import figure_table
+from poqi_runner.report.markup import tag
 from poqi_runner.report.page import Report, ShortAnswer, section
 from poqi_runner.report.vote import vote_report
 from poqi_runner.simulation.attacks import ATTACKS, NOBODY
@@ -140,9 +141,10 @@ class Robustness:
         if self.undetermined is not None:
             headline = "Undetermined"
         figures = figure_table(_HEADER, _titled_rows(self), _FORMATS)
+        remarks = (tag("p.verdict", remark) for remark in _compare_with_certify(self))
         return vote_report(self.vote).with_analysis(
             ShortAnswer(headline, _summarize(self), is_alarming=not share),
-            section("If one or two lie", self.scope, figures),
+            section("If one or two lie", self.scope, figures, *remarks),
         )
 
     def _repr_html_(self) -> str | None:
@@ -168,7 +170,7 @@ def _protocol_of(answer: Robustness) -> str:
 def _summarize(answer: Robustness) -> str:
     """Return the result in one sentence, followed by its setting."""
     setting = f"The protocol runs between machines, where {describe_late_votes(answer.faults)}."
-    return " ".join([answer.sentence, setting, *_compare_with_certify(answer)])
+    return f"{answer.sentence} {setting}"
 
 
 def _compare_with_certify(answer: Robustness) -> Iterator[str]:
@@ -302,4 +304,5 @@ def as_text(answer: Robustness) -> str:
         ("worst pair", _worst_pair_of(answer)),
         ("code proved", answer.code_proved or ""),
     ]
-    return "\n".join([fitted(_summarize(answer)), "", fitted_table(rows), "", scope_table(scope)])
+    head = " ".join([_summarize(answer), *_compare_with_certify(answer)])
+    return "\n".join([fitted(head), "", fitted_table(rows), "", scope_table(scope)])

@@ -19,7 +19,10 @@ def print_witnesses(witnesses: list[SampleWitness], file: Path | None, *, is_jso
     traces = (witness.trace for witness in violated_first if witness.trace)
     trace = next(traces, None) if file else None
     first = witnesses[0]
-    lines = [f"Sample {first.sample} has the true label {first.truth}."]
+    lines = [
+        f"Sample {first.sample} has the true label {first.truth}.",
+        "The protocol runs between machines, where honest votes can come too late.",
+    ]
     for witness in witnesses:
         lines += ["", f"{witness.profile}: {witness.verdict}", witness.sentence]
     if file is not None and trace is not None:

@@ -55,6 +55,13 @@ def test_three_commands_name_the_settings_of_their_three_figures(run) -> None:
     assert f"wrong one. That is between machines, where {ONE_LATE}." in words()
 
 
+@pytest.mark.slow  # Plays attacks.
+def test_a_witness_names_its_setting(run) -> None:
+    text = run("certify -f 1 --profile hardened --witness 9")
+    assert "No lies can" in text
+    assert "between machines, where honest votes can come too late" in text
+
+
 def test_certify_takes_the_worst_liar_for_each_sample() -> None:
     fixed = [poqi.certify(VOTES, TRUTH, faulty_nodes=[name]).certified for name in VOTES]
     rows = poqi.robustness(VOTES, TRUTH).rows[1:-1]
