@@ -11,6 +11,7 @@ from poqi.arguments.calls import call_from_python, warn_at_call
 from poqi.arguments.readings import GivenReadings, list_readings
 from poqi.arguments.values import unwrap_scalar
 from poqi.evaluating.between_machines import build_evaluation_page
+from poqi.evaluating.crashed_nodes import list_crashed_nodes
 from poqi.evaluating.evaluator import Evaluator, load_evaluator
 from poqi.evaluating.explanation import format_explanation
 from poqi.evaluating.fields import AccuracyFields, list_accuracies
@@ -138,6 +139,7 @@ def evaluate(
     *,
     faulty_nodes: str | Iterable[int | str] | None = None,
     attack: str | None = None,
+    crashed_nodes: str | Iterable[int | str] | None = None,
     profile: str | None = None,
     readings: GivenReadings = (),
     weights: GivenWeights | None = None,
@@ -167,7 +169,9 @@ def evaluate(
             or (N-1)/2 for the profile ``experiments``.
         faulty_nodes: the models that lie, by name or by number from 0.
         attack: how they lie: ``random`` (the default), ``colluding``, ``equivocating`` or
-            ``experts``.
+            ``experts``.  For an attack of your own, use :func:`poqi.experiment`.
+        crashed_nodes: the models that are down for the whole run, by name or by number from 0.
+            They count against f, as liars do.
         profile: the published protocol, as ``paper``, ``literal`` or ``experiments``; or a repaired
             one, ``hardened`` or ``synchronous``.  The default is ``paper`` for scores and with
             ``readings``, and ``hardened`` for votes and with ``weights`` or ``known``.
@@ -211,6 +215,7 @@ def evaluate(
             faults=faults,
             faulty_nodes=list_names(faulty_nodes) or (),
             attack=attack,
+            crashed_nodes=list_crashed_nodes(crashed_nodes),
             profile=profile,
             readings=list_readings(readings),
             weights=weights,

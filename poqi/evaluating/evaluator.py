@@ -4,6 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import cast
 
+from poqi.evaluating.crashed_nodes import withhold_votes
 from poqi.evaluating.inputs import load_answers
 from poqi.evaluating.report import list_bundled_classes, name_bundled_classes
 from poqi.evaluating.requests import EvaluateRequest
@@ -49,7 +50,9 @@ class Evaluator:
         warnings = [*self.rules.warnings(len(self.reading.sources))]
         if self.reading.has_classes:
             remedy = f"add {spell_argument('profile', 'hardened')}"
-            warnings += warnings_about_missing_votes(self.reading, self.rules.readings, remedy)
+            warnings += warnings_about_missing_votes(
+                self.reading, self.rules.readings, remedy, self.rules.crashed
+            )
         return warnings
 
     def compare(self) -> TruthComparison[object]:
@@ -103,6 +106,7 @@ def load_evaluator(
         if has_page:
             request = with_profile_of_page(request, reading, warn)
         rules = build_rules(request, reading)
+        reading = withhold_votes(reading, rules)
     except (DataError, ConfigError) as error:
         raise CommandError(str(error)) from None
     for warning in reading.answers.warnings:

@@ -21,6 +21,7 @@ from poqi_common.terminal import columns, printable, table
 from poqi_common.words import counted, joined
 from poqi_core.messages.prediction import ABSTAINS, Label
 from poqi_core.version import format_fields
+from poqi_runner.report.crashes import describe_shortage
 from poqi_runner.simulation.excerpt import SampleInput
 from poqi_traces import Origin, Trace
 from poqi_traces.text.explanation import explanation
@@ -60,6 +61,7 @@ def format_explanation(sample: EvaluatedSample, footer: Sequence[str] = ()) -> s
         *screen.wrapped(
             "Note", [*_describe_stand_ins(sample), *_describe_interventions(sample), sample.caveat]
         ),
+        *screen.wrapped("Trace", _describe_trace(sample)),
         *footer,
     ]
     for gap, views in ([""], phases[0]), ([""], phases[-1]), ([], phases[-1]):
@@ -79,9 +81,10 @@ def explanation_as_json(sample: EvaluatedSample) -> dict[str, object]:
         **format_fields(1, "schema"),
         "sample": sample.number,
         "name": run.names.samples[place],
-        "violated": breach and breach.property,
+        "violated": "termination" if sample.lacks_nodes else breach and breach.property,
         "labels": labels,
         "told": {liar: {node: own[node] for node in run.honest} for liar, own in told.items()},
+        "crashed": sample.rules.crashed,
         "decided": sample.decisions,
         "given_up": sample.is_given_up,
         "left_behind": _left_behind(sample),
@@ -98,6 +101,9 @@ def _headline(sample: EvaluatedSample) -> str:
         return f"{name} violates agreement: honest nodes end with different results."
     if breach is not None and breach.property == "integrity":
         return f"{name} violates integrity: an honest node decides it more than once."
+    if sample.lacks_nodes:
+        shortage = describe_shortage(sample.run.config, sample.rules.crashed)
+        return f"{name} violates termination: {shortage}."
     if behind := _left_behind(sample):
         who = name_nodes(behind, "is", "are")
         return f"{name} violates termination: {who} left behind while others decide."
@@ -159,6 +165,15 @@ def _describe_interventions(sample: EvaluatedSample) -> Iterator[str]:
         yield f"Whether {name_nodes(behind)} would still have decided, and agreed, is not known."
 
 
+def _describe_trace(sample: EvaluatedSample) -> Iterator[str]:
+    """Yield what a trace with crashed nodes tells otherwise than this text."""
+    if sample.rules.faulty:
+        yield sample.note_on_crashes
+    _, breach = sample.ending
+    if sample.lacks_nodes and breach is None:
+        yield "Timers go on expiring in vain, so a trace names no violation."
+
+
 def _settings(sample: EvaluatedSample) -> str:
     config, rules = sample.run.config, sample.rules
     changes = f" with {', '.join(rules.changes)}" if rules.changes else ""
@@ -171,7 +186,7 @@ def _settings(sample: EvaluatedSample) -> str:
 
 def _result(sample: EvaluatedSample, node: int) -> str:
     if node not in sample.decisions:
-        return "(liar)"
+        return "(crashed)" if node in sample.rules.crashed else "(liar)"
     if labels := sample.decisions[node]:
         return ", then ".join(map(letter, labels))
     records = (step.record for step in reversed(sample.steps) if step.delivery.node == node)
@@ -269,11 +284,13 @@ class _Screen:
     def lists(self) -> list[str]:
         """Return what the table says, with the nodes in groups."""
         sample, given = self._sample, self._given
+        crashed = sample.rules.crashed
         results = _by_size((node, _result(sample, node)) for node in self._run.honest)
         ends = "; ".join(f"{name_nodes(who)}: {what}" for what, who in results)
         return [
             *self.part("Labels", [_labels(sample, given)]),
             *self.part("Lies", ["; ".join(_lies(sample, given))]),
+            *self.part("Crashed", [name_nodes(crashed)] if crashed else []),
             *self.part("Result", [ends]),
         ]
 

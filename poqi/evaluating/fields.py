@@ -162,6 +162,8 @@ def _decisions(vote: VoteFindings) -> dict[str, object]:
         "decided_by_node": _by_node(by_node, vote),
         "interventions": len(given_up),
         "first_intervention": _name_first(vote, given_up),
+        "stuck_by_crash": len(verdicts.stuck_by_crash),
+        "first_stuck_by_crash": _name_first(vote, verdicts.stuck_by_crash),
         "left_behind": len(verdicts.left_behind),
         "properties": _properties(vote, verdicts),
     }
@@ -229,6 +231,7 @@ def _configuration(rules: Rules, nodes: int) -> dict[str, object]:
         "assumed_faults": config.faults,
         "quorum": config.quorum,
         "faulty_nodes": rules.faulty,
+        "crashed_nodes": rules.crashed,
         "attack": rules.attack,
         "amplitude": rules.amplitude,
         "network": rules.network,

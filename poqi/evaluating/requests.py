@@ -24,7 +24,7 @@ from poqi_common.errors import CommandError
 from poqi_core.readings import PROFILES, Readings
 from poqi_runner.experiments.inside import PROFILES_WITH_EVIDENCE
 from poqi_runner.kinds.classes.known import KnownAnswers
-from poqi_runner.simulation.attacks import ATTACKS
+from poqi_runner.simulation.attacks import ATTACKS, Attack
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
@@ -40,6 +40,7 @@ class EvaluateRequest:
     Attributes:
         faults: f, the number of liars to tolerate; None for the default of the profile.
         faulty_nodes: the models that lie: numbers, names or patterns.
+        crashed_nodes: likewise, the models that are down for the whole run.
         profile: the protocol; None to choose it by the answers.
         readings: changes to the protocol's rules, each as ``NAME=VALUE``.
         known: gold labels, or their file.
@@ -50,6 +51,7 @@ class EvaluateRequest:
     faults: int | None = None
     faulty_nodes: tuple[str, ...] = ()
     attack: str | None = None
+    crashed_nodes: tuple[str, ...] = ()
     profile: str | None = None
     readings: tuple[str, ...] = ()
     weights: GivenWeights | None = None
@@ -60,6 +62,7 @@ class EvaluateRequest:
     explain: str | None = None
 
     def __post_init__(self) -> None:
+        _refuse_own_attack(self.attack)
         for name, choices in ("profile", PROFILES), ("attack", ATTACKS):
             if getattr(self, name) is not None:
                 object.__setattr__(self, name, check_choice(name, getattr(self, name), choices))
@@ -143,6 +146,14 @@ class RobustnessRequest:
     def select_readings(self) -> Readings:
         """Return the rules of the protocol."""
         return select_readings_for_classes("hardened", self.readings)
+
+
+def _refuse_own_attack(attack: object) -> None:
+    if callable(attack) or isinstance(attack, Attack):
+        raise CommandError(
+            f"attack must be one of the names {', '.join(ATTACKS)}; to try an attack of your own, "
+            "use poqi.experiment(..., attacks=[attack])"
+        )
 
 
 def _check_amplitude(value: object) -> float:

@@ -5,6 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from poqi.arguments.readings import select_readings_for_classes
+from poqi.evaluating.crashed_nodes import check_that_nodes_can_crash
 from poqi.evaluating.requests import EvaluateRequest
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
@@ -32,7 +33,11 @@ def build_rules(request: EvaluateRequest, reading: LoadedAnswers) -> Rules:
         attack=request.attack,
         seed=request.seed,
         weights=request.weights,
+        crashed=faulty_numbers(
+            request.crashed_nodes, reading.names, reading.aliases, "crashed_nodes"
+        ),
     )
+    check_that_nodes_can_crash(reading, rules, has_known=request.known is not None)
     if reading.has_classes:
         return _complete_for_classes(rules, request, reading)
     return _complete_for_other_kinds(rules, request)

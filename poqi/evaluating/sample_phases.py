@@ -11,7 +11,7 @@ from typing import NamedTuple
 from poqi.evaluating.sample_run import EvaluatedSample
 from poqi_common.words import counted, first_of, joined
 from poqi_core.bit_masks import nodes_of
-from poqi_core.messages.events import Received
+from poqi_core.messages.events import Received, TimeOut
 from poqi_core.messages.message_types import (
     DecisionProof,
     Evidence,
@@ -88,6 +88,8 @@ def _messages(steps: Sequence[ExecutedStep]) -> Iterator[tuple[ExecutedStep, Mes
 
 
 def _role(sample: EvaluatedSample, role: str, node: int) -> str:
+    if node in sample.rules.crashed:
+        return f"{role} {node} (crashed)"
     return f"{role} {node}" + ("" if node in sample.run.honest else " (liar)")
 
 
@@ -132,7 +134,10 @@ def _view(sample: EvaluatedSample, view: int) -> str:
     what = letter(*proposed) if len(proposed) == 1 else "different labels"
     primary = _role(sample, "primary", sample.run.config.primary(view))
     clauses = [f"{primary} proposes {what if proposed else 'nothing'}"]
+    timed_out = {one.delivery.node for one in sample.steps if _is_time_out(one, view)}
+    against -= timed_out
     clauses += [name_nodes(sorted(against), "objects", "object")] if against else []
+    clauses += [name_nodes(sorted(timed_out), "times out", "time out")] if timed_out else []
     for end, nodes in nodes_by_text(ends).items():
         verb, space, rest = end.partition(" ")
         if len(nodes) == len(honest):
@@ -140,6 +145,11 @@ def _view(sample: EvaluatedSample, view: int) -> str:
         else:
             clauses.append(name_nodes(nodes, f"{verb}s{space}{rest}", end))
     return f"{view}: {'; '.join(clauses)}"
+
+
+def _is_time_out(step: ExecutedStep, view: int) -> bool:
+    event = step.delivery.event
+    return isinstance(event, TimeOut) and event.view == view
 
 
 def _name_sample(sample: EvaluatedSample, number: int) -> str:

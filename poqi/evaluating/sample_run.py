@@ -19,6 +19,7 @@ from poqi_core.runs.run import Names, Run
 from poqi_runner.agreement.vote import create_simulation, mixes_samples, vote_on
 from poqi_runner.kinds.classes.evaluation import needs_no_messages
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.simulation.crashes import are_too_few_running
 from poqi_runner.simulation.excerpt import SampleRun, cut_from_count, cut_from_simulation
 from poqi_runner.voting.crowd import is_crowd
 from poqi_runner.voting.decisions import UNDECIDED
@@ -30,6 +31,7 @@ from poqi_traces import Breach, Trace
 from poqi_traces.itf.file import LARGEST_FILE, is_too_large, write_readable
 from poqi_traces.poqi_run import PoqiRun
 from poqi_traces.shrinking.renaming import labels_in
+from poqi_traces.text.words import node_names
 
 _SAFETY = ("agreement", "integrity")
 """The properties that decisions about one sample can violate; the first that does is named."""
@@ -77,6 +79,20 @@ class EvaluatedSample:
     def is_given_up(self) -> bool:
         """True if a node was stuck on this sample, so that the simulation moved all nodes on."""
         return self.number in self.found.interventions
+
+    @property
+    def lacks_nodes(self) -> bool:
+        """True if the sample was given up, and crashes leave too few nodes for any decision."""
+        return self.is_given_up and are_too_few_running(self.run.config, self.rules.crashed)
+
+    @property
+    def note_on_crashes(self) -> str:
+        """A sentence on how a trace stores the crashed nodes; empty without any."""
+        crashed, kind = self.rules.crashed, self.run.fault.adjective
+        stored = f"{kind} nodes that send" if crashed[1:] else f"a {kind} node that sends"
+        return (
+            f"A trace stores crashed {node_names(crashed)} as {stored} nothing." if crashed else ""
+        )
 
     @property
     def run(self) -> Run:
@@ -128,8 +144,9 @@ class EvaluatedSample:
         if is_too_large(run):
             raise self._too_large()
         name = breach and breach.property
+        scope = f"{self.note_on_crashes} {self.caveat}".strip()
         return poqi_traces.record(
-            run, name, profile=self.rules.profile, scope=self.caveat, command=command
+            run, name, profile=self.rules.profile, scope=scope, command=command
         )
 
     def as_file(self, command: str) -> str:

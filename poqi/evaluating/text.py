@@ -21,6 +21,7 @@ from poqi_runner.kinds.comparison import TruthComparison
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.models.result import AskedModels
 from poqi_runner.reading.names import ColumnRole
+from poqi_runner.report.crashes import describe_stop
 from poqi_runner.report.suspicion import outsider_of
 from poqi_runner.report.verdicts import describe_interventions, name_of_sample, verdict_rows
 from poqi_runner.report.vote import vote_report
@@ -138,7 +139,8 @@ def _about_classes(
     accuracy = _accuracy_of_methods(vote.accuracy, f"PoQI, {rules.profile}")
     yield "\n".join([*(() if vote.truth is None else accuracy), *_suggest_profiles(evaluator)])
     if given_up := vote.run.interventions:
-        yield _paragraph(describe_interventions(len(given_up), name_of_sample(vote, given_up[0])))
+        added = describe_interventions(len(given_up), name_of_sample(vote, given_up[0]))
+        yield _paragraph([*added, *describe_stop(vote)])
     title = f"In this run, at the {counted(len(vote.run.honest), 'honest node')}:"
     yield fitted(f"{title}\n{fitted_table([*verdict_rows(vote, verdicts)])}")
     yield _paragraph(_suggest_explanations(vote, verdicts, spell))
@@ -197,6 +199,8 @@ def _what_was_run(vote: VoteFindings, rules: Rules, reading: LoadedAnswers) -> I
     if rules.faulty:
         who = ", ".join(f"{node} {reading.names[node]}" for node in rules.faulty)
         yield f"faulty: {who}; attack {rules.attack}, amplitude {rules.amplitude:g}"
+    if rules.crashed:
+        yield "crashed: " + ", ".join(f"{node} {reading.names[node]}" for node in rules.crashed)
 
 
 def _what_was_read(given: AnswerSource, reading: LoadedAnswers) -> Iterator[str]:
@@ -244,9 +248,10 @@ def _accuracy_of_models(vote: VoteFindings) -> Iterator[str]:
     """Yield the lines of the table of a simulation's models."""
     yield _header_of_models(vote, "accuracy in % of each model")
     shares, coverage = _own_accuracies(vote)
+    marks = dict.fromkeys(vote.faulty, "faulty") | dict.fromkeys(vote.crashed, "crashed")
     yield fitted_table(
         [
-            _row(f"{node:>2}  {name}", shares[node], _answers(coverage, node), node in vote.faulty)
+            _row(f"{node:>2}  {name}", shares[node], _answers(coverage, node), marks.get(node, ""))
             for node, name in enumerate(vote.node_names)
         ]
     )
@@ -309,8 +314,8 @@ def _accuracy_of_vote(vote: VoteFindings, accuracy: Accuracy, protocol: str) -> 
         yield fitted("  ".join(notes))
 
 
-def _row(name: str, share: float, answers: str, is_faulty: bool = False) -> list[str]:
-    remarks = "  ".join(filter(None, [answers, "faulty" if is_faulty else ""]))
+def _row(name: str, share: float, answers: str, mark: str = "") -> list[str]:
+    remarks = "  ".join(filter(None, [answers, mark]))
     return [name, f"{_figure(share):>6}", remarks]
 
 

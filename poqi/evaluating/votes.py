@@ -1,6 +1,6 @@
 """Warnings about missing and odd votes, about the chosen samples, and about a long wait."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 import numpy as np
 
@@ -19,17 +19,21 @@ _MINUTE = 400_000
 
 
 def warnings_about_missing_votes(
-    reading: LoadedAnswers, readings: Readings, remedy: str = "add --profile hardened"
+    reading: LoadedAnswers,
+    readings: Readings,
+    remedy: str = "add --profile hardened",
+    crashed: Sequence[int] = (),
 ) -> Iterator[str]:
     """Yield a warning if votes are missing and the protocol does not support abstentions.
 
-    ``remedy`` says how the user's command gets a protocol that does.
+    ``remedy`` says how the user's command gets a protocol that does.  The ``crashed`` nodes have
+    no votes that could be missing.
     """
     if readings.agree_on != "label":
         return
     # Equal scores alone are worth no warning: the paper says what becomes of them.
     is_told = reading.answers.scores is None or reading.has_invalid_answers
-    if is_told and (reading.answers.labels < 0).any():
+    if is_told and np.delete(reading.answers.labels < 0, [*crashed], axis=0).any():
         yield (
             "the published protocol has no abstention, so missing answers count as votes for the "
             f"first class; to count them as missing, {remedy}"
@@ -48,10 +52,12 @@ def warnings_about_long_simulation(
         and nodes >= _MANY_MODELS
         and work >= _MINUTE
     ):
+        faults = {"faulty_nodes": rules.faulty, "crashed_nodes": rules.crashed}
+        options = " and ".join(spell_argument(name) for name, given in faults.items() if given)
         yield (
             f"simulating the messages of {nodes:,} models for {counted(samples, 'sample')} can "
             f"take minutes; {spell_argument('profile', 'hardened')} counts their votes in seconds"
-            + (f", if you leave out {spell_argument('faulty_nodes')}" if rules.faulty else "")
+            + (f", if you leave out {options}" if options else "")
         )
 
 

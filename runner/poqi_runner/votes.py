@@ -78,6 +78,8 @@ class NodeAnswers(NamedTuple):
         keeps_numbers: True if ``classes`` are only for display, and the answers are class numbers.
         answer_type: the dtype in which most estimators predict; empty if there are none.
         agreeing_by_chance: the models of which a warning says that they agree only by chance.
+        unsent: a row with the classes of each crashed model; None without any.  Such a model
+            abstains in ``votes``, but is still in ``scores``.
     """
 
     votes: NDArray[np.int64] | SparseVotes
@@ -94,6 +96,7 @@ class NodeAnswers(NamedTuple):
     keeps_numbers: bool = False
     answer_type: str = ""
     agreeing_by_chance: tuple[str, ...] = ()
+    unsent: NDArray[np.int64] | None = None
 
     @property
     def labels(self) -> NDArray[np.int64]:

@@ -14,12 +14,13 @@ from poqi_core.protocols.rules import most_faults
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.errors import setting
 from poqi_runner.simulation.attacks import ATTACKS, Attack
+from poqi_runner.simulation.evidence import EvidenceLog
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import NodeRun, Simulation
 from poqi_runner.simulation.sample_log import SampleLog
 from poqi_runner.votes import NodeAnswers, VoteScores, scores_of_votes
 from poqi_runner.voting.blocs import choose_bloc, without_models
-from poqi_runner.voting.certainty import Evidence, evidence_of_nodes
+from poqi_runner.voting.certainty import Evidence, allow_for_crashes, evidence_of_nodes
 from poqi_runner.voting.crowd import is_crowd
 from poqi_runner.voting.decisions import BY_KNOWN, UNDECIDED, Decisions, decide, without_unanswered
 from poqi_runner.voting.edited_vote import decide_by_nodes
@@ -175,6 +176,8 @@ def _agreement(
         histories=_Histories({node: history for node in range(nodes) if node not in rules.faulty}),
         disagreements=np.empty(0, dtype=np.int64),
         faulty=rules.faulty,
+        crashed=rules.crashed,
+        unsent=answers.unsent,
         decided_by=decisions.decided_by,
         nodes=answers.nodes,
         classes=answers.classes,
@@ -224,21 +227,38 @@ def _scores_of(answers: NodeAnswers, rules: Rules) -> VoteScores:
     return scores_of_votes(labels.reshape(len(labels), -1))
 
 
-def create_simulation(scores: VoteScores, rules: Rules, log: SampleLog | None = None) -> Simulation:
+def create_simulation(
+    scores: VoteScores,
+    rules: Rules,
+    log: SampleLog | None = None,
+    agreed: EvidenceLog | None = None,
+) -> Simulation:
     """Return the nodes, liars and network that ``rules`` ask for, before the first sample.
 
     Raises:
         ConfigError: there are too few nodes for f or for the readings.
     """
     kind = Attack if rules.attack is None else ATTACKS[rules.attack]
-    attack = kind(rules.faulty, rules.seed, rules.amplitude)
+    attack = kind(rules.faulty, rules.seed, rules.amplitude, crashed=rules.crashed)
     config, network = rules.config(len(scores.vectors)), NETWORKS[rules.network](rules.seed)
-    return Simulation(config, scores.vectors, attack, network, sample_log=log)
+    return Simulation(config, scores.vectors, attack, network, agreed, log)
 
 
 def mixes_samples(config: Config) -> bool:
     """Return whether a message of these nodes can count towards another sample than its own."""
     return not (config.uses_evidence or config.names_samples)
+
+
+def _read_evidence(
+    simulation: Simulation, scores: VoteScores, agreed: EvidenceLog | None
+) -> Evidence | None:
+    """Return the votes that the nodes have counted; ``agreed`` is None unless nodes are crashed."""
+    config, attack, signed = simulation.config, simulation.attack, simulation.signed
+    if agreed is None:
+        return evidence_of_nodes(config, scores.classes_at(signed))
+    votes, is_agreed = agreed.read_votes(0, signed)
+    evidence = evidence_of_nodes(config, scores.classes_at(np.where(is_agreed, votes, signed)))
+    return evidence and allow_for_crashes(evidence, config, len(attack.crashed), len(attack.faulty))
 
 
 def simulate(
@@ -263,13 +283,14 @@ def simulate(
             f"simulated nodes have one f; give it, such as {setting('faults', 1)}, or count the "
             f"votes with {setting('profile', 'hardened')} and no liars"
         )
-    simulation = create_simulation(scores, rules, log)
+    agreed = EvidenceLog() if rules.crashed and rules.readings.outcome == "plurality" else None
+    simulation = create_simulation(scores, rules, log, agreed)
     run = simulation.run(watch, progress)
     labels, decided_by = without_unanswered(Decisions(*run.agreed), answers.votes)
     undecided = np.flatnonzero(labels == UNDECIDED)
     histories = {node.node: partial(_history_of_run, node, scores.kept) for node in run.honest}
     decisions = Decisions(scores.classes_at(labels), decided_by)
-    evidence = evidence_of_nodes(simulation.config, scores.classes_at(simulation.signed))
+    evidence = _read_evidence(simulation, scores, agreed)
     agreement = _agreement(answers, rules, decisions, evidence)
     is_in_doubt = scores.kept is not None and mixes_samples(simulation.config)
     return replace(

@@ -7,6 +7,7 @@ by chance.
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import product
 from statistics import median_low
+from typing import TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -266,7 +267,10 @@ def _surprise(counts: Indices, rows: Indices, columns: Indices, total: int) -> N
     return np.where(counts > expected[0], (seen * np.log(ratios)).sum(axis=0), 0)
 
 
-def agreeing_by_chance(models: Sequence[ModelAnswers], votes: Indices) -> list[ModelAnswers]:
+_Model = TypeVar("_Model", ModelAnswers, str)
+
+
+def agreeing_by_chance(models: Sequence[_Model], votes: Indices) -> list[_Model]:
     """Return the few models that agree with the others no more often than by chance.
 
     ``votes`` has the class that each model gives for each sample.

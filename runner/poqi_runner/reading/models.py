@@ -115,9 +115,12 @@ def _explain_default(names: Sequence[str]) -> str:
 
 
 def faulty_numbers(
-    listing: str | Sequence[str], names: Sequence[str], aliases: Mapping[str, str] | None = None
+    listing: str | Sequence[str],
+    names: Sequence[str],
+    aliases: Mapping[str, str] | None = None,
+    option: str = "faulty_nodes",
 ) -> tuple[int, ...]:
-    """Return the numbers of the models that ``--faulty-nodes`` lists, in ascending order.
+    """Return the numbers of the models that the ``option`` lists, in ascending order.
 
     The list contains numbers, names or patterns such as ``vgg*``, separated by commas.  ``names``
     contains the names of all models, in the order of their numbers, and ``aliases`` their second
@@ -134,7 +137,7 @@ def faulty_numbers(
             continue
         if part in names and str(names.index(part)) != part:
             raise DataError(
-                f"{spell_argument('faulty_nodes', part)} can mean node {part}, or the file "
+                f"{spell_argument(option, part)} can mean node {part}, or the file "
                 f"{part}.npy, which is node {names.index(part)}; write {part}.npy for the file"
             )
         if len(part) > 9 or int(part) >= len(names):
@@ -143,6 +146,6 @@ def faulty_numbers(
             )
         nodes.append(int(part))
     if len(set(nodes)) < len(nodes):
-        argument = spell_argument("faulty_nodes", names_in(listing))
+        argument = spell_argument(option, names_in(listing))
         raise DataError(f"{argument} names a node twice; leave one out")
     return tuple(sorted(nodes))

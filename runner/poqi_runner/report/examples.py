@@ -11,7 +11,7 @@ from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.report.cards import CardRow, card
 from poqi_runner.report.markup import LONGEST_NAME, Markup, titled
 from poqi_runner.voting.decisions import UNDECIDED
-from poqi_runner.voting.findings import VoteFindings
+from poqi_runner.voting.findings import VoteFindings, count_running
 from poqi_runner.voting.table import why_without_label
 from poqi_runner.voting.tally import Integers, labels_of, part_of, tallies
 
@@ -101,8 +101,8 @@ def sample_cards(
         here = votes.sample == number
         given = dict(zip(votes.model[here].tolist(), votes.label[here].tolist(), strict=True))
         rows, remark = _rows_of_card(findings, suspects, place, given)
-        if names_silent and len(given) < len(findings.node_names):
-            silent = sorted({*range(len(findings.node_names))} - given.keys())
+        if names_silent and len(given) < count_running(findings):
+            silent = sorted({*range(len(findings.node_names))} - {*given, *findings.crashed})
             rows.append(CardRow("(no answer)", _voters(findings, suspects, silent)))
         state = "tie" if tied[place] else ""
         if findings.labels.flat[place] == UNDECIDED:

@@ -1,9 +1,10 @@
 """The part of a report on a simulated run: its settings, accuracy, properties and rewards."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from poqi_common.words import counted, percent
 from poqi_runner.report.charts import Bar, Curve, bar_chart, curve_chart
+from poqi_runner.report.crashes import describe_stop
 from poqi_runner.report.markup import LONGEST_NAME, Markup, named, shortened, tag, titled
 from poqi_runner.report.page import RunReport, ShortAnswer, section
 from poqi_runner.report.verdicts import describe_interventions, name_of_sample, verdict_rows
@@ -32,7 +33,7 @@ def run_report(findings: VoteFindings, *, has_samples: bool) -> RunReport | None
     run = findings.run
     if run is None or run.settings is None:
         return None
-    settings = _protocol(findings, run.settings), _liars(findings), _attack(run.settings)
+    settings = _protocol(findings, run.settings), _faults(findings), _attack(findings, run.settings)
     return RunReport(settings, (*_sections(findings, run),) if has_samples else ())
 
 
@@ -49,16 +50,35 @@ def _protocol(findings: VoteFindings, settings: RunSettings) -> ShortAnswer:
     return ShortAnswer(profile, " ".join(sentences), bool(findings.caveats))
 
 
+def _faults(findings: VoteFindings) -> ShortAnswer:
+    crashed, liars = findings.crashed, findings.faulty
+    if not crashed:
+        return _liars(findings)
+    headline = f"{len(crashed):,} crashed" + (f", {counted(len(liars), 'liar')}" if liars else "")
+    sentence = tag(
+        "span",
+        "Down for the whole run: ",
+        *_list_nodes(findings, crashed),
+        *([" Lying: ", *_list_nodes(findings, liars)] if liars else [" No node lies."]),
+    )
+    return ShortAnswer(headline, sentence, is_alarming=True, question="Faulty nodes")
+
+
 def _liars(findings: VoteFindings) -> ShortAnswer:
     faulty, names = findings.faulty, findings.node_names
     if not faulty:
         return ShortAnswer("None", "Every node follows the protocol.")
-    listed = [part for node in faulty[:_NODES] for part in (", ", _name_node(findings, node))][1:]
-    end = f" and {len(faulty) - _NODES:,} more." if faulty[_NODES:] else "."
+    listed = _list_nodes(findings, faulty)
     headline = counted(len(faulty), "node")
     if len(faulty) == 1:
         headline = named(titled(names[faulty[0]], "model"))
-    return ShortAnswer(headline, tag("span", "Declared faulty: ", *listed, end), is_alarming=True)
+    return ShortAnswer(headline, tag("span", "Declared faulty: ", *listed), is_alarming=True)
+
+
+def _list_nodes(findings: VoteFindings, nodes: Sequence[int]) -> list[str]:
+    """Return the end of a sentence that names the first of these nodes."""
+    listed = [part for node in nodes[:_NODES] for part in (", ", _name_node(findings, node))][1:]
+    return [*listed, f" and {len(nodes) - _NODES:,} more." if nodes[_NODES:] else "."]
 
 
 def _name_node(findings: VoteFindings, node: int) -> Markup:
@@ -66,9 +86,10 @@ def _name_node(findings: VoteFindings, node: int) -> Markup:
     return tag("span", number, *([] if name == number else [" (", named(name), ")"]))
 
 
-def _attack(settings: RunSettings) -> ShortAnswer:
+def _attack(findings: VoteFindings, settings: RunSettings) -> ShortAnswer:
     if settings.attack is None:
-        return ShortAnswer("None", "Each node sends the answers of its own model.")
+        node = "running node" if findings.crashed else "node"
+        return ShortAnswer("None", f"Each {node} sends the answers of its own model.")
     sentence = f"{_LIES.get(settings.attack, '')} Amplitude {settings.amplitude:g}."
     return ShortAnswer(settings.attack, sentence, is_alarming=True)
 
@@ -105,7 +126,7 @@ def properties_section(
     content = []
     if given_up := run.interventions:
         first = shortened(str(name_of_sample(findings, given_up[0])), LONGEST_NAME)
-        sentences = describe_interventions(len(given_up), first)
+        sentences = [*describe_interventions(len(given_up), first), *describe_stop(findings)]
         content.append(tag("p.reservation", " ".join(sentences)))
     rows = (
         tag(
@@ -124,12 +145,13 @@ def properties_section(
 def _rewards(findings: VoteFindings, run: SimulatedRun) -> Markup:
     names, honest = findings.node_names, [one.node for one in run.honest]
     liars = findings.faulty[: max(_NODES // 2, _NODES - len(honest))]
-    shown = sorted([*liars, *honest][:_NODES])
+    shown = sorted([*liars, *honest, *findings.crashed][:_NODES])
+    marks = dict.fromkeys(liars, "liar") | dict.fromkeys(findings.crashed, "crashed")
     curves = [
         Curve(
             titled(names[node], "model"),
             [point.rewards[node] for point in run.reward_history],
-            "liar" if node in liars else "",
+            marks.get(node, ""),
         )
         for node in shown
     ]

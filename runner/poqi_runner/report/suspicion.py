@@ -8,7 +8,7 @@ import numpy as np
 from poqi_common.words import counted, percent
 from poqi_runner.report.markup import Markup, named, shortened, tag, titled
 from poqi_runner.report.page import ShortAnswer
-from poqi_runner.voting.findings import VoteFindings, better_than_vote
+from poqi_runner.voting.findings import VoteFindings, better_than_vote, count_running
 from poqi_runner.voting.tally import matches_of
 
 _FACTOR, _GAP, _TIMES = 2, 0.1, 10
@@ -53,7 +53,7 @@ def outsider_of(findings: VoteFindings) -> tuple[int, str] | None:
     Returns:
         The model's number, and the words that follow its name in a sentence; or None.
     """
-    if findings.suspects or findings.bloc or len(findings.node_names) < 3:
+    if findings.suspects or findings.bloc or count_running(findings) < 3:
         return None
     equal, answered = matches_of(findings.votes, findings.labels.ravel())
     differs = answered - equal

@@ -1,8 +1,10 @@
 """The verdicts on a simulated run in words, for the terminal and the page."""
 
-from collections.abc import Hashable, Iterator
+from collections.abc import Collection, Hashable, Iterator
 
 from poqi_common.words import counted
+from poqi_core import Config
+from poqi_runner.simulation.crashes import are_too_few_running
 from poqi_runner.simulation.verdicts import RunVerdicts
 from poqi_runner.voting.findings import VoteFindings
 
@@ -10,6 +12,11 @@ from poqi_runner.voting.findings import VoteFindings
 def name_of_sample(vote: VoteFindings, sample: int) -> Hashable:
     """Return the name of a sample, or its number if the samples have no names."""
     return vote.samples[sample] if vote.samples else sample
+
+
+def name_leading_role(config: Config) -> str:
+    """Return what the protocol calls the node that proposes."""
+    return "leader" if config.has_ballots else "primary"
 
 
 def describe_interventions(count: int, first: Hashable) -> list[str]:
@@ -31,17 +38,29 @@ def verdict_rows(vote: VoteFindings, verdicts: RunVerdicts) -> Iterator[tuple[st
             first = name_of_sample(vote, failed[0])
             details = f"on {counted(len(failed), 'sample')}, first on sample {first}"
         yield name, verdicts.by_property[name], details
-    # Nodes with ballots change their leader in vain, and edited rules can get stuck in any way.
-    is_published = vote.evidence is None and not vote.edited_rules
-    cause = ": no quorum, and no view change" if is_published else ""
     for samples, ending in (
-        (verdicts.deadlocks, f"deadlocked{cause}"),
+        *_split_deadlocks(vote, verdicts),
         (verdicts.left_behind, "had a node left behind while others decided"),
         (verdicts.open_conflicts, "ended in a conflict that no rule resolved"),
         (verdicts.without_label, "ended without a label, as all nodes agreed"),
     ):
         if samples:
             yield "", "", f"{counted(len(samples), 'sample')} {ending}"
+
+
+def _split_deadlocks(
+    vote: VoteFindings, verdicts: RunVerdicts
+) -> Iterator[tuple[Collection[int], str]]:
+    """Yield the samples that no honest node has finished, in groups with the words for each."""
+    # Nodes with ballots change their leader in vain, and edited rules can get stuck in any way.
+    is_published = vote.evidence is None and not vote.edited_rules
+    ending = "deadlocked: no quorum, and no view change" if is_published else "deadlocked"
+    if vote.run and vote.run.settings:
+        config = vote.run.settings.config
+        yield verdicts.stuck_by_crash, f"got stuck under a crashed {name_leading_role(config)}"
+        if are_too_few_running(config, vote.crashed):
+            ending = "had too few running nodes"
+    yield {*verdicts.deadlocks} - {*verdicts.stuck_by_crash}, ending
 
 
 def _list_reservations(verdicts: RunVerdicts) -> dict[str, str]:

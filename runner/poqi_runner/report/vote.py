@@ -26,7 +26,7 @@ from poqi_runner.report.suspicion import MarkedModel, marked_models, suspicion_o
 from poqi_runner.voting.accuracy import VoterRecords
 from poqi_runner.voting.capture import advice
 from poqi_runner.voting.crowd import is_crowd
-from poqi_runner.voting.findings import VoteFindings, has_truth, voter_records
+from poqi_runner.voting.findings import VoteFindings, count_running, has_truth, voter_records
 from poqi_runner.voting.picture import models_to_draw, shares_of_equal_answers
 from poqi_runner.voting.premises import ON_ONE_MACHINE
 from poqi_runner.voting.significance import SIGNIFICANCE, p_as_text, paired_test
@@ -70,7 +70,8 @@ class _View(NamedTuple):
     def is_sparse(self) -> bool:
         """True if most voters were not asked about most samples."""
         # A model that PoQI has run was asked about every sample, unlike a voter in a crowd.
-        return is_mostly_empty(self.findings.votes) and not self.findings.versions
+        findings = self.findings
+        return is_mostly_empty(findings.votes) and not (findings.versions or findings.crashed)
 
     def cards(self, places: NDArray[np.int64], *, names_silent: bool) -> list[Markup]:
         findings, suspects = self.findings, self.suspects
@@ -105,7 +106,7 @@ def vote_report(
     properties = []
     if findings.run and not run and place == "sample":  # Edited rules have replaced the count.
         properties.append(properties_section(findings, findings.run))
-    suspicion = suspicion_of(marked, len(findings.node_names), findings.agreeing_by_chance)
+    suspicion = suspicion_of(marked, count_running(findings), findings.agreeing_by_chance)
     if run and findings.faulty:  # The search for suspects does not see the simulated lies.
         suspicion = suspicion._replace(question="Who stands out before any lie is added?")
     sections = (
@@ -259,6 +260,10 @@ def _lies(findings: VoteFindings, place: str) -> ShortAnswer:
             "One liar can break the published protocol; the profile hardened withstands it.",
             is_alarming=True,
         )
+    if findings.crashed and not np.any(findings.evidence.most_liars):
+        faulty = counted(len(findings.crashed) + len(findings.faulty), "faulty node")
+        sentence = f"With {faulty} already, the protocol tolerates no further liar."
+        return ShortAnswer("No guarantee", sentence, is_alarming=True)
     if findings.known is not None:
         return ShortAnswer("No guarantee", " ".join(findings.known.sentences()))
     holds = findings.holds_if_one_lies
@@ -314,7 +319,12 @@ def _bars_of_models(
 
     shown = _models_for_bars(findings, shares, is_sparse)
     bars = [
-        _bar(names[one], shares[one], _role(one, suspects), answered(coverage[one]))
+        _bar(
+            names[one],
+            shares[one],
+            _role(one, suspects),
+            "crashed" if one in findings.crashed else answered(coverage[one]),
+        )
         for one in shown
     ]
     if (others := np.delete(shares, shown)).size:
@@ -333,10 +343,10 @@ def _verdict(
 
     One beats the other only if a paired test shows it, which needs independent samples.
     """
-    if not records.answered.any():
+    if not records.coverage.any():
         return ""
     # A model that answers only a few samples could be perfect by luck.
-    is_busy = 2 * records.answered >= records.answered.max()
+    is_busy = 2 * records.coverage >= records.coverage.max()
     best = int(np.where(is_busy, records.accuracy, -1).argmax())
     assert findings.truth is not None
     labels = labels_of(findings.votes, np.array([best])).ravel()
@@ -346,12 +356,15 @@ def _verdict(
     own = int(right_alone.sum())
     agreed = int(right_together.sum())
     name = shortened(_names(findings)[best], LONGEST_NAME)
+    model = "running model" if findings.crashed else "model"
     scope = ""
     if records.answered[best] < records.samples:
         scope = f", on the {counted(int(records.answered[best]), place)} that it answers"
     if own == agreed:
-        return f"The vote is right as often as the best model, {name}{scope}."
-    counts = f"The vote has {agreed:,} right answers and the best model, {name}, has {own:,}{scope}"
+        return f"The vote is right as often as the best {model}, {name}{scope}."
+    counts = (
+        f"The vote has {agreed:,} right answers and the best {model}, {name}, has {own:,}{scope}"
+    )
     if place != "sample":  # The pixels, tags or boxes of one input tend to be wrong together.
         return f"{counts}."
     p_value = paired_test(right_alone, right_together)
@@ -360,9 +373,9 @@ def _verdict(
         return f"{counts}; that may be chance ({backing})."
     if own > agreed:
         counts = f"{own:,} right answers against {agreed:,}"
-        return f"The best model, {name}, beats the vote{scope}: {counts} ({backing})."
+        return f"The best {model}, {name}, beats the vote{scope}: {counts} ({backing})."
     counts = f"{agreed:,} right answers against {own:,}"
-    return f"The vote beats the best model, {name}{scope}: {counts} ({backing})."
+    return f"The vote beats the best {model}, {name}{scope}: {counts} ({backing})."
 
 
 def _versions(findings: VoteFindings) -> Markup:
@@ -394,13 +407,14 @@ def _models_for_bars(
         chosen = {one.node for one in findings.suspects[: _MODELS // 3]}
         others, each = [one for one in ranked if one not in chosen], (_MODELS - len(chosen)) // 2
         chosen |= {*others[:each], *others[-each:]}
+    chosen.update(findings.crashed[:_MODELS])
     return [model for model in ranked if model in chosen]
 
 
 def _pairs(findings: VoteFindings, suspects: Collection[int]) -> Markup:
     shown, names = models_to_draw(findings, _MODELS), _names(findings)
     caption = "Equal answers in % of those that both models give."
-    if len(shown) < len(findings.node_names):
+    if len(shown) < count_running(findings):
         who = "Suspects and the models" if findings.suspects else "The models"
         caption += f"  {who} with most votes: {len(shown)} of {len(findings.node_names):,}."
     chart = matrix_chart(

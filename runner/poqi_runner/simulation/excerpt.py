@@ -23,6 +23,7 @@ from poqi_core.messages.prediction import ABSTAINS, Batch
 from poqi_core.node.state import Conflict, awaited_sample
 from poqi_core.node.step_outputs import Conflicted, Decided, Undecided
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
+from poqi_core.runs.faults_and_networks import BYZANTINE, SILENCE
 from poqi_core.runs.run import Delivery, Excerpt, Run
 from poqi_runner.simulation.network import NodeCopy, SendingOrder
 from poqi_runner.simulation.plain import PlainExchange, TakenStep
@@ -207,6 +208,8 @@ def _as_run(config: Config, parts: Sequence[_Part], sample: int) -> SampleRun:
         rounds[node] += isinstance(event, RoundEnded)
     states = parts[0].before
     honest = tuple(state.node for state in states)
+    # A run has one kind of fault, so beside a liar, a crashed node is Byzantine.
+    has_only_crashes = len(honest) < config.nodes and not parts[0].given.told
     run = Run(
         config,
         # A simulation delivers in the order of sending, which the checker's rounds do not allow.
@@ -215,6 +218,7 @@ def _as_run(config: Config, parts: Sequence[_Part], sample: int) -> SampleRun:
         honest,
         tuple({node: part.given.labels[node] for node in honest} for part in parts),
         tuple(deliveries),
+        fault=SILENCE if has_only_crashes else BYZANTINE,
         start_sample=parts[0].sample,
         excerpt=Excerpt(sample, states),
     )

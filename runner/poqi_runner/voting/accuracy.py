@@ -45,11 +45,13 @@ class VoterRecords(NamedTuple):
         right: the number of its answers that are the wanted label.
         answered: the number of its answers to samples that have a wanted label.
         samples: the number of these samples.
+        crashed: the voters that were down.  They have an accuracy, but have sent no answer.
     """
 
     right: Integers
     answered: Integers
     samples: int
+    crashed: tuple[int, ...] = ()
 
     @classmethod
     def of(cls, votes: VoteTable, wanted: Integers) -> "VoterRecords":
@@ -64,12 +66,14 @@ class VoterRecords(NamedTuple):
     @property
     def coverage(self) -> Floats:
         """The share of the samples that each voter answers."""
-        return self.answered / max(self.samples, 1)
+        shares = self.answered / max(self.samples, 1)
+        shares[[*self.crashed]] = 0
+        return shares
 
     @property
     def has_gaps(self) -> bool:
-        """True if some voter leaves a sample unanswered."""
-        return bool((self.answered < self.samples).any())
+        """True if some running voter leaves a sample unanswered."""
+        return bool((np.delete(self.answered, [*self.crashed]) < self.samples).any())
 
 
 def accuracy_of_models(votes: VoteTable, wanted: Integers, *, is_truth: bool) -> Floats:

@@ -21,7 +21,9 @@ class Evidence(NamedTuple):
         gated: the number of decided samples in which the user's weights prefer a label that did not
             pass the gate.
         most_liars: for each sample, how many liars cannot change which votes belong to it, as they
-            can for boxes; None if no number of liars can.
+            can for boxes; None if no number of liars can.  With crashed nodes, the faults that f
+            still allows.
+        known_faults: by how much the f of the gate is lower, as nodes know that others are down.
     """
 
     votes: VoteTable
@@ -29,6 +31,12 @@ class Evidence(NamedTuple):
     is_weighted: bool = False
     gated: int = 0
     most_liars: Integers | None = None
+    known_faults: int = 0
+
+    @property
+    def faults(self) -> int | None:
+        """The f of the vote; None in a crowd."""
+        return None if self.gate.faults is None else self.gate.faults + self.known_faults
 
 
 def evidence_of_nodes(config: Config, signed: Integers) -> Evidence | None:
@@ -37,6 +45,17 @@ def evidence_of_nodes(config: Config, signed: Integers) -> Evidence | None:
         return None
     support = config.support(config.nodes)
     return Evidence(signed, Gate(min(config.faults, support - 1), support))
+
+
+def allow_for_crashes(evidence: Evidence, config: Config, crashed: int, liars: int) -> Evidence:
+    """Return the evidence with the gate, and the room for further liars, that crashes leave."""
+    support = max(1, config.support(config.nodes - crashed))
+    gate = Gate(min(config.faults, support - 1), support)
+    return evidence._replace(
+        gate=gate,
+        most_liars=np.full(evidence.votes.shape[1], max(0, config.faults - crashed - liars)),
+        known_faults=evidence.gate.min_support - support,
+    )
 
 
 class Certainty(NamedTuple):

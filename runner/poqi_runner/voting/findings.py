@@ -69,6 +69,8 @@ class VoteFindings:
         protocol: the profile, and the readings that differ from it; empty if that is unknown.
         renumbering: how PoQI has turned the true labels into classes, if it had to; or "".
         agreeing_by_chance: the models of which a warning says that they agree only by chance.
+        crashed: the numbers of the models that were down, and so have no ``votes``.
+        unsent: a row with the own classes of each crashed model; None without any.
     """
 
     labels: NDArray[np.int64]
@@ -99,6 +101,8 @@ class VoteFindings:
     protocol: str = ""
     renumbering: str = ""
     agreeing_by_chance: tuple[str, ...] = ()
+    crashed: tuple[int, ...] = ()
+    unsent: NDArray[np.int64] | None = None
 
     def __setstate__(self, state: dict[str, object]) -> None:
         # Earlier releases stored the votes as predictions.
@@ -155,7 +159,7 @@ class VoteFindings:
         In a crowd, f follows from the votes of each sample.  The published protocol has no such
         rule, and also gives None.
         """
-        return None if self.evidence is None else self.evidence.gate.faults
+        return None if self.evidence is None else self.evidence.faults
 
     @property
     def is_crowd(self) -> bool:
@@ -208,7 +212,8 @@ class VoteFindings:
 
         The number holds whatever these models answer, in this sample and in all others, and
         whatever the weights are.  It is 0 for ties and undecided samples, in the published
-        protocol, and with known samples, by which liars can influence who is left out.
+        protocol, and with known samples, by which liars can influence who is left out.  With
+        crashed nodes, it is at most f minus the nodes that are crashed or lie already.
         """
         if self.evidence is None or self.known is not None:
             return np.zeros_like(self.labels)
@@ -245,7 +250,13 @@ class VoteFindings:
         # A stuck model can beat the vote if its class is frequent, so that alone does not clear it.
         faultless = able and able & {*np.flatnonzero(voter_records(self).accuracy == 1).tolist()}
         suspects = suspicious_nodes(
-            votes, self.node_names, self.classes, able, self.samples, faultless=faultless
+            votes,
+            self.node_names,
+            self.classes,
+            able,
+            self.samples,
+            faultless=faultless,
+            crashed=len(self.crashed),
         )
         if not suspects or self.bloc_evidence is None:
             return suspects
@@ -283,7 +294,17 @@ def voter_records(findings: VoteFindings) -> VoterRecords:
     The terminal, the JSON object and the report all show these records.
     """
     truth = findings.truth if has_truth(findings) else None
-    return VoterRecords.of(findings.votes, findings.labels if truth is None else truth)
+    votes = findings.votes
+    if findings.crashed:
+        votes = findings.predictions.copy()
+        votes[[*findings.crashed]] = findings.unsent
+    records = VoterRecords.of(votes, findings.labels if truth is None else truth)
+    return records._replace(crashed=findings.crashed)
+
+
+def count_running(findings: VoteFindings) -> int:
+    """Return the number of models that have not crashed."""
+    return len(findings.node_names) - len(findings.crashed)
 
 
 def better_than_vote(findings: VoteFindings) -> set[int]:

@@ -39,10 +39,11 @@ def shares_of_equal_answers(labels: NDArray[np.int64]) -> NDArray[np.float64]:
 
 
 def models_to_draw(agreement: VoteFindings, most: int) -> Integers:
-    """Return the numbers of at most ``most`` models: suspects, and those with most votes."""
+    """Return at most ``most`` running models: suspects, and those with most votes."""
     rank = -votes_of_models(agreement.votes).astype(np.float64)
     rank[[suspect.node for suspect in agreement.suspects[: most // 3]]] = -np.inf
-    return np.sort(np.argsort(rank, kind="stable")[:most])
+    ranked = np.argsort(rank, kind="stable")
+    return np.sort(ranked[~np.isin(ranked, agreement.crashed)][:most])
 
 
 def svg_of(agreement: VoteFindings) -> str:

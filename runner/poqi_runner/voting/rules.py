@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
+from poqi_common.arguments import spell_argument
 from poqi_core import Config
 from poqi_core.protocols.rules import most_faults
 from poqi_core.readings import Readings, profile_named
@@ -41,6 +42,7 @@ class Rules(NamedTuple):
         changed_readings: the readings of the protocol, if they are not those of ``profile``.
         network: how simulated messages arrive, a name in :data:`.NETWORKS`.
         amplitude: the sum of the scores that a simulated liar sends for a sample.
+        crashed: the numbers of the nodes that are down for the whole run, in ascending order.
     """
 
     faulty: tuple[int, ...] = ()
@@ -55,6 +57,7 @@ class Rules(NamedTuple):
     changed_readings: Readings | None = None
     network: str = "rounds"
     amplitude: float = 1.0
+    crashed: tuple[int, ...] = ()
 
     @property
     def readings(self) -> Readings:
@@ -76,8 +79,8 @@ class Rules(NamedTuple):
 
     @property
     def exchanges_messages(self) -> bool:
-        """True if messages must be simulated: for an attack, and for the published protocol."""
-        return self.attack is not None or self.readings.agree_on == "label"
+        """True if messages must be simulated: for an attack, crashes, or the published protocol."""
+        return self.attack is not None or bool(self.crashed) or self.readings.agree_on == "label"
 
     def assumed_faults(self, nodes: int) -> int:
         """Return the f that the user chose, or else the largest that the profile is made for."""
@@ -148,7 +151,12 @@ class Rules(NamedTuple):
                 raise RulesError(
                     f"faulty node {node} does not exist; the {nodes} nodes are 0 to {nodes - 1}"
                 )
-        if len(set(self.faulty)) == nodes:
+        if both := {*self.faulty} & {*self.crashed}:
+            raise RulesError(
+                f"node {min(both)} is in both {spell_argument('faulty_nodes')} and "
+                f"{spell_argument('crashed_nodes')}, but a crashed node cannot lie; name it once"
+            )
+        if len({*self.faulty, *self.crashed}) == nodes:
             raise RulesError(
                 f"all {nodes} nodes are faulty, so none is left to decide; leave one honest"
             )
@@ -166,11 +174,12 @@ class Rules(NamedTuple):
             )
 
     def warnings(self, nodes: int) -> Iterator[str]:
-        """Yield a warning if more models lie than the protocol tolerates."""
+        """Yield a warning if more models lie or crash than the protocol tolerates."""
         faults = self.assumed_faults(nodes)
-        if len(self.faulty) > faults:
+        faulty = len(self.faulty) + len(self.crashed)
+        if faulty > faults:
             yield (
-                f"{len(self.faulty)} of {nodes} models are faulty, but the protocol tolerates only "
+                f"{faulty} of {nodes} models are faulty, but the protocol tolerates only "
                 f"{faults}: honest ones may decide wrong or different labels, or none; add honest "
                 "models"
             )

@@ -321,20 +321,23 @@ def suspicious_nodes(
     samples: Sequence[object] = (),
     among: Collection[int] | None = None,
     faultless: Collection[int] = (),
+    crashed: int = 0,
 ) -> tuple[Suspect, ...]:
     """Return the models whose answers look like lies or poison, the most suspicious one first.
 
     The models in ``able`` are known not to guess, however much they differ from the others.
     ``samples`` has the names by which examples are called.  With ``among``, only these models are
-    judged.  The models in ``faultless`` are known not to be stuck.
+    judged.  The models in ``faultless`` are known not to be stuck.  ``crashed`` is the number of
+    models that were down; their empty rows change nothing.
     """
-    drawn = drawn_samples(table, _VOTES_OF_A_MODEL * size_of(table)[0])
+    running = len(nodes) - crashed
+    drawn = drawn_samples(table, _VOTES_OF_A_MODEL * running)
     tally = VoteTally(part_of(table, drawn))
     labels, numbers = np.unique(tally.label, return_inverse=True)
     names = [classes[label] if classes else label for label in labels.tolist()]
     panel = _Panel(tally, numbers)
     counts = _Counts.of(panel.every, len(names))
-    least_votes = _LEAST_VOTES if len(nodes) > _FEW_MODELS else 1
+    least_votes = _LEAST_VOTES if running > _FEW_MODELS else 1
     accused: dict[int, _Sign] = {}
     ends = panel.model.searchsorted(np.arange(len(nodes) + 1)).tolist()
     for node, (first, last) in enumerate(pairwise(ends)):
@@ -358,7 +361,7 @@ def suspicious_nodes(
     # If half of the models are suspicious, it is unclear which half lies.  A backdoor is different:
     # the other suspects have agreed with the rest on the samples that it turns.  And a stuck model
     # is of no use, whoever lies.
-    if 2 * len(accused | stuck) >= len(nodes):
+    if 2 * len(accused | stuck) >= running:
         accused = {node: sign for node, sign in accused.items() if sign.is_backdoor}
     suspects = []
     for node, sign in sorted((accused | stuck).items(), key=lambda one: -one[1].probability):

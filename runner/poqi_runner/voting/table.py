@@ -94,10 +94,15 @@ def table_of_differences(agreement: VoteFindings) -> str:
             often = f"{given} instead of {instead}: {times:,} of {asked:,}"
         if answered[model]:
             share = f"{percent((answered[model] - equal[model]) / answered[model])} %"
-        rows.append([names[model], share, often])
+        rows.append([_name_with_crash(agreement, model), share, often])
     if len(names) > MODELS_SHOWN:
         rows.append([f"and {len(names) - MODELS_SHOWN:,} more", "", ""])
     return fitted_table([["model", "differs from agreed label", "most often"], *rows])
+
+
+def _name_with_crash(agreement: VoteFindings, model: int) -> str:
+    name = agreement.node_names[model]
+    return f"{name} (crashed)" if model in agreement.crashed else name
 
 
 def _commonest_confusions(vote_table: VoteTable, agreed: Integers) -> list[tuple[int, int, int]]:
@@ -175,7 +180,7 @@ def rule_of(evidence: Evidence) -> str:
         return f"the nodes are a crowd, so an answer needs {least}a third of its sample's votes"
     needed = max(gate.faults + 1, gate.min_support)
     return (
-        f"an answer needs {counted(needed, 'vote')}, with f = {gate.faults} for "
+        f"an answer needs {counted(needed, 'vote')}, with f = {evidence.faults} for "
         f"{counted(nodes, 'node')}"
     )
 
@@ -202,6 +207,8 @@ def doubts_of(agreement: VoteFindings, among: NDArray[np.bool_] | bool = True) -
     why = "" if evidence is None else ", as no answer has enough votes"
     if evidence is not None and evidence.gate.min_support <= (agreement.faults or 1):
         why += f"; {without_f} takes the leading one, which may be a liar's"
+    if agreement.crashed and agreement.run and agreement.run.interventions:
+        why = ""  # Nodes that are stuck never count the votes.
     gated = f"went against the weights, whose answer has too few votes; {without_f} follows them"
     overruled = "went by the weights, against the majority"
     for count, singular, plural in (
@@ -271,7 +278,7 @@ def rows_of(agreement: VoteFindings) -> Iterator[list[str]]:
     shown = np.sort(np.argsort(-votes_of_models(given), kind="stable")[:_SHOWN])
     names, tied, voted = agreement.node_names, agreement.tied, agreement.voted
     nodes = [
-        f"{names[node]} (faulty)" if node in agreement.faulty else names[node]
+        f"{names[node]} (faulty)" if node in agreement.faulty else _name_with_crash(agreement, node)
         for node in shown.tolist()
     ]
     yield ["sample", "agreed", "votes", *nodes]

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from time import perf_counter
 from typing import NamedTuple
 
@@ -13,6 +14,7 @@ from poqi_runner.agreement.vote import simulate, vote_on
 from poqi_runner.arrays import row_slices
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.simulation.attacks import ATTACKS
+from poqi_runner.simulation.crashes import list_running
 from poqi_runner.simulation.sample_log import SampleLog
 from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.accuracy import METHODS, accuracy_of, accuracy_of_models
@@ -42,7 +44,7 @@ class SimulatedLabels(NamedTuple):
 def needs_no_messages(rules: Rules, nodes: int) -> bool:
     """Return whether counting the votes gives what a simulation would, in far less time."""
     return (
-        not (rules.changes or rules.faulty)
+        not (rules.changes or rules.faulty or rules.crashed)
         and rules.readings.outcome == "plurality"
         and rules.network == Rules().network
         and (rules.faults or 0) <= most_faults(nodes)
@@ -84,7 +86,8 @@ def evaluate_by_simulation(
     Raises:
         ValueError: the rules do not fit the models, or the scores would need too much memory.
     """
-    wanted, of_models = _standards(reading)
+    rules.check(len(reading.sources))
+    wanted, of_models = _standards(reading, rules.crashed)
     agreement, decided, seconds = label_by_simulation(reading, rules, of_models, progress)
     accuracy = accuracy_of(decided, wanted, [*agreement.histories], of_models, seconds)
     return replace(agreement, accuracy=accuracy)
@@ -107,19 +110,21 @@ def label_by_simulation(
     nodes, scores = len(reading.sources), reading.scores()
     rules.check(nodes)
     are_votes = reading.answers.scores is None
-    baselines = Baselines(np.nan_to_num(of_models), rules.config(nodes).faults, are_votes)
-    honest = [node for node in range(nodes) if node not in rules.faulty]
+    running = list_running(nodes, rules.crashed)
+    baselines = Baselines(np.nan_to_num(of_models[running]), rules.config(nodes).faults, are_votes)
+    honest = [node for node in running if node not in rules.faulty]
+    rows_of_liars = [running.index(node) for node in rules.faulty]
     deceives = rules.attack and ATTACKS[rules.attack].deceives
     decided = np.empty((len(METHODS), len(honest), reading.samples), dtype=np.int64)
     aggregating = 0.0
 
     def aggregate(here: "slice[int, int, None]", lies: Floats) -> None:
         nonlocal aggregating
-        started, own = perf_counter(), scores.vectors[:, here].astype(np.float64)
+        started, own = perf_counter(), scores.vectors[running, here].astype(np.float64, copy=False)
         if not deceives:  # All nodes have received the same outputs.
             decided[:-1, :, here] = baselines.aggregate(_BASELINES, own)[:, np.newaxis]
         for row, node in enumerate(honest if deceives else ()):
-            seen = received(own, lies, rules.faulty, node)
+            seen = received(own, lies, rows_of_liars, node)
             decided[:-1, row, here] = baselines.aggregate(_BASELINES, seen)
         aggregating += perf_counter() - started
 
@@ -132,12 +137,19 @@ def label_by_simulation(
     return SimulatedLabels(agreement, scores.classes_at(decided), seconds)
 
 
-def _standards(reading: LoadedAnswers) -> tuple[Integers, Floats]:
+def _standards(reading: LoadedAnswers, crashed: tuple[int, ...] = ()) -> tuple[Integers, Floats]:
     """Return the true labels or else the majority's, and each model's accuracy."""
     votes = reading.answers.votes
     truth = reading.truth
     wanted = decide(votes, Gate(0), independent=True).labels if truth is None else truth.values
-    return wanted, accuracy_of_models(votes, wanted, is_truth=truth is not None)
+    measure = partial(accuracy_of_models, wanted=wanted, is_truth=truth is not None)
+    if reading.answers.unsent is None:
+        return wanted, measure(votes)
+    # Gaps count by how full a table is, so the crashed models are measured apart.
+    of_models, running = np.empty(votes.shape[0]), list_running(votes.shape[0], crashed)
+    of_models[running] = measure(reading.answers.labels[running])
+    of_models[[*crashed]] = measure(reading.answers.unsent)
+    return wanted, of_models
 
 
 def _baselines(answers: NodeAnswers, weights: Floats, faults: int | None) -> Integers:
