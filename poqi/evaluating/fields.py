@@ -17,7 +17,7 @@ from poqi_runner.simulation.verdicts import RunVerdicts, judge_run
 from poqi_runner.voting.baselines import WEIGHTS
 from poqi_runner.voting.capture import DecidingBloc, advice
 from poqi_runner.voting.decisions import count_decisions
-from poqi_runner.voting.findings import VoteFindings, voter_records
+from poqi_runner.voting.findings import VoteFindings, comparison_with_majority, voter_records
 from poqi_runner.voting.known import KnownSamples
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.table import overruled_majorities
@@ -64,6 +64,7 @@ def as_json(
     """
     assert vote.accuracy is not None
     truth = reading.truth
+    comparison = comparison_with_majority(vote)
     known = {} if vote.known is None else {"known": _about_known(vote.known)}
     return {
         **format_fields(4, "schema"),
@@ -75,6 +76,7 @@ def as_json(
         "layouts": reading.layouts,
         "other_files": reading.other_files,
         "accuracy": list_accuracies(vote),
+        "against_majority": comparison and comparison._asdict(),
         "differing": vote.accuracy.differing,
         **_decisions(vote),
         **_rewards(vote),

@@ -28,7 +28,7 @@ from poqi_runner.report.vote import vote_report
 from poqi_runner.simulation.verdicts import RunVerdicts, judge_run
 from poqi_runner.voting.accuracy import Accuracy
 from poqi_runner.voting.decisions import count_decisions
-from poqi_runner.voting.findings import VoteFindings, voter_records
+from poqi_runner.voting.findings import VoteFindings, comparison_with_majority, voter_records
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.table import (
     MODELS_SHOWN,
@@ -136,7 +136,10 @@ def _about_classes(
     yield _paragraph(suggest_robustness(evaluator, vote, robustness))
     yield details
     yield _paragraph(_suspicions(vote))
-    accuracy = _accuracy_of_methods(vote.accuracy, f"PoQI, {rules.profile}")
+    accuracy = [
+        *_accuracy_of_methods(vote.accuracy, f"PoQI, {rules.profile}"),
+        *_compare_with_majority(vote),
+    ]
     yield "\n".join([*(() if vote.truth is None else accuracy), *_suggest_profiles(evaluator)])
     if given_up := vote.run.interventions:
         added = describe_interventions(len(given_up), name_of_sample(vote, given_up[0]))
@@ -312,6 +315,12 @@ def _accuracy_of_vote(vote: VoteFindings, accuracy: Accuracy, protocol: str) -> 
     yield fitted_table([_row(*row) for row in rows])
     if notes:
         yield fitted("  ".join(notes))
+    yield from _compare_with_majority(vote)
+
+
+def _compare_with_majority(vote: VoteFindings) -> Iterator[str]:
+    if comparison := comparison_with_majority(vote):
+        yield fitted(comparison.sentence())
 
 
 def _row(name: str, share: float, answers: str, mark: str = "") -> list[str]:

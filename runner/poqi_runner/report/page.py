@@ -48,12 +48,14 @@ class Accuracies(NamedTuple):
 
     Attributes:
         verdict: whether the best model beats the vote; "" if that is not known.
+        against_majority: whether the vote differs from a plain majority vote; or "".
     """
 
     title: str
     caption: str
     bars: tuple[Bar, ...]
     verdict: str
+    against_majority: str = ""
 
 
 class RunReport(NamedTuple):
@@ -116,13 +118,13 @@ class Report(NamedTuple):
         lines += ["  ".join(map(plain, self.alert))] if self.alert else []
         lines += [" ".join(self.doubts)] if self.doubts else []
         if self.accuracies is not None:
-            title, caption, bars, verdict = self.accuracies
+            title, caption, bars, *verdicts = self.accuracies
             rows = [[f"  {bar.name}", f"{bar.figure:>8}", _remarks(bar)] for bar in bars]
             lines += [
                 "",
                 f"{title}. {caption}",
                 fitted_table(rows),
-                *([verdict] if verdict else []),
+                *filter(None, verdicts),
             ]
         return "\n".join(lines)
 

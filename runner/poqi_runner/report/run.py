@@ -116,7 +116,11 @@ def _accuracy(findings: VoteFindings, accuracy: Accuracy) -> Markup:
         "that every honest node gets right.  Undecided samples count as wrong.  For a baseline, "
         "each node combines the outputs that it has received."
     )
-    return section("Accuracy beside the baselines", caption, bar_chart(bars), is_half=True)
+    content = [bar_chart(bars)]
+    if comparison := accuracy.against_majority:
+        meaning = "A method is ahead where more honest nodes are right by it."
+        content.append(tag("p.verdict", f"{comparison.sentence()} {meaning}"))
+    return section("Accuracy beside the baselines", caption, *content, is_half=True)
 
 
 def properties_section(

@@ -26,7 +26,13 @@ from poqi_runner.report.suspicion import MarkedModel, marked_models, suspicion_o
 from poqi_runner.voting.accuracy import VoterRecords
 from poqi_runner.voting.capture import advice
 from poqi_runner.voting.crowd import is_crowd
-from poqi_runner.voting.findings import VoteFindings, count_running, has_truth, voter_records
+from poqi_runner.voting.findings import (
+    VoteFindings,
+    comparison_with_majority,
+    count_running,
+    has_truth,
+    voter_records,
+)
 from poqi_runner.voting.picture import models_to_draw, shares_of_equal_answers
 from poqi_runner.voting.premises import ON_ONE_MACHINE
 from poqi_runner.voting.significance import SIGNIFICANCE, p_as_text, paired_test
@@ -152,9 +158,8 @@ def _about_bloc(findings: VoteFindings) -> tuple[str, ...]:
 
 
 def _accuracy_section(accuracies: Accuracies) -> Markup:
-    content = [bar_chart(accuracies.bars)]
-    if accuracies.verdict:
-        content.append(tag("p.verdict", accuracies.verdict))
+    verdicts = filter(None, [accuracies.verdict, accuracies.against_majority])
+    content = [bar_chart(accuracies.bars), *(tag("p.verdict", verdict) for verdict in verdicts)]
     return section(accuracies.title, accuracies.caption, *content, is_half=True)
 
 
@@ -299,7 +304,11 @@ def _accuracies(
     # In a crowd, the best voter is one who happened to get easy samples.
     verdict = "" if is_crowd(findings.votes) else _verdict(findings, records, is_right, place)
     caption = f"Right answers on {total} with a true label.{gaps}"
-    return Accuracies("Accuracy", caption, (agreed, *bars), verdict)
+    # The page of a simulation has this test beside the baselines.
+    is_simulated = findings.run and findings.run.settings
+    comparison = None if is_simulated else comparison_with_majority(findings)
+    against_majority = comparison.sentence() if comparison else ""
+    return Accuracies("Accuracy", caption, (agreed, *bars), verdict, against_majority)
 
 
 def _bar(name: str, share: float, role: str, coverage: str = "") -> Bar:

@@ -8,7 +8,9 @@ from typing import NamedTuple, TypeAlias
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.words import counted
 from poqi_core.messages.prediction import ABSTAINS
+from poqi_runner.voting.significance import SIGNIFICANCE, p_as_text, paired_test
 from poqi_runner.voting.tally import Integers, VoteTable, is_mostly_empty, matches_of
 from poqi_runner.voting.weights import Floats
 
@@ -17,6 +19,35 @@ METHODS = ("weighted_average", "majority", "median", "trimmed_mean", "geometric_
 
 Shares: TypeAlias = dict[str, float]
 """Each of :data:`METHODS` -> a share of the samples, from 0 to 1."""
+
+
+class MajorityComparison(NamedTuple):
+    """The paired test of PoQI against the majority vote.
+
+    Attributes:
+        poqi_ahead: the number of samples on which more honest nodes are right by PoQI.
+        majority_ahead: the number of those on which more are right by the majority vote.
+    """
+
+    poqi_ahead: int
+    majority_ahead: int
+    p_value: float
+
+    @classmethod
+    def of(cls, poqi: Integers, majority: Integers) -> "MajorityComparison":
+        """Compare how many honest nodes are right on each sample, by each of the two methods."""
+        ahead, behind = int((poqi > majority).sum()), int((poqi < majority).sum())
+        return cls(ahead, behind, paired_test(poqi, majority))
+
+    def sentence(self) -> str:
+        """Return the result as a line of a report."""
+        verdict = "beyond chance" if self.p_value < SIGNIFICANCE else "may be chance"
+        if not (self.poqi_ahead or self.majority_ahead):
+            verdict = "no difference"
+        return (
+            f"PoQI is ahead on {counted(self.poqi_ahead, 'sample')}, majority on "
+            f"{self.majority_ahead:,}: {verdict} ({p_as_text(self.p_value)})."
+        )
 
 
 class Accuracy(NamedTuple):
@@ -29,6 +60,7 @@ class Accuracy(NamedTuple):
         by_node: honest node -> its own accuracies.
         differing: the shares of all samples for which two honest nodes get different labels.
         vote_seconds: the time of the vote, without this comparison.
+        against_majority: None in the results of releases that had no such test.
     """
 
     of_models: tuple[float, ...]
@@ -36,6 +68,7 @@ class Accuracy(NamedTuple):
     by_node: dict[int, Shares]
     differing: Shares
     vote_seconds: float
+    against_majority: MajorityComparison | None = None
 
 
 class VoterRecords(NamedTuple):
@@ -110,10 +143,13 @@ def accuracy_of(
 
     is_right = (decided == wanted)[..., wanted != ABSTAINS]
     each = [shares(own) for own in is_right.swapaxes(0, 1)]
+    # To ask that every honest node is right would favour PoQI, whose nodes agree by design.
+    poqi, majority = (is_right[METHODS.index(name)].sum(axis=0) for name in ("poqi", "majority"))
     return Accuracy(
         tuple(of_models.tolist()),
         shares(is_right.all(axis=1)),
         dict(zip(honest, each * (len(honest) // len(each)), strict=True)),
         shares(nodes_differ(decided)),
         vote_seconds,
+        MajorityComparison.of(poqi, majority),
     )

@@ -11,7 +11,7 @@ from poqi_core.history import Entry
 from poqi_core.node.step_outputs import DecisionRule
 from poqi_runner.simulation.run import SimulatedRun
 from poqi_runner.votes import KeyColumns, NodeAnswers
-from poqi_runner.voting.accuracy import Accuracy, VoterRecords
+from poqi_runner.voting.accuracy import Accuracy, MajorityComparison, VoterRecords
 from poqi_runner.voting.answer_array import AgreedAnswers, answers_of, in_type
 from poqi_runner.voting.capture import Counting, DecidingBloc, deciding_bloc
 from poqi_runner.voting.certainty import Certainty, Evidence, certainty_of
@@ -286,6 +286,12 @@ class VoteFindings:
 def has_truth(findings: VoteFindings) -> bool:
     """Return whether any sample has a true label."""
     return findings.truth is not None and bool((findings.truth >= 0).any())
+
+
+def comparison_with_majority(findings: VoteFindings) -> MajorityComparison | None:
+    """Return the paired test of an evaluation; None without true labels."""
+    accuracy = findings.accuracy if has_truth(findings) else None
+    return accuracy and accuracy.against_majority
 
 
 def voter_records(findings: VoteFindings) -> VoterRecords:
