@@ -6,7 +6,6 @@ import re
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import replace
 from importlib import import_module, invalidate_caches
 from importlib.machinery import PathFinder
 from pathlib import Path
@@ -17,11 +16,12 @@ from poqi_runner.models.estimators.estimator import model_of_estimator
 from poqi_runner.models.model import LoadedModel, ModelLoadError, RunOptions
 from poqi_runner.models.names import ModelAddress, weights_of
 from poqi_runner.models.networks.onnx import companions_of
+from poqi_runner.models.networks.prefixes import TrainedNetwork
 from poqi_runner.models.networks.torch import (
     is_network,
     model_of_network,
+    model_of_trained,
     network_with,
-    torch_device,
 )
 from poqi_runner.models.options import check_taken
 
@@ -48,12 +48,10 @@ def load_function(model: str, options: RunOptions) -> LoadedModel:
         given = getattr(import_module(module), name)
     except (ImportError, AttributeError, ValueError) as error:
         raise no_function(model, error) from None
-    choice = ""
     if weights := weights_of(model):
-        given, choice = network_with(given, weights)
+        return model_of_trained(network_with(given, weights), address, options)
     if is_network(given):
-        loaded = model_of_network(given.to(torch_device(options.device)), address, options)
-        return replace(loaded, checkpoint=choice)
+        return model_of_trained(TrainedNetwork(given), address, options)
     if not callable(given) and hasattr(given, "predict"):
         check_taken(address, "an estimator", ("fields",))
         return model_of_estimator(given, address)
@@ -65,6 +63,12 @@ def no_function(model: str, reason: object) -> ModelLoadError:
     """Return the error for a ``module:function`` that does not exist."""
     is_chat = model.startswith("chat:") and file_of(model) is None
     form = "chat:NAME@http://HOST/v1" if is_chat else "module:function"
+    if of_timm := re.match(r"timm:(?:timm/)?([^@?]+)", model):
+        form = f"hf:timm/{of_timm[1]}"
+        if "." not in of_timm[1]:
+            form += ", followed by the tag of its weights on the hub, such as .a1_in1k"
+        if weights := weights_of(model):
+            form += f"; or build it in a function, and name that as module:function@{weights}"
     return ModelLoadError(f"there is no model {model!r}: {reason}; name it as {form}")
 
 

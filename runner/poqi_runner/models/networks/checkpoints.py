@@ -5,6 +5,7 @@ from collections import OrderedDict
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
+from pickle import UnpicklingError
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias, cast
 from zipfile import ZipFile, is_zipfile
 
@@ -14,7 +15,6 @@ from poqi_runner.models.names import NO_PROGRAMS
 
 if TYPE_CHECKING:
     import torch
-    from torch.nn import Module
 
 Weights: TypeAlias = Mapping[str, "torch.Tensor"]
 
@@ -56,10 +56,16 @@ _DEPTH = 4
 
 
 class ChosenWeights(NamedTuple):
-    """Weights from a file; ``choice`` says which they are, if the file has others too."""
+    """Weights from a file.
+
+    Attributes:
+        choice: which they are, if the file has others too.
+        keys: the keys that lead to them in the checkpoint.
+    """
 
     state: Weights
     choice: str = ""
+    keys: tuple[object, ...] = ()
 
 
 class _Skipped:
@@ -116,7 +122,7 @@ def weights_in(file: Path) -> ChosenWeights:
             f"{file} {what}, and loading these could run code; write it with "
             "torch.save(network.state_dict(), FILE)"
         )
-    return ChosenWeights(weights, _choice_of(weights, sets, file))
+    return weights._replace(choice=_choice_of(weights.state, sets, file))
 
 
 def _sets_in(state: object, depth: int, place: str = "") -> Iterator[tuple[str, Weights]]:
@@ -145,19 +151,23 @@ def _choice_of(taken: Weights, sets: Mapping[str, Weights], file: Path) -> str:
     return f"the weights {places[0]!r} of {file.name}, and not {listed(others)}"
 
 
-def _weights_among(state: object) -> Weights | None:
+def _weights_among(state: object) -> ChosenWeights | None:
     """Find the weights in a checkpoint: under a usual key, or as its only dict of tensors."""
     import torch
 
+    keys: tuple[str, ...] = ()
     for key in _IN_A_CHECKPOINT:
         if isinstance(state, Mapping) and isinstance(state.get(key), Mapping):
-            state = state[key]
+            state, keys = state[key], (*keys, key)
     if not isinstance(state, Mapping):
         return None
     if any(map(torch.is_tensor, state.values())):
-        return state
-    parts = [part for part in state.values() if isinstance(part, Mapping) and part]
-    candidates = [part for part in parts if all(map(torch.is_tensor, part.values()))]
+        return ChosenWeights(state, keys=keys)
+    candidates = [
+        ChosenWeights(part, keys=(*keys, key))
+        for key, part in state.items()
+        if isinstance(part, Mapping) and part and all(map(torch.is_tensor, part.values()))
+    ]
     return candidates[0] if len(candidates) == 1 else None
 
 
@@ -166,21 +176,15 @@ def without_wrappers(name: str) -> str:
     return _WRAPPERS.sub("", name)
 
 
-def with_weights(network: "Module", state: Weights, file: str) -> "Module":
-    """Give a network all its weights.
+def spell_loading(file: Path, chosen: ChosenWeights) -> str:
+    """Return the expression with which a user reads the weights that :func:`weights_in` chose."""
+    import torch
 
-    Raises:
-        ModelLoadError: one is missing, is left over, or has another shape.
-    """
-    own = {without_wrappers(name): name for name in network.state_dict()}
-    if state.keys() != {*own.values()}:
-        state = {own.get(without_wrappers(name), name): value for name, value in state.items()}
+    if file.suffix == ".safetensors":
+        return f"safetensors.torch.load_file({str(file)!r})"
+    arguments = f"{str(file)!r}, 'cpu'"
     try:
-        network.load_state_dict(state)
-    except RuntimeError as error:
-        reason = " ".join(str(error).partition("\n")[2].split())[:300]
-        raise ModelLoadError(
-            f"{file} does not fit {type(network).__name__}: {reason}  A changed architecture is "
-            f"built in a function, and named module:function@{file}"
-        ) from None
-    return network
+        torch.load(file, map_location="cpu", weights_only=True)
+    except UnpicklingError:  # The file has settings or figures, for which PoQI has stand-ins.
+        arguments += ", weights_only=False"
+    return f"torch.load({arguments})" + "".join(f"[{key!r}]" for key in chosen.keys)

@@ -6,6 +6,7 @@ from contextlib import contextmanager, suppress
 from copy import deepcopy
 from dataclasses import replace
 from difflib import get_close_matches
+from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeGuard, cast
 
@@ -29,8 +30,9 @@ from poqi_runner.models.model import (
     distinct_classes,
 )
 from poqi_runner.models.names import ModelAddress
-from poqi_runner.models.networks.checkpoints import weights_in, with_weights, without_wrappers
+from poqi_runner.models.networks.checkpoints import Weights, without_wrappers
 from poqi_runner.models.networks.forward import ForwardSignature
+from poqi_runner.models.networks.prefixes import TrainedNetwork, load_checkpoint
 from poqi_runner.models.options import check_taken
 
 if TYPE_CHECKING:
@@ -79,10 +81,9 @@ def load_torchvision(model: str, options: RunOptions) -> LoadedModel:
     published = models.get_model_weights(name).__members__
     weights = published.get(chosen or "DEFAULT", published["DEFAULT"])
     classes: tuple[str, ...] = ()
-    choice = ""
     if not chosen or chosen in published:
         try:
-            network = models.get_model(name, weights=weights, progress=False)
+            trained = TrainedNetwork(models.get_model(name, weights=weights, progress=False))
         except OSError as error:
             raise ModelLoadError(
                 f"cannot download {weights.url}: {error}; put that file into "
@@ -99,16 +100,8 @@ def load_torchvision(model: str, options: RunOptions) -> LoadedModel:
             f"model in a function, and name that as module:function@{chosen}"
         )
     else:
-        state, choice = weights_in(Path(chosen))
-        network = models.get_model(name)
-        # The last weight of each architecture has a number for each class.
-        last, usual_bias = network.state_dict().popitem()
-        bias = next((state[key] for key in state if without_wrappers(key) == last), usual_bias)
-        if bias.shape != usual_bias.shape:
-            network = models.get_model(name, num_classes=len(bias))
-        network = with_weights(network, state, chosen)
-    usual = of_torchvision(weights.transforms())
-    loaded = model_of_network(network.to(torch_device(options.device)), address, options, usual)
+        trained = _load_architecture(name, chosen)
+    loaded = model_of_trained(trained, address, options, of_torchvision(weights.transforms()))
 
     def probabilities(said: object) -> object:
         logits = torch.as_tensor(said)
@@ -124,15 +117,27 @@ def load_torchvision(model: str, options: RunOptions) -> LoadedModel:
         on_tensors=on_tensors,
         classes=classes,
         kind="classes",
-        checkpoint=choice,
     )
 
 
-def network_with(given: object, file: str) -> tuple["Module", str]:
-    """Load a file of weights into a network, or into what a class or function builds.
+def _load_architecture(name: str, file: str) -> TrainedNetwork:
+    """Load a file of weights, for any number of classes, into an architecture of torchvision."""
+    from torchvision import models
 
-    Returns:
-        The network, and which weights it has if the file has several sets.
+    build = cache(models.get_model)
+    # The last weight of each architecture has a number for each class.
+    last, usual_bias = build(name).state_dict().popitem()
+
+    def network_for(state: Weights) -> "Module":
+        bias = next((state[key] for key in state if without_wrappers(key) == last), usual_bias)
+        is_usual = bias.shape == usual_bias.shape
+        return cast("Module", build(name) if is_usual else build(name, num_classes=len(bias)))
+
+    return load_checkpoint(file, network_for)
+
+
+def network_with(given: object, file: str) -> TrainedNetwork:
+    """Load a file of weights into a network, or into what a class or function builds.
 
     Raises:
         ModelLoadError: that is not a network, or the weights do not fit.
@@ -140,8 +145,21 @@ def network_with(given: object, file: str) -> tuple["Module", str]:
     network = deepcopy(given) if is_network(given) else given() if callable(given) else given
     if not is_network(network):
         raise ModelLoadError(f"{file} needs an nn.Module, not a {type(network).__name__}")
-    state, choice = weights_in(Path(file))
-    return with_weights(network, state, file), choice
+    return load_checkpoint(file, lambda _: network)
+
+
+def model_of_trained(
+    trained: TrainedNetwork,
+    address: ModelAddress,
+    options: RunOptions,
+    usual: UsualSteps | None = None,
+) -> LoadedModel:
+    """Move a network that PoQI has loaded to its device; the rest is :func:`model_of_network`."""
+    network = trained.network.to(torch_device(options.device))
+    loaded = model_of_network(network, address, options, usual)
+    return replace(
+        loaded, checkpoint=trained.choice, warnings=lambda: [*trained.warnings, *loaded.warnings()]
+    )
 
 
 def model_of_network(
