@@ -58,8 +58,7 @@ def run(arguments: argparse.Namespace) -> int:
 
     try:
         described = data_set(arguments.data_set)
-        with TaskProgress("reading the images"):
-            test = load_samples(described, "test", arguments.data, cache_folder())
+        test = load_samples(described, "test", arguments.data, cache_folder())
         device = device_named(arguments.device)
         with StepProgress(len(arguments.weights), "networks") as progress:
             file = run_networks(arguments.weights, described, test, device, progress)

@@ -88,6 +88,8 @@ def run(arguments: argparse.Namespace) -> int:
     """Run the experiment of each data set, and print the tables."""
     variants = _variants(arguments)
     folder = _folder_for_runs(arguments.output)
+    if arguments.model and not arguments.inputs:
+        arguments.data_set = arguments.papers_data_set
     results = []
     try:
         asked = ask_models(read_source(arguments), "paper tables", needs_truth=True)
@@ -131,7 +133,7 @@ def _report_reading(data: TableSource, variants: Mapping[str, Readings]) -> None
 def _spell_evaluation(arguments: argparse.Namespace, source: AnswerSource) -> str:
     """Return the command that evaluates the outputs for one of the data sets."""
     outputs = [*source.paths] if arguments.outputs else None
-    own = {"outputs": outputs, "data_set": source.data_set, "fresh": None}
+    own = {"outputs": outputs, "data_set": source.data_set or arguments.data_set, "fresh": None}
     words = spell_source(argparse.Namespace(**vars(arguments) | own))
     return without_passwords(shlex.join(["poqi", "evaluate", *words]))
 

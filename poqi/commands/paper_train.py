@@ -105,9 +105,8 @@ def run(arguments: argparse.Namespace) -> int:
 
     try:
         described = data_set(arguments.data_set)
-        with TaskProgress("reading the images"):
-            samples = load_samples(described, "train", arguments.data, cache_folder())
-            test = load_samples(described, "test", arguments.data, cache_folder())
+        samples = load_samples(described, "train", arguments.data, cache_folder())
+        test = load_samples(described, "test", arguments.data, cache_folder())
         plan = TrainingPlan(
             arguments.network,
             described,

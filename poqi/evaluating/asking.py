@@ -14,6 +14,7 @@ from poqi_common.terminal import print_message, print_warnings, printable
 from poqi_common.words import listed
 from poqi_runner.errors import DataError
 from poqi_runner.models.names import CACHE
+from poqi_runner.paper.datasets import data_set
 from poqi_runner.reading.request import ReadRequest
 
 if TYPE_CHECKING:
@@ -45,18 +46,20 @@ def ask_models(
     Raises:
         CommandError: a model or the inputs cannot be used.
     """
-    if source.inputs is None:
+    if source.inputs is None and not source.models.names:
         return source
     # Lazy imports, so that commands without models start faster.
     from poqi_runner.models.ask import ask_in_turn
     from poqi_runner.models.inputs.roles import InputColumns
     from poqi_runner.models.inputs.sources import read_input_set
 
+    if source.data_set is not None:
+        source = replace(source, classes=source.classes or data_set(source.data_set).class_names)
     request = source.build_read_request()
     if not source.models.names:
         with _as_command_errors():
             columns = InputColumns(classes=list(map(str, source.classes)))
-            return replace(source, previews=read_input_set(list(source.inputs), columns))
+            return replace(source, previews=read_input_set(list(source.inputs or ()), columns))
     if source.schemas and (request.parts[0].role or source.schemas[1:]):
         raise CommandError("with --model, --schema takes only keys such as extract; leave it out")
     with _as_command_errors():
@@ -82,6 +85,8 @@ def ask_models(
     answered = replace(
         source,
         answers=asked,
+        data_set=None,
+        inputs=source.inputs or (),
         models=ModelsToAsk(),
         header=None,
         index_col=None,
@@ -122,6 +127,7 @@ def _build_job(
     Raises:
         CommandError, DataError: the file of ``--labels`` is missing, or cannot be read.
     """
+    from poqi.evaluating.paper_inputs import spell_preparation
     from poqi_runner.models.asking.answering import Job
     from poqi_runner.models.inputs.tables import labels_in
     from poqi_runner.models.model import RunOptions
@@ -145,6 +151,7 @@ def _build_job(
         has_classes,
         labels,
         list(filter(None, files)),
+        spell_preparation(data_set(source.data_set)) if source.data_set else "",
     )
 
 
@@ -156,6 +163,7 @@ def _read_inputs(
     Raises:
         CommandError, DataError: they cannot be read.
     """
+    from poqi.evaluating.paper_inputs import load_test_set
     from poqi_runner.models.inputs.roles import InputColumns
     from poqi_runner.models.inputs.sources import read_input_set
 
@@ -169,8 +177,11 @@ def _read_inputs(
         job.labels or (),
         needs,
     )
-    with TaskProgress("reading the inputs"):
-        inputs = read_input_set(list(source.inputs or ()), columns, request.settings.dialect)
+    if source.data_set is not None:
+        inputs = load_test_set(data_set(source.data_set), source.models.data)
+    else:
+        with TaskProgress("reading the inputs"):
+            inputs = read_input_set(list(source.inputs or ()), columns, request.settings.dialect)
     inputs = inputs.first(source.samples)
     _say(f"{len(inputs):,} inputs: {inputs.meaning}")
     return inputs

@@ -94,4 +94,4 @@ def _mark_samples(vote: VoteFindings, samples: Iterable[int]) -> list[bool]:
 
 
 def _name_classes(vote: VoteFindings, labels: Integers) -> Sequence[object]:
-    return name_labels(() if vote.keeps_numbers else vote.classes, labels)
+    return name_labels(vote.classes, labels)

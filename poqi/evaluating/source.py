@@ -4,7 +4,7 @@ Every request about answers has an :class:`AnswerSource`.  A function builds it 
 :func:`build_source`, and a command with :func:`poqi.options.answers.read_source`.
 """
 
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence, ValuesView
 from dataclasses import dataclass, field
 from os import PathLike
 from pathlib import Path
@@ -20,7 +20,10 @@ from poqi_runner.kinds.classes.numbering import GivenClasses, class_names
 from poqi_runner.kinds.classes.scores import KINDS_OF_SCORES
 from poqi_runner.kinds.texts.statements import TEXT_TYPES
 from poqi_runner.load import Networks
+from poqi_runner.models.data_sets.content import is_data_set
+from poqi_runner.models.names import form_of
 from poqi_runner.models.result import AskedModels
+from poqi_runner.paper.published import DATA_SETS
 from poqi_runner.reading.bundled import OUTPUTS_SCHEMA, SHIPPED
 from poqi_runner.reading.containers import as_cells
 from poqi_runner.reading.models import names_in
@@ -64,6 +67,7 @@ class ModelsToAsk:
     Attributes:
         names: what follows each ``--model``.
         prepare: how images are prepared, such as ``{"resize": "32"}``.
+        data: the folder with the source's ``data_set``.
     """
 
     names: tuple[str, ...] | None = None
@@ -74,6 +78,7 @@ class ModelsToAsk:
     prepare: Mapping[str, str] | None = None
     prompt: str | None = None
     system: str | None = None
+    data: Path | None = None
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -88,7 +93,9 @@ class AnswerSource:
         truth: the true labels, or their file; None to look for them beside the answers.
         truth_keys: the keys or the index of ``truth``, if it was a dict or a Series.
         truth_width: the width of the rows of ``truth``, if they were one-hot; or 0.
-        inputs: the files of the samples themselves, for ``models`` and for the report.
+        data_set: the test set on which ``models`` run; without them, the bundled outputs for it.
+        inputs: the files of the samples themselves, for ``models`` and for the report.  It is
+            empty once models have run on a ``data_set``.
         previews: the ``inputs``, once they have been read.
         schemas: where things are in the tables; empty to infer that.
     """
@@ -125,7 +132,7 @@ class AnswerSource:
             CommandError: they are invalid or contradict each other.
         """
         object.__setattr__(self, "samples", check_optional_integer("samples", self.samples))
-        for name, choices in ("kind", KINDS), ("text_type", TEXT_TYPES), ("data_set", SHIPPED):
+        for name, choices in ("kind", KINDS), ("text_type", TEXT_TYPES), ("data_set", DATA_SETS):
             if getattr(self, name) is not None:
                 object.__setattr__(self, name, check_choice(name, getattr(self, name), choices))
         self._check_models()
@@ -141,16 +148,25 @@ class AnswerSource:
                     call="data_set chooses answers that come with PoQI; leave out your own",
                 )
             )
+        if self.is_bundled and self.data_set not in (None, *SHIPPED):
+            remedy = spell_either(command="run your models on it with --model", call="pass yours")
+            raise CommandError(
+                f"{spell_argument('data_set', self.data_set)}: only outputs for "
+                f"{' and '.join(SHIPPED)} come with PoQI; {remedy}"
+            )
         self._build_settings()
 
     def _check_models(self) -> None:
         """Check the options for running models, which only commands have."""
+        if self.models.data is not None and not (self.models.names and self.data_set):
+            raise CommandError(
+                "--data names the folder of a test set, and needs --data-set and --model; other "
+                "files follow --inputs or --outputs"
+            )
         if self.models.names:
-            if self.inputs is None:
-                raise CommandError("--model needs --inputs: a folder of images, texts, or a table")
+            self._check_inputs()
             for flag, value in (
                 ("--outputs", self.answers),
-                ("--data-set", self.data_set),
                 ("--models-in", self.models_in),
                 ("--sample-names", self.sample_names),
             ):
@@ -164,6 +180,21 @@ class AnswerSource:
                 raise CommandError(
                     f"{spell_argument(name)} is for --model; saved answers follow --outputs"
                 )
+
+    def _check_inputs(self) -> None:
+        """Check that the models have either files or a data set to run on."""
+        if self.data_set is not None:
+            for name in "inputs", "usecols", "label_col", "index_col":
+                if getattr(self, name) is not None:
+                    raise CommandError(
+                        "--data-set gives the models their inputs and true labels; leave out "
+                        f"either it or {spell_argument(name)}"
+                    )
+        elif self.inputs is None:
+            raise CommandError(
+                "--model needs --inputs: a folder of images, texts, or a table; or a test set, "
+                "such as --data-set cifar10"
+            )
 
     def _build_settings(self) -> Schema:
         """Return the keys of the schema that have an option of their own."""
@@ -233,6 +264,7 @@ def build_source(
     """
     if unknown := sorted(options.keys() - AnswerOptions.__optional_keys__):
         raise TypeError(f"got an unexpected keyword argument {unknown[0]!r}")
+    _refuse_models(answers, truth)
     given = read_truth(truth, answers)
     label_col = options.get("label_col") if given.column is None else given.column
     return AnswerSource(
@@ -258,6 +290,24 @@ def build_source(
         decimal=_spell_text(options.get("decimal")),
         encoding=_spell_text(options.get("encoding")),
     )
+
+
+def _refuse_models(answers: object, truth: object) -> None:
+    """Raise an error for models in place of their answers, before a loader is read in vain."""
+
+    def is_model(given: object) -> bool:
+        if isinstance(given, str):  # Beside true labels, a text can be a vote or a file.
+            return is_data_set(truth) and form_of(given) is not None and not Path(given).exists()
+        # A frame can have a column that is called predict.
+        return callable(given) or callable(getattr(given, "predict", None))
+
+    values = answers.values() if isinstance(answers, Mapping) else answers
+    each = values if isinstance(values, list | tuple | ValuesView) else [values]
+    if each and all(map(is_model, each)):
+        raise DataError(
+            "these are models, not answers; run them first, as in "
+            "poqi.evaluate(poqi.ask(models, inputs)), where the inputs can be a DataLoader"
+        )
 
 
 def list_names(given: object) -> tuple[str, ...] | None:

@@ -14,7 +14,7 @@ from poqi_runner.formats.csv import lines_in
 from poqi_runner.formats.table import NO_HEADER
 from poqi_runner.kinds.texts.statements import TEXT_TYPES
 from poqi_runner.models.names import CACHE
-from poqi_runner.reading.bundled import SHIPPED
+from poqi_runner.paper.published import DATA_SETS
 from poqi_runner.reading.models import EXCLUDED_BY_DEFAULT, names_in
 from poqi_runner.reading.schema import FORMS, SCHEMA_FILE, Schema, keys_in, schemas_of
 
@@ -57,6 +57,12 @@ def _add_model_options(parser: argparse.ArgumentParser) -> None:
         nargs="+",
         action="extend",
         help="images for torch and ONNX, such as resize=32 crop=none mean=0.5 std=0.25",
+    )
+    models.add_argument(
+        "--data",
+        metavar="DIR",
+        type=Path,
+        help="folder with the --data-set (default: POQI_DATA, or a download)",
     )
     models.add_argument(
         "--device",
@@ -106,9 +112,9 @@ def _add_outputs_options(parser: argparse.ArgumentParser, *, has_data_set: bool)
     if has_data_set:
         data.add_argument(
             "--data-set",
-            choices=SHIPPED,
+            choices=DATA_SETS,
             metavar="NAME",
-            help=f"outputs that come with PoQI: {', '.join(SHIPPED)} (default: {SHIPPED[0]})",
+            help=f"test set of --model or of bundled outputs: {', '.join(DATA_SETS)}",
         )
     data.add_argument(
         "--nodes",
@@ -203,6 +209,7 @@ def read_source(arguments: argparse.Namespace) -> AnswerSource:
             prepare=arguments.prepare and _parse_keys(arguments.prepare),
             prompt=arguments.prompt,
             system=arguments.system,
+            data=arguments.data,
         ),
         samples=arguments.samples,
         nodes=list_names(arguments.nodes),

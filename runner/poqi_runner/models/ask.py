@@ -42,7 +42,7 @@ from poqi_runner.models.model import (
     are_unnamed,
 )
 from poqi_runner.models.names import CACHE, address_of, form_of, short_name
-from poqi_runner.models.options import unused_prompts
+from poqi_runner.models.options import unprepared_checkpoints, unused_prompts
 from poqi_runner.models.result import AskedModels
 
 GivenModels: TypeAlias = Iterable[object] | Mapping[str, object]
@@ -181,6 +181,7 @@ def ask_in_turn(
             waiting[name].take(inputs)
         classes = _checked_classes(waiting, inputs, job)
     warnings = [*_warnings_about_inputs(inputs, needs, job), *unused_prompts(named, job.options)]
+    warnings += unprepared_checkpoints(named, job.options, job.paper_steps)
     first_prompts = _first_prompts(prompts, inputs, job.options)
     systems = {name: system for name, system in systems.items() if system}
     tell(Announcement(first_prompts, systems, warnings, _namesakes(named)))
@@ -206,8 +207,9 @@ def ask_in_turn(
         tell(Announcement({}, {}, [warning] if warning else [], {}))
         inputs = replace(inputs, truth=truth)
         arrays = {name: with_truth(own, truth) for name, own in arrays.items()}
+    files = {name: job.cache / f"{name}.npz" for name in done}
     return AskedModels(
-        {name: job.cache / f"{name}.npz" for name in done},
+        files,
         {name: own.unanswered for name, own in done.items()},
         inputs,
         classes,

@@ -1,13 +1,14 @@
 """Which options each form of model takes.  An option is applied, or the user is told otherwise."""
 
 from collections.abc import Iterator, Mapping
+from pathlib import Path
 
 from poqi_common.words import joined, without_passwords
 from poqi_runner.errors import setting
 from poqi_runner.models.images.preparation import STEPS
 from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.models.model import ModelLoadError, RunOptions
-from poqi_runner.models.names import ModelAddress, ModelForm, address_of, form_of
+from poqi_runner.models.names import ModelAddress, ModelForm, address_of, form_of, weights_of
 
 _OUTPUT = "#OUTPUT"
 
@@ -91,3 +92,22 @@ def unused_prompts(models: Mapping[str, object], options: RunOptions) -> Iterato
         if text and all(name in address_of(chat).options for chat in chats):
             what = "prompt" if name == "prompt" else "system prompt"
             yield f"no model uses {setting(name)}; it is for chat models without their own {what}"
+
+
+def unprepared_checkpoints(
+    models: Mapping[str, object], options: RunOptions, paper_steps: str
+) -> Iterator[str]:
+    """Yield a warning if checkpoints get the paper's images, and the user has not said how."""
+    if options.prepare or not paper_steps:
+        return
+    names = [
+        name
+        for name, model in models.items()
+        if Path(weights_of(str(model))).is_file() and not address_of(str(model)).options
+    ]
+    if names:
+        yield (
+            f"without --prepare, {joined(names)} may get other images than in training, and lose "
+            f"much accuracy; give the steps of your training.  Those of poqi paper outputs are "
+            f"--prepare {paper_steps}"
+        )

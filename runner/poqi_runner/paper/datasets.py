@@ -2,20 +2,36 @@
 
 A data set is read from two files in a folder that the user names, such as ``svhn_train.npz`` and
 ``svhn_test.npz``.  Each file has the arrays ``images`` (samples, height, width[, channels]; uint8)
-and ``labels``.  If the user does not name a folder, torchvision downloads the data set once.
+and ``labels``.  The folder can also have the published files, as torchvision keeps them.  If the
+user does not name a folder, torchvision downloads the data set once.
 """
 
 import hashlib
 import os
+import sys
+from contextlib import redirect_stdout, suppress
 from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.progress import TaskProgress
+from poqi_common.terminal import print_message
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError
 from poqi_runner.formats.numpy import read_arrays
+from poqi_runner.reading.bundled import CLASS_NAMES
+
+_PUBLISHED_FILES = {
+    "cifar10": "cifar-10-batches-py",
+    "fashion_mnist": "FashionMNIST",
+    "svhn": "{split}_32x32.mat",
+}
+"""Data set -> the file or folder in which torchvision keeps it."""
+
+_FAILURES = (ImportError, OSError, RuntimeError, ValueError, AssertionError)
+"""What torchvision raises for missing and damaged files."""
 
 
 class Normalisation(NamedTuple):
@@ -34,6 +50,7 @@ class DataSet(NamedTuple):
         channels: 1 for grey images, 3 for colour.
         edge: the height and width of an image in pixels.
         normalisation: the mean and standard deviation of the training images.
+        class_names: the published name of each class.
     """
 
     name: str
@@ -42,6 +59,7 @@ class DataSet(NamedTuple):
     edge: int
     classes: int
     normalisation: Normalisation
+    class_names: tuple[str, ...] = ()
 
 
 DATA_SETS = (
@@ -52,8 +70,28 @@ DATA_SETS = (
         32,
         10,
         Normalisation((0.4914, 0.4822, 0.4465), (0.2023, 0.1994, 0.2010)),
+        tuple(CLASS_NAMES["cifar10"].split()),
     ),
-    DataSet("fashion_mnist", "Fashion-MNIST", 1, 28, 10, Normalisation((0.2860,), (0.3530,))),
+    DataSet(
+        "fashion_mnist",
+        "Fashion-MNIST",
+        1,
+        28,
+        10,
+        Normalisation((0.2860,), (0.3530,)),
+        (
+            "T-shirt/top",
+            "Trouser",
+            "Pullover",
+            "Dress",
+            "Coat",
+            "Sandal",
+            "Shirt",
+            "Sneaker",
+            "Bag",
+            "Ankle boot",
+        ),
+    ),
     DataSet(
         "svhn",
         "SVHN",
@@ -61,6 +99,7 @@ DATA_SETS = (
         32,
         10,
         Normalisation((0.4377, 0.4438, 0.4728), (0.1980, 0.2010, 0.1970)),
+        tuple("0123456789"),
     ),
 )
 
@@ -115,13 +154,34 @@ def load_samples(described: DataSet, split: str, folder: Path | None, cache: Pat
         return _checked(described, *download(described, split, cache), cache)
     path = folder / f"{described.name}_{split}.npz"
     if not path.exists():
-        raise DataError(
-            f"{folder} does not have the {split} split of {described.title}: no {path.name}"
-        )
-    arrays = read_arrays(path)
+        return _load_published(described, split, path)
+    with TaskProgress("reading the images"):
+        arrays = read_arrays(path)
     if not {"images", "labels"} <= arrays.keys():
         raise DataError(f"{path} must have the arrays images and labels, not {', '.join(arrays)}")
     return _checked(described, arrays["images"], arrays["labels"], path)
+
+
+def _load_published(described: DataSet, split: str, missing: Path) -> Samples:
+    """Load the published files in the folder of a ``missing`` file of arrays, and download none."""
+    folder = missing.parent
+    path = folder / _PUBLISHED_FILES[described.name].format(split=split)
+    if not path.exists():
+        raise DataError(
+            f"{folder} does not have the {split} split of {described.title}: no {missing.name} "
+            f"with the arrays images and labels, nor torchvision's {path.name}"
+        )
+    try:
+        with TaskProgress("reading the images"):
+            arrays = _read_with_torchvision(described, split, folder, downloads=False)
+    except ImportError as error:
+        raise DataError(f"cannot read {path} ({error}); pip install torchvision scipy") from None
+    except _FAILURES:
+        raise DataError(
+            f"{path} is incomplete or damaged; without --data and POQI_DATA, {described.title} is "
+            "downloaded"
+        ) from None
+    return _checked(described, *arrays, path)
 
 
 def _checked(described: DataSet, images: AnyArray, labels: AnyArray, origin: Path) -> Samples:
@@ -146,7 +206,7 @@ def _checked(described: DataSet, images: AnyArray, labels: AnyArray, origin: Pat
 def download(described: DataSet, split: str, cache: Path) -> tuple[AnyArray, AnyArray]:
     """Download images and labels with torchvision, or take them from an earlier download.
 
-    ``split`` is ``train`` or ``test``.
+    ``split`` is ``train`` or ``test``.  A download is announced on stderr.
 
     Returns:
         Images of shape (samples, height, width[, channels]), and labels.
@@ -155,18 +215,31 @@ def download(described: DataSet, split: str, cache: Path) -> tuple[AnyArray, Any
         DataError: torchvision is not installed, or the download failed.
     """
     try:
-        from torchvision import datasets
-
+        with TaskProgress("reading the images"), suppress(RuntimeError):
+            return _read_with_torchvision(described, split, cache, downloads=False)
+        print_message(
+            f"downloading {described.title} to {cache}; --data or POQI_DATA names a local copy",
+            sys.stderr,
+        )
         cache.mkdir(parents=True, exist_ok=True)
-        if described.name == "svhn":
-            svhn = datasets.SVHN(str(cache), split=split, download=True)
-            return svhn.data.transpose(0, 2, 3, 1), svhn.labels
-        kind = datasets.CIFAR10 if described.name == "cifar10" else datasets.FashionMNIST
-        found = kind(str(cache), train=split == "train", download=True)
-        return np.asarray(found.data), np.asarray(found.targets)
-    except (ImportError, OSError, RuntimeError) as error:
+        with redirect_stdout(sys.stderr):
+            return _read_with_torchvision(described, split, cache, downloads=True)
+    except _FAILURES as error:
         reason = " ".join(str(error).split())[:200]
         raise DataError(
             f"torchvision cannot download {described.title} to {cache} ({reason}); name a local "
             "folder with --data or POQI_DATA, or pip install torchvision scipy"
         ) from None
+
+
+def _read_with_torchvision(
+    described: DataSet, split: str, folder: Path, *, downloads: bool
+) -> tuple[AnyArray, AnyArray]:
+    from torchvision import datasets
+
+    if described.name == "svhn":  # Torchvision turns its label 10 into the digit 0.
+        svhn = datasets.SVHN(str(folder), split=split, download=downloads)
+        return svhn.data.transpose(0, 2, 3, 1), svhn.labels
+    kind = datasets.CIFAR10 if described.name == "cifar10" else datasets.FashionMNIST
+    found = kind(str(folder), train=split == "train", download=downloads)
+    return np.asarray(found.data), np.asarray(found.targets)

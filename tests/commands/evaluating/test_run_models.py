@@ -3,6 +3,7 @@
 The report in the terminal is that of :mod:`poqi.evaluating.text`.
 """
 
+import csv
 import hashlib
 import json
 import re
@@ -177,3 +178,18 @@ def test_misuse_is_refused_before_a_model_runs(command: str, reason: str, capsys
     assert main(command.split()) == 2
     assert reason in capsys.readouterr().err
     assert not Path("poqi-outputs").exists()
+
+
+@pytest.mark.parametrize("names", [("ant", "bee", "cat"), ("1", "2", "3")])
+def test_the_table_of_samples_names_the_subfolders_and_saved_labels_number_them(names) -> None:
+    for colour, name in zip(("red", "green", "blue"), names, strict=True):
+        Path("photos", colour).rename(Path("photos", name))
+    files = ["--per-sample", "table.csv", "--save-labels", "labels.csv"]
+    assert main(["evaluate", "--inputs", "photos", "--model", "colours:scores", *files]) == 0
+
+    def column(file: str, name: str) -> list[str]:
+        return [row[name] for row in csv.DictReader(Path(file).read_text().splitlines())][::10]
+
+    assert column("table.csv", "truth") == [*names]
+    assert column("table.csv", "poqi") == [*names]
+    assert column("labels.csv", "agreed_label") == ["0", "1", "2"]

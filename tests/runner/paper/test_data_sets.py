@@ -1,6 +1,7 @@
 """Data sets are read from local files or with torchvision, and damaged files are refused."""
 
 import gzip
+import sys
 from pathlib import Path
 
 import numpy as np
@@ -83,9 +84,7 @@ def test_fashion_mnist_by_way_of_torchvision(tmp_path: Path) -> None:
     assert load_samples(FASHION, "test", None, tmp_path).sha256() == samples.sha256()
 
 
-def test_without_a_network_or_without_torchvision(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("https_proxy", "http://127.0.0.1:9")
+def test_without_torchvision(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "torchvision", None)
     with pytest.raises(DataError, match=r"cannot download CIFAR-10 to .* name a local folder"):
         load_samples(CIFAR, "test", None, tmp_path)

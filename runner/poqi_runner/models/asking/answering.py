@@ -34,6 +34,7 @@ class Job(NamedTuple):
         has_classes: False if the answers are not classes as they stand, but numbers, for example.
         labels: the true labels, if they come from elsewhere than the inputs.
         own_files: what the run reads or writes itself, such as the inputs; none of it is weights.
+        paper_steps: for a data set of the paper, the ``--prepare`` of ``poqi paper outputs``.
     """
 
     options: RunOptions
@@ -43,6 +44,7 @@ class Job(NamedTuple):
     has_classes: bool = True
     labels: Sequence[str] | None = None
     own_files: Sequence[Path] = ()
+    paper_steps: str = ""
 
 
 class ModelProgress(NamedTuple):
