@@ -45,10 +45,14 @@ def _introduce_robustness(evaluator: Evaluator, vote: VoteFindings) -> str:
         "readings": bool(rules.changes),
         "weights": rules.weights is not None,
         "known": rules.known is not None,
+        "crashed_nodes": bool(rules.crashed),
     }
     dropped = [spell_argument(name) for name in is_given if is_given[name]]
     without = f", but without {joined(dropped)}" if dropped else ""
-    return f"Between machines, {describe_late_votes(faults)}. For the guarantee there{without}"
+    late = describe_late_votes(faults)
+    if rules.crashed and faults:  # Nodes wait for N-f votes, of which a crashed node sends none.
+        late += " if no node is crashed"
+    return f"Between machines, {late}. For the guarantee there{without}"
 
 
 def _suits_robustness(reading: LoadedAnswers) -> bool:

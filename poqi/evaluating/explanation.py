@@ -117,7 +117,8 @@ def _headline(sample: EvaluatedSample) -> str:
     if not decided:
         return f"{name} has no label, and all honest nodes agree on that."
     if sample.is_unanswered:
-        return f"{name} is undecided: no model answers it."
+        model = "running model" if sample.rules.crashed else "model"
+        return f"{name} is undecided: no {model} answers it."
     return f"{name} is decided: every honest node has {letter(decided[0])}."
 
 

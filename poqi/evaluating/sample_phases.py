@@ -298,7 +298,7 @@ def _from_evidence(sample: EvaluatedSample, step: ExecutedStep, evidence: Eviden
     config, rewards = sample.run.config, step.before.rewards
     signed = {one.node: labels_of(one.label)[0] for one in evidence}
     labels = {node: label for node, label in signed.items() if label != ABSTAINS}
-    support = counted(config.support(len(evidence)), "vote")
+    support = counted(max(1, config.support(len(evidence))), "vote")
     facts = [
         one
         for one in step.outputs

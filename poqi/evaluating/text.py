@@ -360,9 +360,10 @@ def _count_outcomes(vote: VoteFindings) -> Iterator[str]:
             f"disagreement {differing:,}"
         )
     if unanswered := len(find_unanswered(vote.votes)):
+        model = "running model" if vote.crashed else "model"
         yield (
-            f"No model answers {counted(unanswered, 'sample')}. Such a sample counts as undecided, "
-            "but the verdicts judge what the nodes did with it."
+            f"No {model} answers {counted(unanswered, 'sample')}. Such a sample counts as "
+            "undecided, but the verdicts judge what the nodes did with it."
         )
     yield from about_overruled_majorities(vote)
 

@@ -228,6 +228,36 @@ def test_a_trace_replays_and_says_how_it_stores_the_crashed_node(liars, kind, tm
     assert trace.breach.property == "termination"
 
 
+def test_a_label_needs_a_vote_however_many_nodes_are_down():
+    assert "needs at least 1 vote)" in text_of(unanimous(4, [0, 1], "synchronous").explain(0))
+
+
+@pytest.mark.parametrize("profile", ["paper", "hardened"])
+def test_a_sample_that_only_a_crashed_model_answers_is_undecided(profile):
+    votes = [[None, "b", "a"]] * 3 + [["a", "b", "a"]]
+    result = poqi.evaluate(votes, ["a", "b", "a"], crashed_nodes=[3], profile=profile)
+    assert result.to_frame().loc[0, ["poqi", *BASELINES]].isna().all()
+    assert result.vote.decided_by == ("undecided", "consensus", "consensus")
+    assert "No running model answers 1 sample" in text_of(result)
+    assert "3 nodes decided 2 of 3 samples" in text_of(result.vote)
+    assert ("no running model answers" in text_of(result.explain(0))) == (profile == "paper")
+
+
+def test_the_guarantee_between_machines_is_said_to_ignore_the_crashes():
+    text = text_of(unanimous(4, [0], "hardened"))
+    assert "1 honest vote can come too late if no node is crashed" in text
+    assert "but without crashed_nodes" in text
+
+
+def test_a_crashed_model_that_guesses_casts_no_doubt(tmp_path):
+    truth, guesses = np.random.default_rng(0).integers(5, size=(2, 300))
+    rows = (f"c{one},c{one},c{one},c{guess}\n" for one, guess in zip(truth, guesses, strict=True))
+    path = tmp_path / "votes.csv"
+    path.write_text("ann,bob,eve,joe\n" + "".join(rows))
+    assert poqi.evaluate(path, crashed_nodes="ann").vote.agreeing_by_chance == ("joe",)
+    assert ">Nobody<" in page_of(poqi.evaluate(path, crashed_nodes="joe"))
+
+
 def test_many_crashed_nodes_make_no_crowd_and_are_listed_in_an_explanation():
     assert "Crashed nodes 0-7" in text_of(unanimous(11, range(8)).explain(0))
 

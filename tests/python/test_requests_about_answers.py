@@ -102,6 +102,7 @@ RUN = {
     "faults": number("--assumed-faults", 0),
     "profile": PROTOCOL["profile"],
     "attack": option("--attack", st.just("experts")),
+    "crashed_nodes": names("--crashed-nodes"),
     "readings": st.just(({"name_sample": True}, ["--reading=name_sample=yes"])),
     "weights": option("--weights", st.just("learned")),
     "known": option("--known", st.sampled_from(["gold.csv", Path("gold.csv")])),

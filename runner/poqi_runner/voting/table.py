@@ -18,7 +18,7 @@ from poqi_runner.errors import setting
 from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.certainty import Evidence
 from poqi_runner.voting.decisions import UNDECIDED, Gate, decide
-from poqi_runner.voting.findings import VoteFindings
+from poqi_runner.voting.findings import VoteFindings, count_running
 from poqi_runner.voting.premises import ON_ONE_MACHINE
 from poqi_runner.voting.strays import without_strays
 from poqi_runner.voting.tally import (
@@ -134,7 +134,7 @@ def is_mask(agreement: VoteFindings) -> bool:
 
 def summary_of(agreement: VoteFindings) -> Iterator[str]:
     """Yield sentences that count the agreed, tied and undecided samples."""
-    nodes, total = len(agreement.node_names), agreement.labels.size
+    nodes, total = count_running(agreement), agreement.labels.size
     decided = np.count_nonzero(agreement.labels != UNDECIDED)
     # An evaluation counts each label that its accuracy counts.  To agree takes two models.
     is_evaluated = agreement.accuracy is not None or IN_COMMAND.get()
