@@ -17,6 +17,7 @@ INPUTS = [Delivery(node, Sample(0, 0)) for node in range(4)]
 PROPOSAL = Delivery(1, Received(0, PrePrepare(0, 0, 0, 1)))
 PREPARE = Delivery(1, Received(0, Prepare(0, 0, 0, 0, 1)))
 CLOSED = Delivery(0, CollectionClosed(0))
+NEVER_POSSIBLE = Delivery(1, TimeOut(9))
 
 
 def play(run: Run, plan=(), timing=Timing.LAST, name="agreement") -> list[Delivery]:
@@ -30,7 +31,6 @@ def play(run: Run, plan=(), timing=Timing.LAST, name="agreement") -> list[Delive
     [
         (Timing.LAST, [PROPOSAL, INPUTS[3], CLOSED, PREPARE]),
         (Timing.ON_DEMAND, [PROPOSAL, CLOSED, PREPARE, INPUTS[3]]),
-        (Timing.EAGER, [CLOSED, PROPOSAL, PREPARE, INPUTS[3]]),
         (Timing.PATIENT, [PROPOSAL, INPUTS[3], CLOSED, PREPARE]),
     ],
 )
@@ -40,21 +40,21 @@ def test_each_timing_has_its_place_for_a_timer(timing: Timing, order: list) -> N
     assert [step for step in steps if step in order] == order
 
 
-@pytest.mark.parametrize("timing", [Timing.ON_DEMAND, Timing.EAGER])
-def test_the_messages_for_which_a_planned_event_waits_are_added(timing: Timing) -> None:
+def test_the_messages_for_which_a_planned_event_waits_are_added() -> None:
     plan = [*INPUTS[:2], PROPOSAL, PREPARE, INPUTS[3]]
-    steps = play(execution("AAAA", collect="2").run, plan, timing)
+    steps = play(execution("AAAA", collect="2").run, plan, Timing.ON_DEMAND)
     assert (steps[3].node, steps[4]) == (0, PREPARE)
 
 
 def test_neither_a_planned_timer_nor_a_vote_against_the_primary_is_hurried() -> None:
     plan = [INPUTS[0], Delivery(1, Sample(0, 1)), PROPOSAL, CLOSED]
-    assert play(execution("ABAA", collect="round").run, plan, Timing.EAGER)[:4] == plan
+    waiting = [*plan[:3], NEVER_POSSIBLE, CLOSED]
+    assert play(execution("ABAA", collect="round").run, waiting, Timing.ON_DEMAND)[:4] == plan
 
 
 @pytest.mark.parametrize("timing", Timing)
 def test_only_a_patient_playout_lets_timers_expire_before_a_later_lie(timing: Timing) -> None:
-    plan = [INPUTS[1], Delivery(1, TimeOut(9)), PROPOSAL]
+    plan = [INPUTS[1], NEVER_POSSIBLE, PROPOSAL]
     steps = play(execution("?AAA", timeout="vote").run, plan, timing)
     assert (PROPOSAL in steps) == (timing is not Timing.PATIENT)
 
@@ -67,7 +67,7 @@ def test_a_node_that_added_steps_take_to_the_bound_gets_no_planned_event() -> No
 
 def test_a_node_at_the_bound_takes_no_helping_step() -> None:
     run = execution("?AAA", timeout="vote", collect="round", views=1).run
-    assert play(run, play(run), Timing.EAGER) == play(run)
+    assert play(run, [*play(run), NEVER_POSSIBLE], Timing.ON_DEMAND) == play(run)
 
 
 @pytest.mark.parametrize("name", ["agreement", "termination"])

@@ -43,8 +43,6 @@ class Timing(Enum):
     """Only when no planned event is possible."""
     ON_DEMAND = auto()
     """Helping steps are taken while the next planned event would have no effect."""
-    EAGER = auto()
-    """Helping steps are taken before each planned event."""
     PATIENT = auto()
     """Any honest steps, timeouts too, are taken while the next planned event has no effect."""
 
@@ -98,14 +96,14 @@ class Playout(GuidedReplay):
         """Remember what a step has sent."""
         super().note_messages(executed)
         self._translator.note_messages(executed)
-        if self._timing in (Timing.ON_DEMAND, Timing.EAGER):
+        if self._timing is Timing.ON_DEMAND:
             self._helping_messages += filter(self._is_helping, _list_arrivals(executed))
 
     def steps_before(self, planned: Delivery) -> Iterator[Delivery]:
         """Yield the steps that the timing adds before ``planned``."""
         timing = self._timing
         while timing is not Timing.LAST and self._idle_at != self._run.length:
-            if timing is not Timing.EAGER and not self._waits(planned):
+            if not self._waits(planned):
                 return
             steps = self.forced_steps() if timing is Timing.PATIENT else self._helping_steps()
             if (added := next(iter(steps), None)) is None:
