@@ -2,7 +2,7 @@
 
 import sys
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -13,8 +13,10 @@ from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_message, print_warnings, printable
 from poqi_common.words import listed
 from poqi_runner.errors import DataError
+from poqi_runner.models.cache.order import record_order
 from poqi_runner.models.names import CACHE
 from poqi_runner.paper.datasets import data_set
+from poqi_runner.reading.models import choose_nodes
 from poqi_runner.reading.request import ReadRequest
 
 if TYPE_CHECKING:
@@ -76,6 +78,10 @@ def ask_models(
             return inputs
 
         asked = ask_in_turn(list(source.models.names), read, job, lambda news: _tell(news, command))
+    if source.nodes:
+        with suppress(DataError):  # The reader reports an unknown name.
+            nodes, _ = choose_nodes([*asked.files], source.nodes, (), job.cache)
+            record_order([asked.files[name] for name in nodes])
     _sum_up(asked, job.cache)
     if min(asked.unanswered.values()) == len(asked.inputs):
         raise CommandError("no model has answered any input")

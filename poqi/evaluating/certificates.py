@@ -19,7 +19,8 @@ from poqi.evaluating.certification import (
 )
 from poqi.evaluating.harm import Flags, Harm, Liars
 from poqi.evaluating.inputs import load_labelled_answers
-from poqi.evaluating.requests import CertifyRequest
+from poqi.evaluating.node_order import warnings_about_order
+from poqi.evaluating.requests import CertifyRequest, WitnessRequest
 from poqi.evaluating.whole_run import AttackedSequence, WholeRun
 from poqi_checker.instance import QuestionError
 from poqi_common.arguments import spell_argument
@@ -29,6 +30,7 @@ from poqi_common.resources import cores
 from poqi_core import Config
 from poqi_core.readings import profile_named
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.models.cache.order import are_positional
 from poqi_runner.reading.models import faulty_numbers
 
 Shares: TypeAlias = dict[str, float | None]
@@ -129,6 +131,11 @@ def load_scenario(
         liars = faulty_numbers(request.faulty_nodes, outputs.names, reading.aliases)
         if len(liars) == outputs.nodes:
             raise CommandError("every node is faulty, so there is nothing to certify")
+    # The published protocol is attacked in a run over all samples.
+    is_published = request.profile in (None, "paper") and request.rule is None
+    is_simulated = is_published or isinstance(request, WitnessRequest)
+    if is_simulated or are_positional(request.faulty_nodes or ()):
+        warnings += warnings_about_order(request.source, reading)
     for warning in warnings:
         warn(warning)
     return reading, AttackScenario(outputs, request.faults, liars, request.workers or cores())

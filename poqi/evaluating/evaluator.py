@@ -6,6 +6,7 @@ from typing import cast
 
 from poqi.evaluating.crashed_nodes import withhold_votes
 from poqi.evaluating.inputs import load_answers
+from poqi.evaluating.node_order import depends_on_order, warnings_about_order
 from poqi.evaluating.report import list_bundled_classes, name_bundled_classes
 from poqi.evaluating.requests import EvaluateRequest
 from poqi.evaluating.rules import build_rules, hide_known_labels, with_profile_of_page
@@ -109,6 +110,9 @@ def load_evaluator(
         reading = withhold_votes(reading, rules)
     except (DataError, ConfigError) as error:
         raise CommandError(str(error)) from None
+    if depends_on_order(request, reading, rules):
+        for warning in warnings_about_order(request.source, reading):
+            reading = reading.with_warning(warning)
     for warning in reading.answers.warnings:
         warn(warning)
     return Evaluator(request, hide_known_labels(reading, rules), rules)

@@ -1,10 +1,11 @@
 """The way from an experiment's request to its runs: the answers, f, the liars and the warnings."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 
 from poqi.evaluating.inputs import load_labelled_answers
+from poqi.evaluating.node_order import warnings_about_order
 from poqi.evaluating.votes import warnings_about_missing_votes
 from poqi.experimenting.certified import certify_design
 from poqi.experimenting.request import ExperimentRequest
@@ -20,10 +21,11 @@ from poqi_runner.experiments.caveats import (
     warn_of_memory,
     warn_of_repeated_samples,
 )
-from poqi_runner.experiments.design import Design, placements_of
+from poqi_runner.experiments.design import Design, as_list, placements_of
 from poqi_runner.experiments.methods import Ensemble, ProtocolMethod, build_ensemble, find_protocol
 from poqi_runner.experiments.result import Experiment
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.models.cache.order import are_positional
 
 
 def conduct_experiment(
@@ -56,6 +58,8 @@ def conduct_experiment(
             reading, protocol.readings, "use the method hardened"
         )
         warnings += protocol.make_rules(ensemble, most_liars).warnings(outputs.nodes)
+    if _depends_on_order(ensemble, design, liars):
+        warnings += warnings_about_order(request.source, reading)
     warnings += warn_of_repeated_samples(reading)
     warnings += warn_of_design(ensemble, design)
     for warning in dict.fromkeys(warnings):
@@ -70,6 +74,16 @@ def conduct_experiment(
         warn(warning)
     advice = advise_on_liars(request, design, outputs.nodes, source_options)
     return reading, replace(result, advice=advice)
+
+
+def _depends_on_order(ensemble: Ensemble, design: Design, liars: Iterable[object]) -> bool:
+    """Return whether messages are simulated, or a choice of liars goes by their positions."""
+    # A number of liars means the last models.
+    if any(are_positional(as_list(one)) if isinstance(one, Iterable) else one for one in liars):
+        return True
+    protocols = filter(None, map(find_protocol, design.methods))
+    most_liars = max(design.placements, key=len)
+    return not all(protocol.is_counted(ensemble, most_liars) for protocol in protocols)
 
 
 def _check_protocol(method: ProtocolMethod, ensemble: Ensemble) -> None:

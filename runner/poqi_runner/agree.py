@@ -20,6 +20,7 @@ from poqi_runner.kinds.registry import ANSWER_KINDS
 from poqi_runner.kinds.texts.options import match_option
 from poqi_runner.kinds.texts.statements import TextType
 from poqi_runner.load import Networks, paths_in, python_request, read
+from poqi_runner.models.cache.order import are_positional, warn_of_order
 from poqi_runner.models.result import AskedModels
 from poqi_runner.reading.files import root_of
 from poqi_runner.reading.models import matching
@@ -218,6 +219,8 @@ def agree(
         warnings += warnings_about_vote(
             reading.answers.votes, reading.truth.values, reading.classes
         )
+    if rules.exchanges_messages or are_positional(faulty, weights):
+        warnings += (*warn_of_order(paths, reading.sources, takes_nodes=False),)
     for warning in warnings:
         warn(warning, stacklevel=3)
     rules = rules._replace(

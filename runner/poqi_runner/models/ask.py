@@ -24,6 +24,7 @@ from poqi_runner.models.asking.answering import AnsweringModel, Job, ModelProgre
 from poqi_runner.models.asking.calling import CalledModel
 from poqi_runner.models.asking.chatting import ChatModel
 from poqi_runner.models.asking.checks import check_classes, module_of
+from poqi_runner.models.cache.order import record_order
 from poqi_runner.models.cache.reads import Dependencies
 from poqi_runner.models.cache.replies import keep_replies
 from poqi_runner.models.cache.weights import WeightFiles, folder_of
@@ -208,6 +209,7 @@ def ask_in_turn(
         inputs = replace(inputs, truth=truth)
         arrays = {name: with_truth(own, truth) for name, own in arrays.items()}
     files = {name: job.cache / f"{name}.npz" for name in done}
+    record_order([*files.values()])
     return AskedModels(
         files,
         {name: own.unanswered for name, own in done.items()},
