@@ -47,9 +47,24 @@ def answer_replay(
         CommandError: an option does not fit the run.
     """
     if profile or readings or name is not None:
-        return _ask_again(recorded, name, profile, readings)
-    departure = _compare(recorded)
-    return _reproduced(recorded) if departure is None else _departed(recorded, departure)
+        answer = _ask_again(recorded, name, profile, readings)
+    else:
+        departure = _compare(recorded)
+        answer = _reproduced(recorded) if departure is None else _departed(recorded, departure)
+    early = recorded.trace.early_sample_step if isinstance(recorded, RecordedPoqiRun) else None
+    return answer if early is None else _note_early_sample(answer, early)
+
+
+def _note_early_sample(answer: ReplayAnswer, step: int) -> ReplayAnswer:
+    note = (
+        f"note: a sample comes early in step {step} of the trace, so the run is outside the "
+        "specification, and refutes no 'holds'"
+    )
+    return answer._replace(
+        fields={**answer.fields, "early_sample_step": step},
+        lines=[*answer.lines, note],
+        brief=f"{answer.brief}; {note}",
+    )
 
 
 def _reproduced(recorded: RecordedRun) -> ReplayAnswer:

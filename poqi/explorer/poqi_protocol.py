@@ -85,7 +85,10 @@ class ScenarioRun(ChosenRun):
     def __init__(self, scenario: "Scenario") -> None:
         instance = scenario.instance
         run = replace(
-            instance.run(scenario.network, ()), truth=scenario.truth, names=scenario.names
+            instance.run(scenario.network, ()),
+            truth=scenario.truth,
+            names=scenario.names,
+            allows_early_samples=scenario.allows_early_samples,
         )
         super().__init__(run, [*[TRUE_LABEL] * bool(run.truth), *properties_for(instance.config)])
         self._system = scenario.system
@@ -197,6 +200,7 @@ class Scenario(PoqiBeginning):
         start: the first steps of the run, if the user continues a trace file.
         truth: the true labels in that file, if it is a run on real data.
         names: the names in that file.
+        allows_early_samples: whether a sample in that file comes early, so that others may too.
 
     Raises:
         QuestionError: there are too many nodes or messages, or the faults or the network are not
@@ -209,6 +213,7 @@ class Scenario(PoqiBeginning):
     start: tuple[Delivery, ...] = ()
     truth: tuple[tuple[int, Label], ...] = ()
     names: Names | None = None
+    allows_early_samples: bool = False
 
     def __post_init__(self) -> None:
         instance = self.instance
@@ -278,4 +283,12 @@ def scenario_of_trace(trace: poqi_traces.Trace) -> Scenario:
         evidence = dict.fromkeys(one.evidence for one in messages if isinstance(one, Proposal))
         instance = replace(instance, chosen_evidence=tuple(evidence))
     profile = trace.origin.profile
-    return Scenario(instance, run.network, profile, run.deliveries, run.truth, run.names)
+    return Scenario(
+        instance,
+        run.network,
+        profile,
+        run.deliveries,
+        run.truth,
+        run.names,
+        run.allows_early_samples,
+    )

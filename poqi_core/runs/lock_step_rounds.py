@@ -4,6 +4,7 @@ Messages sent in one round arrive in the next, in any order.  The messages, samp
 scheduled for a round are *due*.  The round ends when no due event would change a node any more.
 Further rules:
 
+- A node gets a sample only if it waits for that sample when the round begins.
 - Timers expire only in an otherwise idle round, shortest first.  If no timer is left, nodes resend
   the messages that would be new to their peers.
 - A lossy network allows at most k lost messages (``Run.losses``).  A premature timeout also counts
@@ -84,6 +85,18 @@ def waits(outputs: Sequence[Output]) -> bool:
     The node has ignored such an event for now, but may act on it if it is repeated later.
     """
     return isinstance(outputs[0], IgnoredEvent) and outputs[0].reason.waits
+
+
+def is_early_sample(event: Event, at_start: NodeState) -> bool:
+    """Return whether ``event`` is a sample that must wait for a later round.
+
+    ``at_start`` is the node's state when the round began.  Only the number of the sample counts:
+    the answer may be scores or a batch, and a node may replace the batch that it works on.
+    """
+    if not isinstance(event, Sample):
+        return False
+    awaited = awaited_sample(at_start)
+    return event.index > (at_start.sample if awaited is None else awaited)
 
 
 class RoundRules:
@@ -374,7 +387,8 @@ class Rounds:
         self._rules = RoundRules(run)
         self._running = run.running
         self._honest = run.honest
-        self._nodes = self._rules.begin(0, self._rules.start)
+        self._allows_early_samples = run.allows_early_samples
+        self._nodes = self._at_start = self._rules.begin(0, self._rules.start)
         self._losses = run.losses
         self._is_lossy = run.losses > 0 or run.partition is not None
         self._lost: tuple[tuple[int, Received], ...] = ()
@@ -433,6 +447,9 @@ class Rounds:
                     return f"the round cannot end before node {node} handles {lacking}"
         if number in here.due or number in here.uncertain:
             return None
+        at_start = rules.states.values[self._at_start[self._running.index(node)].state]
+        if is_early_sample(event, at_start) and not self._allows_early_samples:
+            return f"node {node} did not wait for this sample when the round began"
         if isinstance(event, Received) and event.sender in self._running:
             kind = "honest " if event.sender in self._honest else ""
             return (
@@ -499,5 +516,5 @@ class Rounds:
             for here in before:
                 self._lost += tuple(self._rules.lost_in_round(here, self.number))
         self.number += 1
-        self._nodes = self._rules.begin(self.number, ended)
+        self._nodes = self._at_start = self._rules.begin(self.number, ended)
         return self._nodes != before or self._rules.waits_for_partition(self.number)

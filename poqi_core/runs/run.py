@@ -87,6 +87,8 @@ class Run:
         names: the names for a run on real data; they have no effect on it.
         loop: what repeats at the end of a partially synchronous run; None if nothing does.
         excerpt: the nodes' own first states, if the run is cut out of an evaluation.
+        allows_early_samples: whether a node may get its next sample in the lock-step round in which
+            it decides.  The specification forbids that, but releases up to 0.15 made such runs.
     """
 
     config: Config
@@ -106,6 +108,7 @@ class Run:
     names: Names | None = None
     loop: Loop | None = None
     excerpt: Excerpt | None = None
+    allows_early_samples: bool = False
 
     def initial_state(self, node: int) -> NodeState:
         """Return the state in which ``node`` begins."""

@@ -1,6 +1,7 @@
 """Record a run as a trace, replay it, and report where the replay differs."""
 
 from collections.abc import Mapping
+from dataclasses import replace
 
 from poqi_common.words import counted
 from poqi_core.properties import IN_TRACES, Property, property_named
@@ -28,6 +29,9 @@ def record(
     ``property_name`` is the property that is violated after the last step, or its name; None if the
     trace only shows a run.  ``scope`` says what the search covered, as a sentence.
 
+    In rounds, a node may get its next sample in the round in which it decides.  Such a run is
+    outside the specification, and ``Trace.early_sample_step`` names the step.
+
     Raises:
         TraceError: the property is not violated at the end, or is violated before the end.
         DepartureError: an event was not possible.
@@ -35,7 +39,7 @@ def record(
     entry = property_named(property_name) if isinstance(property_name, str) else property_name
     property_name = None if entry is None else entry.name
     own = None if property_name in [known.name for known in IN_TRACES] else entry
-    ongoing = PoqiRun(run, [] if entry is None else [entry])
+    ongoing = PoqiRun(replace(run, allows_early_samples=True), [] if entry is None else [entry])
     snapshots = [ongoing.snapshot()]
     for delivery in run.deliveries:
         if ongoing.violated():
@@ -50,6 +54,7 @@ def record(
             raise TraceError(f"the run does not violate {property_name}")
         breach = Breach(property_name, *violation)
     origin = Origin(__version__, profile, _one_line(scope), _one_line(command))
+    run = replace(run, allows_early_samples=False)  # The trace allows them again if it has one.
     return Trace(run, breach, origin, tuple(snapshots), own_property=own)
 
 
