@@ -7,6 +7,7 @@ into whole runs.
 from collections.abc import Mapping
 from typing import Protocol
 
+from poqi_checker.reasons import CausedByRules
 from poqi_common.arguments import spell_argument
 from poqi_core.config import Config
 from poqi_core.history import Facet
@@ -81,7 +82,7 @@ def obstacle_in_options(question: Setting) -> str | None:
     if question.has_faulty_nodes and not question.fault.forges:
         return f"it does not work with {spell_argument('fault', question.fault.name)}"
     if has_rounds(question.network) and config.has_timers:
-        return (
+        return CausedByRules(
             "in lock-step rounds, it works only without timers (timeout=none, and collect=quorum "
             "or a number)"
         )
@@ -119,7 +120,7 @@ def _other_reading(question: Setting, readings: Mapping[str, tuple[str, str]]) -
     """Describe the first of ``readings`` that lacks its required value; None if all have it."""
     for name, (needed, otherwise) in readings.items():
         if (value := question.readings.value(name)) != needed:
-            return (
+            return CausedByRules(
                 f"with {name}={value}, {otherwise}; checking one view at a time needs "
                 f"{name}={needed}"
             )
@@ -140,5 +141,5 @@ def obstacle_in_property(question: Setting, entry: Property) -> str | None:
             return None
         return "of the end of runs it checks only termination, in one sample with all its views"
     if Facet.REWARDS in entry.facets and question.readings.reward_when != "decided":
-        return "a property about rewards needs reward_when=decided"
+        return CausedByRules("a property about rewards needs reward_when=decided")
     return None

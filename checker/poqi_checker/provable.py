@@ -6,6 +6,7 @@ Nothing here looks at the code, which may be edited: the conformance check does 
 from dataclasses import replace
 from typing import Protocol
 
+from poqi_checker.reasons import CausedByRules
 from poqi_core.config import Config
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import SILENCE, Fault
@@ -57,7 +58,9 @@ def obstacle_to_agreement(question: ProofSetting) -> str | None:
     config = question.config
     # The reading ``outcome`` affects the label, but not agreement on evidence.
     if replace(config.readings, outcome=HARDENED.outcome) not in (HARDENED, SYNCHRONOUS):
-        return "the proof needs the readings of hardened or synchronous, with any outcome"
+        return CausedByRules(
+            "the proof needs the readings of hardened or synchronous, with any outcome"
+        )
     if config.has_broadcast and question.network != "rounds":
         return "the proof of the broadcast needs --network rounds"
     if question.named_engine is not None:
@@ -88,7 +91,7 @@ def obstacle_to_termination(question: ProofSetting) -> str | None:
     if question.samples > MOST_SAMPLES_OF_TERMINATION:
         return f"the code's duties are proved for up to {MOST_SAMPLES_OF_TERMINATION} samples"
     if not question.config.orders_labels:
-        return "the outcome of outcome=vote has no proof"
+        return CausedByRules("the outcome of outcome=vote has no proof")
     return None
 
 

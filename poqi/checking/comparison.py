@@ -11,7 +11,7 @@ from typing import NamedTuple, NotRequired, TypeAlias, TypedDict
 
 from poqi.checking.follow_ups import JsonFollowUp, spell_follow_ups
 from poqi.checking.scope_table import scope_table
-from poqi_checker.poqi_protocol.planner.notes import select_main_notes
+from poqi_checker.poqi_protocol.planner.notes import ObstacleNote, select_main_notes
 from poqi_common.terminal import columns, fitted, table
 from poqi_common.words import counted, joined
 from poqi_core.properties import OF_THE_PAPER
@@ -30,6 +30,7 @@ class JsonReport(TypedDict):
     scope: str
     unchecked: NotRequired[Sequence[JsonResult]]
     notes: NotRequired[Sequence[str]]
+    obstacles: NotRequired[Sequence[ObstacleNote]]
     follow_ups: NotRequired[Sequence[JsonFollowUp]]
     limits: NotRequired[Mapping[str, str]]
     heading: NotRequired[str]
@@ -120,7 +121,9 @@ class Comparison:
         for report in reports:
             lines += _caveats(report)
         notes = dict.fromkeys(note for report in reports for note in report.get("notes", ()))
-        lines += [f"note: {note}" for note in (notes if is_verbose else select_main_notes(notes))]
+        obstacles = [one for report in reports for one in report.get("obstacles", ())]
+        shown = notes if is_verbose else select_main_notes(notes, obstacles)
+        lines += [f"note: {note}" for note in shown]
         if any(_is_checked_holds(result) for report in reports for result in report["results"]):
             lines += self.advice
         for report in reports:

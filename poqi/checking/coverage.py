@@ -16,12 +16,14 @@ from poqi.checking.spelling import this_command
 from poqi_checker.budget import STOP_REASONS, Budget, Resource
 from poqi_checker.poqi_protocol.analyses.rule_coverage import RULES, RuleCoverage, measure_coverage
 from poqi_checker.verdict import Verdict
+from poqi_common.arguments import spell_argument
 from poqi_common.errors import Exit
 from poqi_common.interrupt import ctrl_c_of_a_command
 from poqi_common.output import STANDARD_STREAM
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import columns, fitted, wrapped
-from poqi_common.words import counted
+from poqi_common.words import counted, joined
+from poqi_core.node.rule_names import Clause
 from poqi_traces import Trace
 
 _LEAST_SECONDS = 3.0
@@ -29,6 +31,8 @@ _LEAST_SECONDS = 3.0
 
 _LEAST_WIDTH = 30
 """The columns for the words of a rule, even in a narrow terminal."""
+
+_RULES_FOR_CONFLICTS = Clause.EXPERTS, Clause.MOST_HONEST
 
 
 @dataclass(frozen=True)
@@ -104,6 +108,15 @@ class CoverageReport(CheckReport):
         lines = [fitted(f"{title}\n{describe_bounds(self.scope)}"), "", head, *rows[: len(reached)]]
         if others:
             lines += ["", f"not reached in {counted(coverage.runs, 'run')}:", *rows[len(reached) :]]
+        of_conflicts = [name for name in others if RULES[name] in _RULES_FOR_CONFLICTS]
+        question = self.scope.question
+        # The repaired protocols decide a conflict sample at once.
+        if of_conflicts and question.samples == 1 and not question.config.uses_evidence:
+            note = (
+                f"note: the rules for conflicts ({joined(of_conflicts)}) need "
+                f"{spell_argument('samples', 2)}, as they apply when a later sample is decided"
+            )
+            lines.append(fitted(note))
         if coverage.exhausted is not None:
             lines.append(f"note: the runs ended early, as {STOP_REASONS[coverage.exhausted]}")
         if coverage.error is not None:

@@ -21,9 +21,6 @@ from poqi_common.words import joined
 from poqi_core.properties import OF_THE_PAPER
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
 
-_ONLY_RUNS = "in random runs"
-"""How a change begins if no method is likely to say ``holds``."""
-
 
 class FollowUp(NamedTuple):
     """A further check of one property.
@@ -31,11 +28,13 @@ class FollowUp(NamedTuple):
     Attributes:
         runs: the request, without the property.
         change: how it differs from the question, such as "with two samples"; may be empty.
+        expects_verdict: False if no method is likely to say ``holds``.
     """
 
     name: str
     runs: QuestionRequest
     change: str = ""
+    expects_verdict: bool = True
 
     @property
     def command(self) -> str:
@@ -49,6 +48,7 @@ class JsonFollowUp(TypedDict):
     properties: list[str]
     change: str
     command: str
+    expects_verdict: bool
 
 
 def suggest_check(profile: str, question: Question, name: str, change: str = "") -> FollowUp:
@@ -56,14 +56,19 @@ def suggest_check(profile: str, question: Question, name: str, change: str = "")
     runs = build_request(profile, question)
     if name == "termination" and question.needs_partial_synchrony:
         timely = replace(runs, network=PARTIALLY_SYNCHRONOUS, losses=0, partition=None)
-        is_provable = obstacle_to_termination(question) is None
         change = "under partial synchrony"
-        return FollowUp(name, timely, change if is_provable else f"{_ONLY_RUNS} {change}")
+        if obstacle_to_termination(question) is None:
+            return FollowUp(name, timely, change)
+        return _suggest_random_runs(name, timely, change)
     if _has_only_random_runs(question, name):
-        change = f"{_ONLY_RUNS} {change}".rstrip()
-    elif change and question.config.votes_on_other_views:
-        change = f"{_ONLY_RUNS} and a search {change}"
+        return _suggest_random_runs(name, runs, change)
+    if change and question.config.votes_on_other_views:
+        return _suggest_random_runs(name, runs, f"and a search {change}")
     return FollowUp(name, runs, change)
+
+
+def _suggest_random_runs(name: str, runs: QuestionRequest, change: str) -> FollowUp:
+    return FollowUp(name, runs, f"in random runs {change}".rstrip(), expects_verdict=False)
 
 
 def _has_only_random_runs(question: Question, name: str) -> bool:
@@ -105,13 +110,21 @@ def find_follow_ups(profile: str, question: Question, result: PropertyResult) ->
 
 def group_follow_ups(follow_ups: Iterable[FollowUp]) -> list[JsonFollowUp]:
     """Return one command for the properties with the same options; the paper's come first."""
-    together: dict[tuple[QuestionRequest, str], list[str]] = {}
+    together: dict[tuple[QuestionRequest, str, bool], list[str]] = {}
     for follow_up in sorted(follow_ups, key=lambda check: find_place_in_paper(check.name)):
-        together.setdefault((follow_up.runs, follow_up.change), []).append(follow_up.name)
+        key = follow_up.runs, follow_up.change, follow_up.expects_verdict
+        together.setdefault(key, []).append(follow_up.name)
     groups: list[JsonFollowUp] = []
-    for (runs, change), names in together.items():
+    for (runs, change, expects_verdict), names in together.items():
         command = spell_check(replace(runs, properties=tuple(names)))
-        groups.append({"properties": names, "change": change, "command": command})
+        groups.append(
+            {
+                "properties": names,
+                "change": change,
+                "command": command,
+                "expects_verdict": expects_verdict,
+            }
+        )
     return groups
 
 
@@ -119,7 +132,7 @@ def spell_follow_ups(groups: Iterable[JsonFollowUp]) -> Iterator[str]:
     """Yield a line that says what each command is for, and the command."""
     for group in groups:
         subject = f"{joined(group['properties'])} {group['change']}".rstrip()
-        purpose = "to try" if group["change"].startswith(_ONLY_RUNS) else "for a verdict on"
+        purpose = "for a verdict on" if group.get("expects_verdict", True) else "to try"
         yield f"{purpose} {subject}:"
         yield f"  {group['command']}"
 

@@ -27,7 +27,11 @@ from poqi.checking.verdicts import SearchVerdict, build_verdict
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError, parse_patterns
-from poqi_checker.poqi_protocol.planner.notes import failure_notes, select_main_notes
+from poqi_checker.poqi_protocol.planner.notes import (
+    failure_notes,
+    list_obstacles,
+    select_main_notes,
+)
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
 from poqi_checker.progress import Progress, SearchProgress
 from poqi_checker.question import MOST_INSTANCES, Question, TooManyInstancesError
@@ -111,7 +115,7 @@ class PaperComparison:
             lines.append(self._describe_named_samples())
         for heading, scope in self._columns.items():
             notes = failure_notes(scope.question, scope.answer)
-            shown = notes if is_verbose else select_main_notes(notes)
+            shown = notes if is_verbose else select_main_notes(notes, list_obstacles(scope.answer))
             lines += [f"note ({heading}): {note}" for note in shown]
         lines += ["", self._tabulate_scope() if is_verbose else self._describe_premises()]
         return fitted("\n".join(lines))

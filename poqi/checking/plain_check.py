@@ -30,6 +30,7 @@ from poqi.checking.verdicts import CUT_SHORT, SearchVerdict, build_verdict
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.instance import QuestionError
+from poqi_checker.poqi_protocol.planner.notes import list_obstacles
 from poqi_checker.poqi_protocol.planner.proof import should_stop
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult, unanswered
 from poqi_checker.progress import Progress
@@ -167,6 +168,7 @@ class PlainReport(QuestionReport):
                 "results": four.list_results(trace_file),
                 **effort,
                 "notes": four.notes,
+                "obstacles": list_obstacles(four.scope.answer),
                 "scope": four.describe_scope(),
             },
         }

@@ -31,7 +31,11 @@ from poqi.checking.spelling import build_request, spell_check, spell_violation, 
 from poqi.checking.verdict_table import VerdictTable
 from poqi.checking.verdicts import SearchVerdict, build_verdict
 from poqi_checker.budget import Limits, Resource
-from poqi_checker.poqi_protocol.planner.notes import failure_notes, select_main_notes
+from poqi_checker.poqi_protocol.planner.notes import (
+    failure_notes,
+    list_obstacles,
+    select_main_notes,
+)
 from poqi_checker.poqi_protocol.planner.second_sample import with_second_sample
 from poqi_checker.poqi_protocol.planner.shortest import shrink_runs
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
@@ -181,6 +185,7 @@ class QuestionReport(TableReport):
             "follow_ups": group_follow_ups(self.follow_ups),
             **list_effort(answer, answer.seconds),
             "notes": self.notes,
+            "obstacles": list_obstacles(answer),
             "scope": self.describe_scope(),
             "limits": {name: text for name, text in list_limits(self.scope) if text},
         }
@@ -198,7 +203,9 @@ class QuestionReport(TableReport):
 def spell_notes(reports: Sequence[QuestionReport], *, is_verbose: bool) -> list[str]:
     """Return the lines with the notes of reports on one protocol, and the advice on its edits."""
     notes = dict.fromkeys(note for report in reports for note in report.notes)
-    lines = [f"note: {note}" for note in (notes if is_verbose else select_main_notes(notes))]
+    obstacles = [one for report in reports for one in list_obstacles(report.scope.answer)]
+    shown = notes if is_verbose else select_main_notes(notes, obstacles)
+    lines = [f"note: {note}" for note in shown]
     if any(report.scope.has_holds for report in reports):
         lines += advise_on_edits(reports[0].scope.question)
     return lines

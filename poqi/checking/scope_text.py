@@ -9,6 +9,7 @@ from poqi_checker.budget import STOP_REASONS, Resource
 from poqi_checker.instance import pattern_text
 from poqi_checker.poqi_protocol.conformance.duties import timeouts_needed
 from poqi_checker.poqi_protocol.conformance.explanation import (
+    Premise,
     only_tested_of_the_code,
     proved_of_the_code,
 )
@@ -158,20 +159,18 @@ def _list_premises(scopes: Sequence[Scope]) -> list[tuple[str, str]]:
         if scope.answer.rests_on_proof or CheckMethod.DUTIES in scope.answer.methods:
             tested.append(only_tested_of_the_code(scope.question.config))
         if scope.has_holds:
-            tested.append("the search's reductions")
-    rows = {"assumed": assumed, "only tested": tested}
-    return [(name, "; ".join(_merge_sizes(row))) for name, row in rows.items()]
+            tested.append(Premise("the search's reductions"))
+    return [("assumed", "; ".join(dict.fromkeys(assumed))), ("only tested", _join_premises(tested))]
 
 
-def _merge_sizes(premises: Sequence[str]) -> list[str]:
-    """Return each premise once; those that differ only in N share one phrase."""
+def _join_premises(premises: Sequence[Premise]) -> str:
+    """Name each premise once; those that differ only in N share one phrase."""
     sizes: dict[str, list[str]] = {}
-    for premise in dict.fromkeys(premises):
-        subject, *size = premise.split(" at N=")
-        sizes.setdefault(subject, []).extend(size)
-    return [
+    for subject, nodes in dict.fromkeys(premises):
+        sizes.setdefault(subject, []).extend([] if nodes is None else [str(nodes)])
+    return "; ".join(
         f"{subject} at N={joined(some)}" if some else subject for subject, some in sizes.items()
-    ]
+    )
 
 
 def list_runs(scope: Scope) -> list[tuple[str, str]]:
@@ -264,7 +263,9 @@ def describe_proved_code(scope: Scope) -> str:
 
 def _describe_tested_code(scope: Scope) -> str:
     """Say what the conformance check has only tested; empty if nothing."""
-    return only_tested_of_the_code(scope.question.config) if scope.answer.rests_on_proof else ""
+    if not scope.answer.rests_on_proof:
+        return ""
+    return _join_premises([only_tested_of_the_code(scope.question.config)])
 
 
 def describe_tests(scope: Scope) -> str:

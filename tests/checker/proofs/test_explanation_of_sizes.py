@@ -17,17 +17,17 @@ BATCH = "the outcome of a batch of up to 2 inputs at N=4"
         (
             (7, 7, 7),
             f"every step and outcome at N=7, {ALL}; {BATCH}",
-            "the labels of a batch of inputs at N=7",
+            "how nodes decide several inputs together",
         ),
         (
             (7, 4, 5),
             f"every step at N=7, {ALL}; every outcome at N=5; {RETRIES} and {BATCH}",
-            "the retries and the outcome at N=7",
+            "how nodes handle messages that arrive early and compute the label from the votes",
         ),
         (
             (6, 6, None),
             f"every step at N=6, {ALL}",
-            "the steps, the thresholds and the outcome at N=7",
+            "how nodes handle messages, count quorums and compute the label from the votes",
         ),
     ],
 )
@@ -37,4 +37,4 @@ def test_what_is_proved_at_a_smaller_size_is_only_tested(sizes, proved, tested, 
         monkeypatch.setattr(explanation, f"{part}_config", lambda _, config=config: config)
     asked = Config(7, 1, HARDENED)
     assert explanation.proved_of_the_code(asked) == proved
-    assert explanation.only_tested_of_the_code(asked) == tested
+    assert explanation.only_tested_of_the_code(asked) == (tested, 7)

@@ -99,8 +99,8 @@ def test_a_node_that_counts_to_2f_plus_1_is_refuted_at_a_proved_size(monkeypatch
         ),
         (
             Config(9, 4, SYNCHRONOUS),
-            "at N=4 f=1 and N=5 f=2 by PoQI's test suite (at N=9 f=4, only the thresholds are "
-            "checked)",
+            "at N=4 f=1 and N=5 f=2 by PoQI's test suite (at N=9 f=4, PoQI checks only how "
+            "many votes each rule requires)",
         ),
     ],
 )

@@ -176,3 +176,17 @@ def test_misuse_is_refused(command, words, capsys) -> None:
     assert main(command.split()) == 2
     err = capsys.readouterr().err
     assert (words in err, "--coverage" in err) == (True, True)
+
+
+@pytest.mark.parametrize(
+    ("options", "rules"),
+    [
+        ("", "(experts and most-honest)"),
+        ("--reading conflict_rule=group", "(experts)"),
+        ("--samples 2", ""),
+        ("--profile hardened --reading outcome=vote --labels 1", ""),
+    ],
+)
+def test_with_one_sample_the_rules_for_conflicts_ask_for_two(options, rules, few_runs, capsys):
+    check(f"{QUICK} --coverage {options}")
+    assert (f"{rules} need --samples 2" in capsys.readouterr().out) == bool(rules)

@@ -3,12 +3,15 @@
 Tests of ``scope_text``, ``follow_ups``, ``question_report`` and ``planner.notes``.
 """
 
+import json
 from dataclasses import replace
 
 import pytest
+from poqi_checker.reasons import CausedByRules
 
 import poqi
 from poqi.checking import scope_text
+from poqi.checking.comparison import Comparison
 from poqi.checking.follow_ups import group_follow_ups, spell_follow_ups, suggest_check
 from poqi.checking.question_report import QuestionReport, spell_notes
 from poqi.checking.scope import Scope
@@ -17,8 +20,10 @@ from poqi.checking.verdicts import build_verdict
 from poqi.main import main
 from poqi_checker.budget import Resource
 from poqi_checker.composable import obstacle_in_options
-from poqi_checker.poqi_protocol.planner.notes import select_main_notes
-from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
+from poqi_checker.poqi_protocol.compositional import conditions
+from poqi_checker.poqi_protocol.conformance.explanation import Premise
+from poqi_checker.poqi_protocol.planner.notes import list_obstacles, select_main_notes
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Obstacle
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
 from poqi_core.node.state import initial
@@ -100,8 +105,42 @@ def test_the_obstacle_of_each_reading_stays_on_the_first_screen_once() -> None:
     } - {None}
     assert len(reasons) >= 3
     for reason in reasons:
-        notes = [f"views cannot settle {names}: {reason}" for names in ("a", "a and b", "b")]
-        assert select_main_notes(["edited", *notes]) == ["edited", notes[1]]
+        questions = map(asked, ["agreement", "agreement,integrity", "integrity"])
+        obstacles = [list_obstacles(hindered(one, reason))[0] for one in questions]
+        notes = [obstacle["note"] for obstacle in obstacles]
+        assert select_main_notes(["edited", *notes], obstacles) == ["edited", notes[1]]
+
+
+def hindered(question, reason: str):
+    obstacles = (Obstacle("views", reason),)
+    results = (replace(one, obstacles=obstacles) for one in found(question).results)
+    return found(question, Resource.SECONDS, results=tuple(results))
+
+
+@pytest.mark.parametrize(
+    ("reason", "is_shown"),
+    [(CausedByRules("this edit leaks"), True), ("its size rules it out", False)],
+)
+def test_the_cause_of_an_obstacle_counts_and_not_its_words(reason, is_shown, monkeypatch, capsys):
+    for module in "search", "plain_check":
+        monkeypatch.setattr(f"poqi.checking.{module}.answer", lambda one, *_: hindered(one, reason))
+    command = ["check", "-n", "4", "-f", "1", "--profile", "synchronous"]
+    main(command)
+    assert (reason in " ".join(capsys.readouterr().out.split())) == is_shown
+    main([*command, "--json"])
+    fields = json.loads(capsys.readouterr().out)
+    compared = Comparison(fields, fields).as_text(is_verbose=False)
+    assert (reason in " ".join(compared.split())) == is_shown
+
+
+PREMISES = "ignores_impostors", "compares_labels", "views_are_independent", "meets_premises"
+
+
+@pytest.mark.parametrize("broken", PREMISES)
+def test_a_broken_premise_is_caused_by_the_rules(broken, monkeypatch) -> None:
+    for name in *PREMISES, "broken_premise":
+        monkeypatch.setattr(conditions, name, lambda _, name=name: name != broken)
+    assert Obstacle("views", conditions.obstacle_in_rules(asked().config)).is_caused_by_rules
 
 
 def test_other_obstacles_are_left_to_verbose_and_to_the_fields(capsys) -> None:
@@ -136,7 +175,7 @@ def test_a_command_with_only_random_runs_is_offered_to_try(name, options, purpos
 
 
 def test_several_sizes_share_the_words_of_a_premise(monkeypatch) -> None:
-    monkeypatch.setattr(scope_text, "only_tested_of_the_code", lambda one: f"it at N={one.nodes}")
+    monkeypatch.setattr(scope_text, "only_tested_of_the_code", lambda one: Premise("it", one.nodes))
     results = (holding("agreement", method=CheckMethod.BROADCAST),)
     questions = [asked(readings=SYNCHRONOUS, nodes=n, network="rounds") for n in (5, 5, 7)]
     scopes = [Scope("synchronous", one, found(one, results=results)) for one in questions]

@@ -7,6 +7,7 @@ import pytest
 from poqi.checking import scope, scope_text
 from poqi.checking.scope import Scope
 from poqi_checker.budget import Resource
+from poqi_checker.poqi_protocol.conformance.explanation import Premise
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, unanswered
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
@@ -18,7 +19,7 @@ def proved_with_four_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make up what is proved of the code, as finding that out takes a proof."""
     monkeypatch.setattr(scope, "is_proved_at_its_size", lambda config: config.nodes <= 4)
     monkeypatch.setattr(scope_text, "proved_of_the_code", lambda config: "every step")
-    monkeypatch.setattr(scope_text, "only_tested_of_the_code", lambda config: "the rest")
+    monkeypatch.setattr(scope_text, "only_tested_of_the_code", lambda config: Premise("the rest"))
 
 
 def answered(*methods: str, nodes: int = 4, **fields):

@@ -20,6 +20,7 @@ from poqi.checking.scope_text import (
 )
 from poqi.checking.verdicts import build_verdict
 from poqi_checker.budget import Resource
+from poqi_checker.poqi_protocol.conformance.explanation import Premise
 from poqi_checker.poqi_protocol.results.deciding_bounds import with_deciding_bounds
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, unanswered
 from poqi_checker.question import Question, properties_named
@@ -34,7 +35,9 @@ HOLDS = PropertyResult("agreement", Verdict.HOLDS)
 def no_proof(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make up what is proved of the code, as finding that out takes a proof."""
     monkeypatch.setattr(scope, "is_proved_at_its_size", lambda config: config.nodes <= 10)
-    monkeypatch.setattr(scope_text, "only_tested_of_the_code", lambda config: "the retries")
+    monkeypatch.setattr(
+        scope_text, "only_tested_of_the_code", lambda config: Premise("the retries")
+    )
 
 
 def holding(nodes: int, methods: dict[str, CheckMethod], network: str = "asynchronous"):

@@ -5,6 +5,7 @@ from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
 from poqi_checker.poqi_protocol.compositional.independence import views_are_independent
 from poqi_checker.poqi_protocol.compositional.premises import broken_premise, meets_premises
+from poqi_checker.reasons import CausedByRules
 from poqi_core.config import Config
 from poqi_core.properties import Property
 
@@ -26,7 +27,9 @@ def obstacle_in_rules(config: Config) -> str | None:
     ``config`` must have separate views (:func:`.obstacle_in_readings`).
     """
     if not ignores_impostors(config):
-        return "these rules heed messages from nodes that may not send them"
+        return CausedByRules("these rules heed messages from nodes that may not send them")
     if not (compares_labels(config) and views_are_independent(config)):
-        return "these rules do not treat all labels, nodes or views alike"
-    return None if meets_premises(config) else f"with these rules, {broken_premise(config)}"
+        return CausedByRules("these rules do not treat all labels, nodes or views alike")
+    if not meets_premises(config):
+        return CausedByRules(f"with these rules, {broken_premise(config)}")
+    return None

@@ -1,5 +1,7 @@
 """A step that a proof does not allow, and what the conformance check proves, in words."""
 
+from typing import NamedTuple
+
 from poqi_checker.poqi_protocol.conformance.check import (
     LONGEST_BATCH,
     outcome_config,
@@ -15,6 +17,13 @@ from poqi_core.node.state import initial
 from poqi_core.readings import HARDENED
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.text.steps import delivery_in_words
+
+
+class Premise(NamedTuple):
+    """Something that a verdict rests on, with the N that it is about; None if it is about any."""
+
+    subject: str
+    nodes: int | None = None
 
 
 def step_in_words(step: ForbiddenStep) -> str:
@@ -68,7 +77,9 @@ def sizes_of_certificate(config: Config) -> str:
     else:
         proofs, by_whom = [proved_config(config, with_buffer=False)], ""
     *sizes, asked = (f"N={one.nodes} f={one.faults}" for one in (*proofs, config))
-    other_size = "" if asked in sizes else f" (at {asked}, only the thresholds are checked)"
+    other_size = ""
+    if asked not in sizes:
+        other_size = f" (at {asked}, PoQI checks only how many votes each rule requires)"
     return f"at {joined(sizes)}{by_whom}{other_size}"
 
 
@@ -77,18 +88,18 @@ def is_proved_at_its_size(config: Config) -> bool:
     return proved_config(config).nodes >= config.nodes
 
 
-def only_tested_of_the_code(config: Config) -> str:
-    """Say what the conformance check leaves to tests."""
+def only_tested_of_the_code(config: Config) -> Premise:
+    """Return what the conformance check leaves to tests."""
     outcome = outcome_config(config)
     parts = []
     if not is_proved_at_its_size(config):
-        parts += ["the steps", "the thresholds"]
+        parts += ["handle messages", "count quorums"]
     elif retry_config(config).nodes < config.nodes:
-        parts.append("the retries")
+        parts.append("handle messages that arrive early")
     if outcome is None or outcome.nodes < config.nodes:
-        parts.append("the outcome")
+        parts.append("compute the label from the votes")
     elif parts or smallest_config(config).nodes < config.nodes:
-        parts.append("the labels of a batch of inputs")
+        parts.append("decide several inputs together")
     else:
-        return f"the labels of a batch of more than {LONGEST_BATCH} inputs"
-    return f"{joined(parts)} at N={config.nodes}"
+        return Premise(f"how nodes decide more than {LONGEST_BATCH} inputs together")
+    return Premise(f"how nodes {joined(parts)}", config.nodes)

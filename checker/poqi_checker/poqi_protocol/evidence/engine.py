@@ -27,6 +27,7 @@ from poqi_checker.poqi_protocol.conformance.check import treats_samples_alone
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
 from poqi_checker.poqi_protocol.results.verdicts import Finding, SearchResult, Status
 from poqi_checker.question import Question
+from poqi_checker.reasons import CausedByRules
 from poqi_core.history import Facet, Record, extend_record
 from poqi_core.node.state import NodeState, initial
 from poqi_core.properties import (
@@ -37,7 +38,9 @@ from poqi_core.properties import (
 )
 from poqi_core.protocols.outcome_from_evidence import SampleOutcome, compute_outcome
 
-SAMPLES_INTERACT = "under these rules, a sample depends on more than its own evidence"
+SAMPLES_INTERACT = CausedByRules(
+    "under these rules, a sample depends on more than its own evidence"
+)
 """The obstacle to the two steps that only edited rules have."""
 
 _OUTCOMES = Facet.HISTORY | Facet.CONFLICTS | Facet.OUTCOMES | Facet.REWARDS

@@ -37,6 +37,7 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     Status,
 )
 from poqi_checker.question import MOST_INSTANCES, Question
+from poqi_checker.reasons import CausedByRules
 from poqi_checker.verdict import Verdict
 from poqi_core.history import FACETS_OF_VIEWS
 from poqi_core.properties import Predicted, Property, Records, Violation, property_named
@@ -168,7 +169,7 @@ def _settle_several_samples(answer: PartialAnswer, question: Question) -> str | 
     unanimous = question.instance((rows[0],) * question.samples)
     bounds = _only_bounds(unanimous, max(unanimous.labels, question.labels + 1))
     if (of_nodes := decides_in_order((bounds, tuple(range(question.nodes))))) is None:
-        return "with these rules, one node alone may finish its samples out of order"
+        return CausedByRules("with these rules, one node alone may finish its samples out of order")
     visited = SearchSize.total([*searches, of_nodes])
     answer.count_shared(visited)
     # Without liars, agreement can fail only if the samples have a second label.

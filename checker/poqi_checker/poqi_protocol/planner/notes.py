@@ -5,10 +5,9 @@ protocol's rules can break an assumption, so the checker tests each one.  If a t
 search runs without that reduction, and a note tells the user.
 """
 
-import re
-from collections.abc import Iterable, Iterator, Set
+from collections.abc import Iterable, Iterator
 from importlib.util import find_spec
-from typing import NamedTuple
+from typing import NamedTuple, TypedDict
 
 from poqi_checker.budget import Resource
 from poqi_checker.composable import obstacle_in_options, obstacle_in_property, obstacle_in_readings
@@ -30,17 +29,11 @@ from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.errors import install_hint
 from poqi_common.words import joined
-from poqi_core.readings import REGISTER
 
 _REMEDY_FOR_STEP = (
     "for a proof, the rules must avoid this step (docs/contributing/rules.md says where labels and "
     "rewards may change); if the step is meant, there is no proof, and poqi simulate tests them"
 )
-
-_CANNOT_SETTLE = " cannot settle "
-
-_OF_THE_RULES = re.compile("|".join(["rules", "readings", *(f"{one.name}=" for one in REGISTER)]))
-"""How an obstacle names a reading or an edit.  ``poqi compare`` has only the text of a note."""
 
 _STATES_WORTH_COMPILING = 200_000
 """From this many states on, a search of every interleaving takes longer than its compilation."""
@@ -53,26 +46,36 @@ class _Note(NamedTuple):
     explains: str | None = None
 
 
+class ObstacleNote(TypedDict):
+    """The facts behind a note on methods that cannot settle a property, as in ``--json``."""
+
+    note: str
+    reason: str
+    caused_by_rules: bool
+
+
 def failure_notes(question: Question, answer: QuestionResult) -> Iterator[str]:
     """Yield the notes on edited rules, and then the obstacles of the undetermined properties."""
     on_rules = list(_notes_on_rules(question, answer))
     yield from (note.text for note in on_rules)
-    yield from _notes_on_obstacles(answer, {note.explains for note in on_rules})
+    explained = {note.explains for note in on_rules}
+    yield from (one["note"] for one in list_obstacles(answer) if one["reason"] not in explained)
     if _would_gain_from_numba(question, answer):
         yield f"--engine fast is the same search, compiled; to get it, {install_hint('fast')}"
 
 
-def select_main_notes(notes: Iterable[str]) -> list[str]:
+def select_main_notes(notes: Iterable[str], obstacles: Iterable[ObstacleNote]) -> list[str]:
     """Return the notes for a first screen, each reason once.
 
     That a method does not apply is of interest only if a reading or an edit is the cause.
     """
+    facts = {obstacle["note"]: obstacle for obstacle in obstacles}
     by_reason: dict[str, str] = {}
     for note in notes:
-        reason = note.partition(_CANNOT_SETTLE)[2].partition(": ")[2]
-        if not reason:
+        if note not in facts:
             by_reason[note] = note
-        elif _OF_THE_RULES.search(reason):
+        elif facts[note]["caused_by_rules"]:
+            reason = facts[note]["reason"]
             by_reason[reason] = max(by_reason.get(reason, ""), note, key=len)
     return list(by_reason.values())
 
@@ -82,19 +85,24 @@ def _would_gain_from_numba(question: Question, answer: QuestionResult) -> bool:
     return is_compilable and answer.states >= _STATES_WORTH_COMPILING and not find_spec("numba")
 
 
-def _notes_on_obstacles(answer: QuestionResult, explained: Set[str | None]) -> Iterator[str]:
-    """Yield a note for each obstacle that is neither ``explained`` nor cited by its verdict."""
+def list_obstacles(answer: QuestionResult) -> list[ObstacleNote]:
+    """Return the obstacles of the undetermined properties, unless a verdict cites them."""
     names: dict[Obstacle, list[str]] = {}
     for result in answer.results:
         for obstacle in result.obstacles:
-            is_new = obstacle.reason not in explained and obstacle.reason != result.cited
-            if result.verdict is Verdict.UNDETERMINED and is_new:
+            if result.verdict is Verdict.UNDETERMINED and obstacle.reason != result.cited:
                 names.setdefault(obstacle, []).append(result.name)
-    methods: dict[tuple[str, str], list[str]] = {}
-    for (method, reason), properties in names.items():
-        methods.setdefault((joined(properties), reason), []).append(method)
-    for (subject, reason), kept in methods.items():
-        yield f"{joined(kept)}{_CANNOT_SETTLE}{subject}: {reason}"
+    alike: dict[tuple[str, str], list[Obstacle]] = {}
+    for obstacle, properties in names.items():
+        alike.setdefault((joined(properties), obstacle.reason), []).append(obstacle)
+    return [
+        ObstacleNote(
+            note=f"{joined([one.method for one in some])} cannot settle {subject}: {reason}",
+            reason=reason,
+            caused_by_rules=some[0].is_caused_by_rules,
+        )
+        for (subject, reason), some in alike.items()
+    ]
 
 
 def _notes_on_rules(question: Question, answer: QuestionResult) -> Iterator[_Note]:

@@ -13,6 +13,7 @@ from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.searches import sweep
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.question import Question
+from poqi_checker.reasons import CausedByRules
 from poqi_core.properties import Property, is_termination
 from poqi_core.runs.faults_and_networks import has_rounds
 
@@ -27,7 +28,7 @@ def is_target(question: Question, entry: Property) -> bool:
 def obstacle(question: Question, entry: Property) -> str | None:
     """Say why one label cannot stand for all; None if it may."""
     if is_edited(question.config):
-        return "edited rules may let labels steer the ballots"
+        return CausedByRules("edited rules may let labels steer the ballots")
     return question.named_engine
 
 

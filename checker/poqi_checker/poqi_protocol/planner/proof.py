@@ -36,12 +36,13 @@ from poqi_checker.poqi_protocol.planner.searches import (
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, ForbiddenStep, PropertyResult
 from poqi_checker.provable import count_nodes_needed, obstacle_to_agreement
 from poqi_checker.question import MOST_INSTANCES, Question
+from poqi_checker.reasons import CausedByRules
 from poqi_checker.verdict import Verdict
 from poqi_common.words import counted
 from poqi_core.node.state import initial
 from poqi_core.properties import Property, property_named
 
-NOT_COVERED = "the proof does not cover these rules"
+NOT_COVERED = CausedByRules("the proof does not cover these rules")
 """The obstacle if the code may take a step that a proof does not allow."""
 
 _CONFORMANCE = "checking the code against the proof"
@@ -69,10 +70,12 @@ def by_proof(answer: PartialAnswer, question: Question) -> str | None:
             return None
         with answer.working_on("computing all outcomes"):
             if searches_broadcast(question) and not broadcast_holds(question, answer.budget):
-                return "with these rules, a search finds a run that breaks the broadcast's promises"
+                return CausedByRules(
+                    "with these rules, a search finds a run that breaks the broadcast's promises"
+                )
     proved = proved_config(question.config)
     if is_edited(question.config) and (reason := gap_in_size(question.config, proved)) is not None:
-        return _by_runs_alone(answer, question, runs, reason)
+        return _by_runs_alone(answer, question, runs, CausedByRules(reason))
     method = CheckMethod.BROADCAST if searches_broadcast(question) else CheckMethod.PROOF
     _by_counts(answer, question, method)
     if question.nodes < count_nodes_needed(question.config):
@@ -150,7 +153,7 @@ def _without_proof(
     if not question.fault.forges:
         # The step may need a lie, and without lies a search can end.
         answer.reported_runs = None
-        return f"{NOT_COVERED}: {step_in_words(step)}"
+        return CausedByRules(f"{NOT_COVERED}: {step_in_words(step)}")
     answer.give_up_proof(question.properties, step)
     if not should_stop(answer.limits, step):
         runs.aim = Aim.of(step)

@@ -8,6 +8,7 @@ from typing import NamedTuple, TypeAlias
 from poqi_checker.budget import STOP_REASONS, Resource
 from poqi_checker.instance import Instance, pattern_text
 from poqi_checker.question import Question
+from poqi_checker.reasons import CausedByRules
 from poqi_checker.verdict import Verdict, in_one_line
 from poqi_core.config import Config
 from poqi_core.messages.events import Event
@@ -110,6 +111,11 @@ class Obstacle(NamedTuple):
 
     method: str
     reason: str
+
+    @property
+    def is_caused_by_rules(self) -> bool:
+        """True if a reading or an edit is the cause, and not the bounds of the question."""
+        return isinstance(self.reason, CausedByRules)
 
 
 @dataclass(frozen=True)
