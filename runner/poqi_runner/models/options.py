@@ -106,8 +106,12 @@ def unprepared_checkpoints(
         if Path(weights_of(str(model))).is_file() and not address_of(str(model)).options
     ]
     if names:
-        yield (
-            f"without --prepare, {joined(names)} may get other images than in training, and lose "
-            f"much accuracy; give the steps of your training.  Those of poqi paper outputs are "
-            f"--prepare {paper_steps}"
-        )
+        yield f"{joined(names)} {advise_preparation(paper_steps)}"
+
+
+def advise_preparation(paper_steps: str) -> str:
+    """Return what a warning says after the names of networks that get unprepared images."""
+    return (
+        "may lose much accuracy without the preprocessing of the training; that of poqi paper "
+        f"outputs is --prepare {paper_steps}"
+    )

@@ -183,10 +183,14 @@ def test_a_checkpoint_is_advised_the_preparation_of_paper_outputs(poqi):
     torch.save(network.state_dict(), "net.pt")
     models = "--model a=nets:linear@net.pt --model b=nets:linear@net.pt?scale=255 --model nets:seer"
     command = f"evaluate --data-set svhn {models}"
-    advice = re.search(r"without --prepare, a may .* (--prepare .*)", poqi(command).err)
-    assert "without --prepare" not in poqi(f"{command} {advice[1]}").err
+    Path("built.py").write_text("import nets\nnet = nets.linear()")
+    warned = poqi(f"{command} --model c=built:net").err
+    advice = re.findall(r"warning: (.*) may lose much accuracy .* (--prepare .*)", warned)
+    assert [name for name, _ in advice] == ["a", "c"]
+    assert "choose with --prepare scale" not in warned
+    assert "may lose" not in poqi(f"{command} {advice[0][1]}").err
     images, normalisation = samples_of("svhn").images, data_set("svhn").normalisation
     with np.load("poqi-outputs/a.npz") as saved:
         wanted = infer(network, images, normalisation, torch.device("cpu"))
         np.testing.assert_allclose(saved["scores"], wanted, atol=1e-4)
-    assert "without --prepare" not in poqi(f"evaluate --inputs data/svhn_test.npz {models}").err
+    assert "may lose" not in poqi(f"evaluate --inputs data/svhn_test.npz {models}").err

@@ -36,9 +36,10 @@ from poqi_runner.models.inputs.hashes import hash_of
 from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.models.load import load_model
 from poqi_runner.models.model import Features, LoadedModel, ModelLoadError, UnansweredError
-from poqi_runner.models.names import ModelAddress, form_of
+from poqi_runner.models.names import ModelAddress, form_of, weights_of
 from poqi_runner.models.networks.forward import ForwardSignature
 from poqi_runner.models.networks.onnx import companions_of
+from poqi_runner.models.options import advise_preparation
 from poqi_runner.models.tabular.rows import hashes_of
 from poqi_runner.provenance import Json, Note
 
@@ -167,9 +168,13 @@ class CalledModel(AnsweringModel):
         # The transform of a network's own library leaves no doubt about the range of its pixels.
         is_settled = is_published(str(self._file.about.get("preparation", "")))
         is_chosen = self._job.options.prepare or own_steps
-        if self._is_network() and self._file.answers and not (is_settled or is_chosen):
+        if not (self._is_network() and self._file.answers) or is_settled or is_chosen:
+            return
+        if not self._job.paper_steps:
             forms = self._batches.forms if self._was_loaded() else None
             yield from warn_of_byte_images(inputs, is_raw=forms is not None and forms.chosen.is_raw)
+        elif not weights_of(str(self._given)):  # A checkpoint got this advice before it ran.
+            yield advise_preparation(self._job.paper_steps)
 
     def _keys_for(self, inputs: InputSet) -> Sequence[bytes]:
         """Return the key of each input, and move answers there that have a key of an older form."""
