@@ -42,8 +42,10 @@ EXPLAINED = ("evaluate --profile hardened", "evaluate", "evaluate --faulty-nodes
 COMPARED = (
     *EXPLAINED,
     "evaluate --faulty-nodes 6 --attack equivocating --profile paper --html r.html",
+    "evaluate --outputs wide --profile paper --faulty-nodes 5,6 --attack colluding",
+    "evaluate --outputs wide --profile paper --faulty-nodes 5,6 --attack random",
 )
-"""The evaluations to measure with ``--beside``."""
+"""The evaluations to measure with ``--beside``; ``wide`` has 1,000 samples of 1,000 classes."""
 
 ATTACKED = tuple(
     f"evaluate --network {network} --attack {attack} --faulty-nodes {faulty}"
@@ -103,19 +105,26 @@ def running(command: str, *options: str, python: str = sys.executable) -> tuple[
     return used.ru_utime + used.ru_stime, used.ru_maxrss // 1024
 
 
-def large(folder: Path) -> None:
-    """Print how long ``poqi evaluate`` takes for five networks and 1,000 classes.
-
-    The outputs of the networks are random numbers.  They take 0.5 GB in ``folder``.
-    """
+def write_logits(folder: Path, networks: int, samples: int) -> NDArray[np.float16]:
+    """Write true labels and random logits of 1,000 classes, and return the logits."""
+    folder.mkdir(exist_ok=True)
     random = np.random.default_rng(0)
-    labels = random.integers(1000, size=50_000)
-    outputs = np.empty((5, 50_000, 1000), dtype=np.float16)
+    labels = random.integers(1000, size=samples)
+    outputs = np.empty((networks, samples, 1000), dtype=np.float16)
     for number, network in enumerate(outputs):
         network[:] = random.standard_normal(network.shape, dtype=np.float32)
         network[np.arange(len(labels)), labels] += 4
         np.save(folder / f"{number}.npy", network)
     np.save(folder / "labels.npy", labels)
+    return outputs
+
+
+def large(folder: Path) -> None:
+    """Print how long ``poqi evaluate`` takes for five networks and 1,000 classes.
+
+    The outputs of the networks are random numbers.  They take 0.5 GB in ``folder``.
+    """
+    outputs = write_logits(folder, networks=5, samples=50_000)
     files = f"--outputs={folder}", f"--labels={folder / 'labels.npy'}"
     name = "evaluate, 50,000 samples x 1,000 classes x 5 networks"
     row(name, outputs, partial(running, "evaluate", *files))
@@ -176,6 +185,7 @@ def adding(*options: str) -> None:
 def comparing(other: str) -> None:
     """Print the best of five alternating runs of this PoQI, and of that in another Python."""
     print(f"{'seconds':>8}{'other':>8}{'ratio':>7}{'MiB':>7}{'other':>7}{'ratio':>7}")
+    write_logits(Path("wide"), networks=7, samples=1000)
     for command in COMPARED:
         runs = [running(command, python=python) for python in (sys.executable, other) * 5]
         (seconds, memory), (other_seconds, other_memory) = min(runs[::2]), min(runs[1::2])

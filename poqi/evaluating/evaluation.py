@@ -11,6 +11,7 @@ from poqi.arguments.calls import call_from_python, warn_at_call
 from poqi.arguments.readings import GivenReadings, list_readings
 from poqi.arguments.values import unwrap_scalar
 from poqi.evaluating.between_machines import build_evaluation_page
+from poqi.evaluating.converted_scores import convert_scores, select_samples
 from poqi.evaluating.crashed_nodes import list_crashed_nodes
 from poqi.evaluating.evaluator import Evaluator, load_evaluator
 from poqi.evaluating.explanation import format_explanation
@@ -27,17 +28,14 @@ from poqi_runner.agreement.export import Results, save
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.kinds.classes.known import KnownAnswers
 from poqi_runner.kinds.classes.numbering import GivenClasses
-from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.load import Networks
 from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.reading.schema import GivenSchema
 from poqi_runner.report.page import Report
 from poqi_runner.report.verdicts import name_of_sample
 from poqi_runner.simulation.verdicts import RunVerdicts, judge_run
-from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.table import make_frame
-from poqi_runner.voting.tally import Integers
-from poqi_runner.voting.weights import Floats, GivenWeights, weights_of
+from poqi_runner.voting.weights import GivenWeights, weights_of
 
 if TYPE_CHECKING:
     from pandas import DataFrame
@@ -235,7 +233,8 @@ def _evaluate(evaluator: Evaluator) -> Evaluation:
         warn_at_call(warning)
     if isinstance(reading.previews, InputSet):
         reading = replace(reading, previews=reading.previews.for_previews())
-    evaluator = replace(evaluator, reading=_with_own_scores(reading))
+    # The user's arrays and files can change before a sample is explained.
+    evaluator = replace(evaluator, reading=convert_scores(reading))
     comparison = evaluator.compare()
     warnings = (*comparison.warnings, *evaluator.warnings_about_rules())
     for warning in warnings:
@@ -271,17 +270,7 @@ def _without_arguments(evaluator: Evaluator) -> Evaluator:
     return Evaluator(replace(request, source=source, weights=None, known=None), reading, rules)
 
 
-def _with_own_scores(reading: LoadedAnswers) -> LoadedAnswers:
-    """Copy the scores, as the user's arrays and files can change before a sample is explained."""
-    answers = reading.answers
-    if isinstance(answers.votes, SparseVotes) or (vectors := answers.vectors) is None:
-        return reading
-    return replace(reading, answers=answers._replace(scores=partial(_select_samples, vectors)))
-
-
-# Pickled evaluations refer to this function by its module and name.
-def _select_samples(vectors: Floats, samples: "Integers | slice[int | None]") -> Floats:
-    return vectors[:, samples]
+_select_samples = select_samples  # Evaluations that were pickled up to 0.15.0 refer to this name.
 
 
 def _not_classes(kind: str) -> ValueError:

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import cast
 
+from poqi.evaluating.converted_scores import convert_scores
 from poqi.evaluating.crashed_nodes import withhold_votes
 from poqi.evaluating.inputs import load_answers
 from poqi.evaluating.node_order import depends_on_order, warnings_about_order
@@ -55,6 +56,18 @@ class Evaluator:
                 self.reading, self.rules.readings, remedy, self.rules.crashed
             )
         return warnings
+
+    def prepare_simulation(self) -> "Evaluator":
+        """Return an evaluator with converted scores, if a simulation will need all of them."""
+        reading = self.reading
+        if not reading.has_classes:
+            return self
+        if self.request.explain is None and needs_no_messages(self.rules, len(reading.sources)):
+            return self
+        try:
+            return replace(self, reading=convert_scores(reading))
+        except DataError as error:
+            raise CommandError(str(error)) from None
 
     def compare(self) -> TruthComparison[object]:
         """Let the models vote on all samples, and show the progress."""

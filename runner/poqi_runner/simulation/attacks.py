@@ -147,15 +147,17 @@ class _VoteAwareAttack(Attack):
         """
         honest, classes = self._honest(view), view.vectors.shape[1]
         predicted = [view.labels[node] for node in honest if view.labels[node] != ABSTAINS]
-        votes = [0] * classes
+        votes = np.zeros(classes, np.int64)
         for label in predicted:
             votes[label] += 1
         # Rounding removes errors that depend on the order of the sum.
-        believed = view.vectors.take(honest, axis=0).sum(axis=0).round(12).tolist()
-        drawn = [*range(classes)]
-        self._generator.shuffle(drawn)
-        *_, second, first = sorted(zip(votes, believed, drawn, range(classes), strict=True))
-        return HonestLabels(first[-1], second[-1], frozenset(predicted), first[0])
+        believed = view.vectors.take(honest, axis=0).sum(axis=0).round(12)
+        drawn = self._generator.permutation(classes)
+        # Without a vote, only the two highest sums can be among the best two.
+        rivals = np.flatnonzero((votes > 0) | (believed >= np.partition(believed, -2)[-2]))
+        order = np.lexsort((drawn[rivals], believed[rivals], votes[rivals]))
+        second, first = rivals[order[-2:]].tolist()
+        return HonestLabels(first, second, frozenset(predicted), int(votes[first]))
 
     def _certain_of(self, view: AttackView, labels: Sequence[Label]) -> NDArray[np.float64]:
         """Return one-hot outputs, scaled by the amplitude, for all faulty nodes.

@@ -124,8 +124,11 @@ def label_by_simulation(
         if not deceives:  # All nodes have received the same outputs.
             decided[:-1, :, here] = baselines.aggregate(_BASELINES, own)[:, np.newaxis]
         for row, node in enumerate(honest if deceives else ()):
-            seen = received(own, lies, rows_of_liars, node)
-            decided[:-1, row, here] = baselines.aggregate(_BASELINES, seen)
+            if row and np.array_equal(lies[:, node], lies[:, honest[row - 1]]):
+                decided[:-1, row, here] = decided[:-1, row - 1, here]  # It was told the same.
+            else:
+                seen = received(own, lies, rows_of_liars, node)
+                decided[:-1, row, here] = baselines.aggregate(_BASELINES, seen)
         aggregating += perf_counter() - started
 
     began = perf_counter()

@@ -257,13 +257,15 @@ def _powers_of_halves() -> NDArray[np.float64]:
 @np.errstate(over="ignore", invalid="ignore")  # Sums of a damaged file's numbers can be infinite.
 def sum_to(total: float, rows: Rows) -> bool:
     """Return whether at least 90 % of the rows sum to ``total``, within rounding error."""
-    errors = abs(rows.sum(axis=1) - total)
+    errors, most_rounding = abs(rows.sum(axis=1) - total), 0.1 * total
     if (errors <= _ALMOST_ONE * total).mean() >= _NEARLY_ALL:
         return True
+    if (errors <= _ALMOST_ONE * total + most_rounding).mean() < _NEARLY_ALL:
+        return False  # Counting the decimals is slow, and could not change this.
     written = decimals(rows)
     # Numbers written at full precision can still come from float16.
     rounding = 1e-4 if written == 9 else 0.5 * 10.0**-written if written else 0.0
-    allowed = _ALMOST_ONE * total + min(rows.shape[1] * rounding, 0.1 * total)
+    allowed = _ALMOST_ONE * total + min(rows.shape[1] * rounding, most_rounding)
     return bool((errors <= allowed).mean() >= _NEARLY_ALL)
 
 
