@@ -60,9 +60,7 @@ class Evaluator:
     def prepare_simulation(self) -> "Evaluator":
         """Return an evaluator with converted scores, if a simulation will need all of them."""
         reading = self.reading
-        if not reading.has_classes:
-            return self
-        if self.request.explain is None and needs_no_messages(self.rules, len(reading.sources)):
+        if not reading.has_classes or needs_no_messages(self.rules, len(reading.sources)):
             return self
         try:
             return replace(self, reading=convert_scores(reading))

@@ -65,7 +65,7 @@ def test_converted_scores_are_those_of_the_reading(monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("options", "steps"), [("paper", [2, 3]), ("hardened --explain 0", [2, 3]), ("hardened", [])]
+    ("options", "steps"), [("paper", [2, 3]), ("hardened --explain 0", []), ("hardened", [])]
 )
 def test_progress_moves_while_a_simulation_waits_for_scores(options, steps, tmp_path, monkeypatch):
     shown = []
