@@ -33,7 +33,8 @@ from poqi_core.protocols.running_timers import (
     round_end,
     time_out,
 )
-from poqi_core.runs.run import Run
+from poqi_core.runs.refusal import Refusal
+from poqi_core.runs.run import Delivery, Run
 from poqi_core.step import step
 
 NOTHING: frozenset[int] = frozenset()
@@ -444,7 +445,7 @@ class Rounds:
             for pending in rules.pending(here, self.losses):
                 if pending != number:
                     lacking = rules.events.values[pending]
-                    return f"the round cannot end before node {node} handles {lacking}"
+                    return Refusal("the round cannot end before", Delivery(node, lacking))
         if number in here.due or number in here.uncertain:
             return None
         at_start = rules.states.values[self._at_start[self._running.index(node)].state]
@@ -495,7 +496,7 @@ class Rounds:
             return f"round {number} is over"
         while self.number < number:
             for node, event in self.pending():
-                return f"round {self.number} cannot end before node {node} handles {event}"
+                return Refusal(f"round {self.number} cannot end before", Delivery(node, event))
             if not self._begin_next_round():
                 self.number = number
         return None

@@ -22,7 +22,8 @@ from poqi_core.messages.events import Event, Received, Sample, Timer
 from poqi_core.node.state import NodeState, awaited_sample
 from poqi_core.node.step_outputs import Output, Send
 from poqi_core.protocols.running_timers import collection_timer, time_out
-from poqi_core.runs.run import Run
+from poqi_core.runs.refusal import Refusal
+from poqi_core.runs.run import Delivery, Run
 from poqi_core.step import step
 
 DELAY = 1
@@ -152,7 +153,7 @@ class Clock:
             return f"nothing happens from time {self.time} to {time}, so the run has ended before"
         while self.time < time:
             for node, event in self.pending(states):
-                return f"time {self.time} cannot end before node {node} handles {event}"
+                return Refusal(f"time {self.time} cannot end before", Delivery(node, event))
             for node, event in list(self.due(states)):
                 self.note(event, states[node], ())
             if self.time == 0:

@@ -84,7 +84,7 @@ class PoqiRun(Execution, OngoingRun[Delivery, RecordedStep]):
         try:
             self.executed_steps.append(super().perform(delivery))
         except DepartureError as error:
-            reason = refusal_in_words(error.reason, self, delivery)
+            reason = refusal_in_words(error, self.run)
             raise DepartureError(error.step, reason) from None
         return self.executed_steps[-1]
 

@@ -1,5 +1,7 @@
 """The clock of a timely network: when timers can expire, and what must happen by when."""
 
+from copy import deepcopy
+
 import pytest
 
 from poqi_core.messages.events import BallotCollectionClosed, BallotTimeOut, Received, Sample
@@ -89,6 +91,7 @@ def test_time_passes_events_without_an_effect_and_stops_at_any_other() -> None:
     assert clock.timers == {1: RunningTimers(CLOSED, TIME_OUT, 0, is_closed=True)}
     reason = clock.advance_to(10, {1: WORKING})
     assert reason == f"time 9 cannot end before node 1 handles {TIME_OUT}"
+    assert deepcopy(reason).lacking[:2] == (1, TIME_OUT)
 
 
 def test_time_goes_forward_by_at_most_two_timeouts() -> None:

@@ -1,42 +1,32 @@
 """Words for the messages and states at which a replay departs from its trace.
 
-The core has no words for messages, so its reasons can end with the repr of an event or a signature.
+The core has no words for messages, so a refusal carries the event or signature that is lacking.
 """
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import is_dataclass
 
 from poqi_common.words import counted
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_types import Endorsement
-from poqi_core.messages.quoted_signatures import quoted
-from poqi_core.runs.possible_events import Execution
+from poqi_core.runs.possible_events import DepartureError
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.text.steps import delivery_in_words, message_in_words, name_in_words
 
 
-def refusal_in_words(reason: str, execution: Execution, refused: Delivery) -> str:
-    """Return the ``reason`` for which ``execution`` has just refused a step, without a repr."""
-    for ending, words in _list_endings(execution, refused) if reason.endswith(")") else ():
-        if reason.endswith(ending):
-            return reason.removesuffix(ending) + words
-    return reason
-
-
-def _list_endings(execution: Execution, refused: Delivery) -> Iterator[tuple[str, str]]:
-    """Yield each repr with which the reason can end, and its words."""
-    clock, pending = execution.clock, execution.pending()
-    if clock is not None:
-        pending = (Delivery(*due) for due in clock.pending(execution.states))
-    for step in pending:
-        yield f"node {step.node} handles {step.event}", _pending_in_words(step, execution.run)
-    for signed in quoted(refused.event.message) if isinstance(refused.event, Received) else ():
-        if isinstance(signed, Endorsement):
-            yield str(signed), f"this prediction of node {signed.prediction.node}"
-        else:
-            words = message_in_words(signed, signed.node).removeprefix("signed ")
-            yield str(signed), f"the {words}"
+def refusal_in_words(error: DepartureError, run: Run) -> str:
+    """Return why a step of ``run`` was refused, without a repr."""
+    if error.refusal is None:
+        return error.reason
+    lacking = error.refusal.lacking
+    if isinstance(lacking, Delivery):
+        words = _pending_in_words(lacking, run)
+    elif isinstance(lacking, Endorsement):
+        words = f"this prediction of node {lacking.prediction.node}"
+    else:
+        words = f"the {message_in_words(lacking, lacking.node).removeprefix('signed ')}"
+    return f"{error.refusal.lead} {words}"
 
 
 def _pending_in_words(step: Delivery, run: Run) -> str:
