@@ -11,6 +11,7 @@ violation of safety, and :mod:`.deadlocks` for a deadlock.
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from poqi_core.config import Config
 from poqi_core.node.step_outputs import Conflicted, Decided, IgnoredEvent, Rejected, Send, Undecided
 from poqi_core.properties import Property
 from poqi_core.readings import profile_named, with_changes
@@ -59,7 +60,17 @@ def with_other_rules(run: Run, profile: str | None, readings: Mapping[str, str])
     if run.network == "lossy" and config.uses_evidence and not run.config.uses_evidence:
         # As in a check, the repaired protocols keep their proofs for nodes that miss a decision.
         config = replace(config, proofs=len(run.predicted))
-    return replace(run, config=config)
+    return replace(run, config=config, views=_views_under(config, run))
+
+
+def _views_under(config: Config, run: Run) -> int | None:
+    """Return the bound on views under ``config``; all views up to a conflict remain all."""
+    # The reading says what the recorded rules did, even if ``conflict_after`` is edited now.
+    reading = run.config.readings.conflict_after
+    recorded = reading if isinstance(reading, int) else run.config.nodes
+    if run.views is None or run.views < recorded or config.conflict_after == recorded:
+        return run.views
+    return config.conflict_after
 
 
 def replay_under(

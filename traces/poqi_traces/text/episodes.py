@@ -2,8 +2,9 @@
 
 An *episode* is a view of the published protocol, a ballot of the repaired one, or a sample where
 predictions are broadcast.  A step belongs to the episode that its node was in before the step,
-or to the ballot that its message names.  A view is one episode even if nodes are at different
-samples in it, since their messages then affect each other in both directions.
+or to the ballot that its message names.  If kept messages take a node through several views in one
+step, each view gets its own results.  A view is one episode even if nodes are at different samples
+in it, since their messages then affect each other in both directions.
 """
 
 from collections import Counter
@@ -16,6 +17,7 @@ from poqi_core.bit_masks import nodes_of
 from poqi_core.config import Config
 from poqi_core.messages.events import Crash, Received
 from poqi_core.messages.message_types import (
+    LABEL_MESSAGES,
     BallotChange,
     Commit,
     Decision,
@@ -25,6 +27,7 @@ from poqi_core.messages.message_types import (
     PrePrepare,
     SignedPrediction,
     ViewChange,
+    view_of,
 )
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import (
@@ -109,11 +112,19 @@ def episodes(
 
     for step, taken in zip(steps, executed, strict=True):
         if step.needed:
-            event = taken.delivery.event
-            _add(episode_of(taken.before, getattr(event, "message", event)), step, taken, config)
-            for send in (output for output in taken.outputs if isinstance(output, Send)):
-                sent = episode_of(taken.before, send.message).sent
-                sent.setdefault(step.node % config.nodes, []).append(send.message)
+            node, event = step.node % config.nodes, taken.delivery.event
+            about = getattr(event, "message", event)
+            _add(episode_of(taken.before, about), step, taken, config)
+            for state, output in _place_outputs(config, taken):
+                if isinstance(output, Send):
+                    episode_of(state, output.message).sent.setdefault(node, []).append(
+                        output.message
+                    )
+                elif isinstance(output, Decided | Rejected | Conflicted | Undecided):
+                    episode = episode_of(state, about)
+                    episode.results.setdefault(node, []).append(output)
+                    if not config.uses_evidence:
+                        episode.samples.setdefault(node, state.sample)
     for episode in found.values():
         # Of two groups of the same size, the primary's stands for the view.
         samples = sorted(episode.samples.items(), key=lambda pair: pair[0] != episode.leader)
@@ -124,6 +135,23 @@ def episodes(
             if view := found.get((0, miscount.message.view)):
                 view.miscounted[miscount.sender] = miscount
     return [found[key] for key in sorted(found)]
+
+
+def _place_outputs(config: Config, taken: ExecutedStep) -> Iterator[tuple[NodeState, Output]]:
+    """Yield each output, with a state in the view and sample under which it is shown."""
+    state = taken.before
+    # The conflict samples that a view decides come before its own, so the last sample counts.
+    ended = {
+        one.view: state._replace(view=one.view, sample=one.sample)
+        for one in taken.outputs
+        if isinstance(one, Decided | Rejected) and not config.uses_evidence
+    }
+    for output in taken.outputs:
+        if isinstance(output, Decided | Rejected):
+            state = ended.get(output.view, state)
+        elif isinstance(output, Send) and isinstance(output.message, LABEL_MESSAGES):
+            state = ended.get(view_of(output.message), state)
+        yield state, output
 
 
 def _episode_of(config: Config, state: NodeState, about: object) -> tuple[int, Episode]:
@@ -144,7 +172,7 @@ def _add(episode: Episode, step: Step, taken: ExecutedStep, config: Config) -> N
     node, event = taken.delivery.node % config.nodes, taken.delivery.event
     if not config.uses_evidence:
         episode.samples.setdefault(node, taken.before.sample)
-    if (quorum := quorum_of(config, taken)) is not None:
+    if (quorum := quorum_of(config, taken)) is not None and quorum.decision.view == episode.view:
         episode.quorums[node] = quorum.senders
     if isinstance(event, Received):
         episode.received.setdefault(node, []).append(event.message)
@@ -153,9 +181,7 @@ def _add(episode: Episode, step: Step, taken: ExecutedStep, config: Config) -> N
     elif isinstance(event, Crash):
         episode.crashed.append(node)
     for output in taken.outputs:
-        if isinstance(output, Decided | Rejected | Conflicted | Undecided):
-            episode.results.setdefault(node, []).append(output)
-        elif isinstance(output, Settled):
+        if isinstance(output, Settled):
             episode.settled[node] = output.evidence
         elif isinstance(output, Send) and isinstance(output.message, DecisionProof):
             episode.quorums[node] = nodes_of(output.message.signers)
