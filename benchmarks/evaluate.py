@@ -3,6 +3,7 @@
     python benchmarks/evaluate.py                 # 10,000 samples of 10 classes
     python benchmarks/evaluate.py --large         # also 50,000 samples of 1,000 classes
     python benchmarks/evaluate.py --attacks       # only `poqi evaluate`, with every kind of attack
+    python benchmarks/evaluate.py --crashes       # only crashed nodes, beside as many liars
     python benchmarks/evaluate.py --sparse        # only reading five million votes, beside pandas
     python benchmarks/evaluate.py --explain       # only explaining the last sample, beside all
     python benchmarks/evaluate.py --table         # only the table of samples, beside its evaluation
@@ -46,6 +47,12 @@ COMPARED = (
     "evaluate --outputs wide --profile paper --faulty-nodes 5,6 --attack random",
 )
 """The evaluations to measure with ``--beside``; ``wide`` has 1,000 samples of 1,000 classes."""
+
+CRASHED = (
+    *(f"evaluate --profile {one}" for one in ("paper", "experiments", "hardened", "synchronous")),
+    "evaluate --profile hardened --network asynchronous --samples 300",
+)
+"""The evaluations to measure with ``--crashes``."""
 
 ATTACKED = tuple(
     f"evaluate --network {network} --attack {attack} --faulty-nodes {faulty}"
@@ -182,6 +189,20 @@ def adding(*options: str) -> None:
         print(f"{command:<58}{plain:>8.2f}{added:>14.2f}{added / plain:>7.2f}", flush=True)
 
 
+def crashing() -> None:
+    """Print the times of evaluations with crashed nodes, and with liars in their place."""
+    print(f"{'':<66}{'nodes':>6}{'crashed':>9}{'lying':>8}{'ratio':>7}")
+    for command in CRASHED:
+        for nodes in "6", "5,6":
+            crashed, _ = running(command, "--crashed-nodes", nodes)
+            # Colluding liars tell all nodes the same, so the caches serve them well.
+            lying, _ = running(command, "--faulty-nodes", nodes, "--attack", "colluding")
+            print(
+                f"{command:<66}{nodes:>6}{crashed:>9.2f}{lying:>8.2f}{crashed / lying:>7.2f}",
+                flush=True,
+            )
+
+
 def comparing(other: str) -> None:
     """Print the best of five alternating runs of this PoQI, and of that in another Python."""
     print(f"{'seconds':>8}{'other':>8}{'ratio':>7}{'MiB':>7}{'other':>7}{'ratio':>7}")
@@ -205,6 +226,7 @@ def main() -> None:
     parser.add_argument(
         "--attacks", action="store_true", help="only attacks, with 1 and 3 faulty nodes"
     )
+    parser.add_argument("--crashes", action="store_true", help="only crashed nodes, beside liars")
     parser.add_argument("--sparse", action="store_true", help="only reading a long table of votes")
     parser.add_argument("--explain", action="store_true", help="only explaining the last sample")
     parser.add_argument("--table", action="store_true", help="only the table of samples")
@@ -220,6 +242,9 @@ def main() -> None:
         # In a clone, both would import the package poqi from the current folder.
         with tempfile.TemporaryDirectory() as folder, chdir(folder):
             comparing(other)
+        return
+    if arguments.crashes:
+        crashing()
         return
     if arguments.explain:
         with tempfile.TemporaryDirectory() as folder:
