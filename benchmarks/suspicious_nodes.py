@@ -200,9 +200,8 @@ def inspection(defects: int, parts: int, random: np.random.Generator) -> Answers
 
 def measure_rare_class(seed: int) -> None:
     """Print how often cameras are suspects if defects are rare, without and with a stuck one."""
-    print(
-        f"\nof {INSPECTIONS} panels of cameras\ndefects  honest: with a suspect  stuck: named  others"
-    )
+    print(f"\nof {INSPECTIONS} panels of cameras")
+    print("defects  honest: with a suspect  stuck: named  others")
     random = np.random.default_rng(seed)
     for defects in 1, 2, 3, 4, 5, 30, 150:
         accused = named = others = 0

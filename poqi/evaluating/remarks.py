@@ -46,7 +46,8 @@ def remarks(certificates: Certificates, reading: LoadedAnswers) -> Iterator[str]
             "synchronous: it assumes lock-step rounds, so every honest answer counts."
             + ("" if hardened is None else cost)
         )
-    yield f"{joined([*certificates.baselines])}: every honest vote counts, as on one machine."
+    if certificates.baselines:
+        yield f"{joined([*certificates.baselines])}: every honest vote counts, as on one machine."
     rules = [title for title, row in certificates.rules.items() if isinstance(row, Certified)]
     if rules:
         yield (

@@ -19,12 +19,11 @@ def print_witnesses(witnesses: list[SampleWitness], file: Path | None, *, is_jso
     traces = (witness.trace for witness in violated_first if witness.trace)
     trace = next(traces, None) if file else None
     first = witnesses[0]
-    lines = [
-        f"Sample {first.sample} has the true label {first.truth}.",
-        "The protocol runs between machines, where honest votes can come too late.",
-    ]
+    lines = [f"Sample {first.sample} has the true label {first.truth}."]
     for witness in witnesses:
         lines += ["", f"{witness.profile}: {witness.verdict}", witness.sentence]
+        if witness.verdict == "holds":
+            lines.append("That is between machines, where honest votes can come too late.")
     if file is not None and trace is not None:
         write_result(file, poqi_traces.write(trace))
         show = shlex.join(["poqi", "show", str(file)])

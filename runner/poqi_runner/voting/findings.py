@@ -214,6 +214,9 @@ class VoteFindings:
         whatever the weights are.  It is 0 for ties and undecided samples, in the published
         protocol, and with known samples, by which liars can influence who is left out.  With
         crashed nodes, it is at most f minus the nodes that are crashed or lie already.
+
+        It assumes that all votes are counted on one machine.  Between machines, f honest votes can
+        come too late; :func:`poqi.robustness` and :func:`poqi.certify` allow for that.
         """
         if self.evidence is None or self.known is not None:
             return np.zeros_like(self.labels)
@@ -221,7 +224,10 @@ class VoteFindings:
 
     @property
     def holds_if_one_lies(self) -> NDArray[np.bool_]:
-        """True for samples whose agreed answer no single liar could change."""
+        """True for samples whose agreed answer no single liar could change.
+
+        Like :attr:`liars_withstood`, it assumes that all votes are counted on one machine.
+        """
         return self.liars_withstood > 0
 
     @cached_property

@@ -43,7 +43,7 @@ class AgreedBoxes:
             - ``support``: the number of models that detected the box with this class.
             - ``holds_if_one_lies``: true if, whatever one model answers, the others' boxes still
               give an agreed box of this class.  It is false if a box of another object is so near
-              that a liar could regroup the two.
+              that a liar could regroup the two.  It assumes that one machine counts all boxes.
             - ``scores``, if most models give any: the highest score that at least half of the
               models reach.
         vote: the vote on the groups of overlapping boxes.  Each group is a sample named

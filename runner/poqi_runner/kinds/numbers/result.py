@@ -32,7 +32,8 @@ NO_PAGE = "numbers have no report page; save them as a table, such as agreed.csv
 class AgreedNumbers:
     """Agreed numbers: the result of :func:`poqi.agree` with ``kind="numbers"``.
 
-    ``repr`` prints the first ten numbers, each with the range of the honest models' median.
+    ``repr`` prints the first ten numbers, each with the range of the honest models' median.  That
+    range assumes that all answers are counted on one machine.
 
     Attributes:
         answers: the median of all models for each sample, NaN if too few models answer; float64,
