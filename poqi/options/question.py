@@ -74,7 +74,8 @@ def add_instance_options(parser: argparse.ArgumentParser, networks: Collection[s
         "--samples",
         type=int,
         metavar="K",
-        help=f"inputs that are decided in turn (default: {Question.samples}); total order needs 2",
+        help=f"inputs that are decided in turn (default: {Question.samples}); with 1, total order "
+        "says no more than agreement",
     )
     parser.add_argument(
         "--views",
