@@ -1,9 +1,11 @@
 """A violation of safety is played out: tests of ``safety``, ``playout`` and ``other_rules``."""
 
+import gzip
 import random
 from collections import Counter
 from dataclasses import replace
 from fractions import Fraction
+from pathlib import Path
 
 import pytest
 
@@ -18,6 +20,7 @@ from poqi_core.readings import PROFILES
 from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Excerpt
 from poqi_traces import Trace
+from poqi_traces.playout import Timing
 from tests.core.helpers.core_runs import execution
 from tests.soaking import seed_range
 from tests.traces.helpers.goal_runs import played, reaching
@@ -27,6 +30,19 @@ from tests.traces.test_every_reading import VARIED, stored
 from tests.traces.test_tested_reasons import play_conflict
 
 TIMER = {"collect": "round"}
+SAFETY = "agreement", "view-consistency", "decided-validity", "reward-consistency"
+NEEDS_TIMING = {
+    Timing.LAST: ("last", {"decide": "obey"}),
+    Timing.ON_DEMAND: ("on-demand", TIMER),
+    Timing.PATIENT: ("patient", {"primary_commit_counts": "no"}),
+}
+
+
+def unpack(name: str, folder: Path) -> Trace:
+    """Read a rare random run, which is stored because a seed would not survive a new adversary."""
+    packed = Path(__file__).with_name("rare_runs") / f"{name}.itf.json.gz"
+    (file := folder / packed.stem).write_bytes(gzip.decompress(packed.read_bytes()))
+    return poqi_traces.read(file)
 
 
 def without_rounds(trace: Trace, network: str = "asynchronous") -> Trace:
@@ -39,9 +55,9 @@ def draw_readings(draw: random.Random) -> dict[str, str]:
     return {name: draw.choice(VARIED[name]) for name in draw.sample([*VARIED], 2)}
 
 
-def draw_violation(seed: int) -> Trace | None:
+def draw_violation(seed: int, names: tuple[str, ...] = SAFETY[:3]) -> Trace | None:
     draw = random.Random(seed)
-    name = draw.choice(("agreement", "view-consistency", "decided-validity"))
+    name = draw.choice(names)
     rules = PROFILES[draw.choice(("paper", "paper", "literal", "experiments"))]
     asked = question(rules, draw.choice(("?AABB", "A?AB,B?BB", "AAB?,BBB?")), "rounds", name)
     for drawn in (random_run(asked, seed, number) for number in range(5)):
@@ -59,17 +75,52 @@ def assert_has_ended(fate: RunFate) -> None:
     assert lies_of(run, taken) <= lies_of(run, run.deliveries)
 
 
-@pytest.mark.parametrize("seeds", [range(4), pytest.param(range(4, 60), marks=pytest.mark.slow)])
-def test_what_still_violates_in_rounds_is_not_fixed_by_an_asynchronous_network(seeds) -> None:
-    draw, statuses = random.Random(0), set()
-    for trace in stored("split"), *filter(None, map(draw_violation, seeds)):
+def has_empty_round(trace: Trace) -> bool:
+    rounds = {step.round for step in trace.run.deliveries}
+    return len(rounds) <= max(rounds)
+
+
+def check_no_longer(trace: Trace, readings: dict[str, str]) -> int:
+    """Compare a "no longer" without rounds with the replay in rounds; return its status."""
+    fate = find_fate(without_rounds(trace), None, readings=readings)
+    if fate.status == 1:
+        assert_has_ended(fate)
+        if find_fate(trace, None, readings=readings).status == 0:
+            assert has_empty_round(trace)
+    return fate.status
+
+
+def test_an_example_is_not_fixed_by_an_asynchronous_network() -> None:
+    assert check_no_longer(stored("split"), TIMER) == 0
+    assert check_no_longer(stored("split"), {"name_sample": "yes"}) == 1
+
+
+@pytest.mark.slow
+def test_what_still_violates_in_rounds_is_not_fixed_by_an_asynchronous_network() -> None:
+    seeds, met = seed_range(ci=60, soak=600), set()
+    draw = random.Random(seeds.start)
+    for trace in filter(None, (draw_violation(seed, SAFETY) for seed in seeds)):
         for readings in TIMER, {"name_sample": "yes"}, draw_readings(draw), draw_readings(draw):
-            fate = find_fate(without_rounds(trace), None, readings=readings)
-            if fate.status == 1:
-                assert find_fate(trace, None, readings=readings).status != 0
-                assert_has_ended(fate)
-            statuses.add(fate.status)
-    assert statuses == {0, 1}
+            status = check_no_longer(trace, readings)
+            if not has_empty_round(trace):
+                met.add((trace.breach.property, status))
+    assert met == {(name, status) for name in SAFETY for status in (0, 1)}
+
+
+def test_a_run_with_an_empty_round_can_violate_only_in_rounds(tmp_path) -> None:
+    """The known exception to the law above: "no longer" is about the schedules that were played."""
+    trace, readings = unpack("empty-round", tmp_path), {"primary_commit_counts": "no"}
+    assert find_fate(trace, None, readings=readings).status == 0
+    assert check_no_longer(trace, readings) == 1
+
+
+@pytest.mark.parametrize("timing", Timing)
+def test_each_timing_finds_a_violation_that_the_others_miss(timing, tmp_path, monkeypatch) -> None:
+    name, readings = NEEDS_TIMING[timing]
+    trace = unpack(name, tmp_path)
+    assert find_fate(trace, None, readings=readings).status == 0
+    monkeypatch.setattr("poqi_traces.safety.Timing", [one for one in Timing if one is not timing])
+    assert find_fate(trace, None, readings=readings).status == 1
 
 
 @pytest.mark.parametrize("seeds", [range(4), pytest.param(range(4, 30), marks=pytest.mark.slow)])
