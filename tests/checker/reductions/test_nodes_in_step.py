@@ -3,9 +3,8 @@
 Tests of ``planner.all_cases``, ``compositional.any_order`` and ``compositional.alone``.
 """
 
-from collections import Counter
 from dataclasses import replace
-from itertools import permutations
+from itertools import cycle, permutations
 from random import Random
 
 import pytest
@@ -17,6 +16,7 @@ from poqi_checker.poqi_protocol.analyses.worst_case import PublishedProtocol
 from poqi_checker.poqi_protocol.compositional.alone import decides_in_order
 from poqi_checker.poqi_protocol.compositional.any_order import avoids_conflict, keeps_in_step
 from poqi_checker.poqi_protocol.planner.all_cases import by_single_views
+from poqi_checker.poqi_protocol.planner.methods import METHODS, ask
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.question import Question
@@ -30,6 +30,7 @@ from tests.selection import as_slow
 from tests.soaking import seed_range
 
 BOTH = "agreement,total-order"
+SINGLE_VIEWS = [method for method in METHODS if method.name == "single views"]
 REJECTS = "node.emit(Rejected(node.state.sample, node.state.view))"
 DISORDERLY = [
     ("_reject_if_outvoted", REJECTS, f"{REJECTS}; node.emit(Undecided(node.state.sample))"),
@@ -98,23 +99,35 @@ def test_a_conflict_is_avoided_only_if_no_order_of_the_primaries_has_one(after) 
         assert keeps_in_step(instance) == (row != (None, 0, 0, 1))
 
 
+def draw_question(random: Random) -> Question:
+    readings = random.choice([*plain.other_readings()])
+    fault = random.choice([NONE, NONE, BYZANTINE, BYZANTINE, CRASH, SILENCE])
+    if fault in (CRASH, SILENCE):  # With four nodes, the search of each case would take minutes.
+        return asked(BOTH, readings, 3, samples=2, fault=fault, network="rounds")
+    return asked(BOTH, readings, random.choice([3, 4]), samples=2, fault=fault)
+
+
 @pytest.mark.slow
 def test_a_search_confirms_each_holds_of_drawn_questions(monkeypatch) -> None:
-    seen = Counter()
-    for seed in seed_range(ci=12, soak=120):
-        random = Random(seed)
-        readings = random.choice([*plain.other_readings()])
-        fault = random.choice([NONE, NONE, BYZANTINE, BYZANTINE, CRASH, SILENCE])
-        network = "rounds" if fault in (CRASH, SILENCE) else "asynchronous"
-        question = asked(BOTH, readings, 3, samples=2, fault=fault, network=network)
+    counts, obstacles = set(), set()
+    changes = cycle([*[None] * 6, *EDITS])
+    for seed, change in zip(seed_range(ci=12, soak=120), changes, strict=False):
+        question = draw_question(Random(seed))
         with monkeypatch.context() as patch:
-            if random.random() < 0.4:
-                edit(patch, published, *random.choice(EDITS))
-            settled = plain.by_single_views(question)
+            if change is not None:
+                edit(patch, published, *change)
+            notice_edits()
+            partial = begun(question)
+            for method in SINGLE_VIEWS:
+                ask(method, partial)
+            settled = plain.summary(filter(None, partial.found.results))
             if holding := [entry for entry in question.properties if entry.name in settled]:
                 assert settled == plain.case_by_case(question.about(holding)), seed
-        seen[len(settled)] += 1
-    assert seen.keys() == {0, 1, 2}
+        counts.add(len(settled))
+        obstacles.update(filter(None, map(partial.find_last_obstacle, question.properties)))
+    assert counts == {0, 1, 2}
+    for words in "another reject", "conflict sample", "different labels", "out of order":
+        assert words in "; ".join(obstacles)
 
 
 @pytest.mark.slow
