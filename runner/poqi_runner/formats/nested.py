@@ -80,9 +80,11 @@ def _spread(cells: Sequence[object]) -> list[object]:
     for step in max(1, len(cells) // ROWS_LOOKED_AT), 1:
         if filled := [one for one in cells[::step] if not is_scalar(one) or text_of(one)]:
             break
+    if len(filled) <= _HEAD:
+        return filled
     # An irrational step does not fall in with models that take turns.
     places = np.arange(_HEAD) * 0.618034 % 1 * len(filled)
-    return filled if len(filled) <= _HEAD else [filled[int(place)] for place in places]
+    return [filled[int(place)] for place in places]
 
 
 def _parsed(text: str) -> object:

@@ -191,11 +191,12 @@ def _crowd(found: Found, table: Table) -> Objection | None:
     """
     if any(part.model or part.role != "answer" for part in found.schemas):
         return None
-    voters = [name for name, key in found.used.items() if key == "answer" and name in table.scalars]
-    if (crowd := crowd_in(table.scalars, voters)) is None:
+    columns = table.scalars
+    voters = [name for name, key in found.used.items() if key == "answer" and name in columns]
+    if (crowd := crowd_in(columns, voters)) is None:
         # The numbers of tasks and workers can pass for votes.
         is_lone = len(found.files.models) == 1 < len(voters)
-        if is_lone and has_key_pair(table.scalars, voters) and not kappa_of(table, voters):
+        if is_lone and has_key_pair(columns, voters) and not kappa_of(table, voters):
             return Objection(f"{table.path} may have a row for each answer", is_fatal=True)
         return None
     doubt = f"{table.path} may have a row for each {crowd.worker} and {joined(crowd.task)}"

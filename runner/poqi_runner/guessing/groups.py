@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 from poqi_runner.formats.cells import are_integers, decimals
 from poqi_runner.formats.table import Rows
 from poqi_runner.guessing.statistics import (
+    FEWEST_ROWS_OF_COUNTS,
     agreement_of_models,
     agreements,
     are_counts,
@@ -193,18 +194,24 @@ def _with_common_sums(names: Names, rows: Rows) -> list[Names]:
     possible = (some.min(axis=0) >= 0).tolist()  # Negative numbers are not probabilities.
     sums = np.pad(some.cumsum(axis=1), ((0, 0), (1, 0)))
     is_whole = are_integers(some)
+    varies = np.ptp(rows, axis=0) > 0
     found, start = [], 0
     while start < len(names) - 1:
         until = next((n for n in range(start, len(names)) if not possible[n]), len(names))
         totals = sums[:, start + 2 : until + 1] - sums[:, [start]]
         if totals.size:
-            steady = np.ptp(totals, axis=0) <= 0.03 * abs(np.median(totals, axis=0))
+            medians = np.median(totals, axis=0)
+            steady = np.ptp(totals, axis=0) <= 0.03 * abs(medians)
+            # In a few rows nearly all sums are steady, and to try each would take minutes.
+            if is_whole or len(rows) > 1:
+                steady &= varies[start:until].cumsum()[1:] > 1
+            if is_whole and len(rows) < FEWEST_ROWS_OF_COUNTS:
+                steady &= medians == 1
             ends = (np.flatnonzero(steady) + start + 2).tolist()
             # For votes take the shortest group: two models together have a constant sum, too.
             # For probabilities take the longest one, as its last classes can have only zeros.
             for end in ends if is_whole else reversed(ends):
-                part = rows[:, start:end]
-                if constant_sum(part) and (len(part) == 1 or (np.ptp(part, axis=0) > 0).sum() > 1):
+                if constant_sum(rows[:, start:end]):
                     found.append(names[start:end])
                     start = end - 1
                     break

@@ -8,6 +8,7 @@ proposes a schema; :mod:`poqi_runner.reading.fields` does the reading.
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from itertools import takewhile
 from typing import NamedTuple
 
@@ -15,7 +16,7 @@ from poqi_common.words import first_of
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError
 from poqi_runner.formats.cells import as_text, is_missing
-from poqi_runner.formats.table import Rows, Table, thinned
+from poqi_runner.formats.table import Column, Rows, Table, thinned
 from poqi_runner.guessing.groups import Grouping
 from poqi_runner.guessing.statistics import argmax_of, constant_sum
 from poqi_runner.reading.paths import captured, is_pattern, path_of
@@ -143,10 +144,14 @@ class SharedColumns:
     groupings: tuple[Grouping, ...] = ()
     _texts: dict[str, frozenset[str]] = field(default_factory=dict, init=False)
 
+    @cached_property
+    def _columns(self) -> list[dict[str, Column]]:
+        return [{one.name: one for one in table.columns} for table in self.group]
+
     def texts(self, name: str) -> frozenset[str]:
         """Return the distinct texts of a column across all tables, excluding missing values."""
         if name not in self._texts:
-            columns = (one for table in self.group for one in table.columns if one.name == name)
+            columns = (own[name] for own in self._columns if name in own)
             texts = {str(text) for one in columns for text in one.texts.values}
             self._texts[name] = frozenset(
                 text for text in texts if not is_missing(text) or text in self.options.named_answers
@@ -161,7 +166,8 @@ def paths_of(*names: str) -> Paths:
 
 def with_model_in_each(role: str, names: Collection[str], table: Table) -> Schema:
     """Return the schema in which each of the columns ``names`` has a model's ``role``."""
-    others = [column.name for column in table.columns if column.name not in names]
+    taken = {*names}
+    others = [column.name for column in table.columns if column.name not in taken]
     return Schema(ignore=paths_of(*others)).with_values(role, ("{model}",))
 
 
@@ -179,7 +185,8 @@ def pattern_for(
     pattern = f"{before}{{{placeholder}}}{after}"
     if is_pattern(before + after) or any(captured(pattern, one) is None for one in paths):
         pattern = f"{{{placeholder}}}"
-    others = [path_of(one.name) for one in table.columns if one.name and one.name not in names]
+    taken = {*names}
+    others = [path_of(one.name) for one in table.columns if one.name and one.name not in taken]
     ignore = tuple(one for one in others if captured(pattern, one) is not None)
     is_listed = (
         not is_cut and placeholder != "sample" and len(names) <= max(_MOST_LISTED, len(ignore))

@@ -18,6 +18,9 @@ from poqi_runner.reading.spelling import without_common_parts
 _NUMBERS = 200_000
 """Maximum number of values per model that are used to measure agreement."""
 
+FEWEST_ROWS_OF_COUNTS = 5
+"""Number of rows from which a common sum of whole numbers is not chance; one-hot rows need two."""
+
 _MOST_COLUMNS = 100
 """Limit on the columns of one-hot votes; with more distinct votes, several share a column."""
 
@@ -84,7 +87,8 @@ def constant_sum(rows: Rows) -> float | None:
     if not np.isfinite(total):
         return None
     if are_integers(rows):
-        if total <= 0 or len(rows) < 5 - 3 * (total == 1) or np.ptp(rows, axis=0).max() == 0:
+        fewest = 2 if total == 1 else FEWEST_ROWS_OF_COUNTS
+        if total <= 0 or len(rows) < fewest or np.ptp(rows, axis=0).max() == 0:
             return None
     else:
         total = 1.0 if abs(total - 1) < 0.5 else 100.0
@@ -255,7 +259,7 @@ def kind_of_cells(columns: Sequence[Column]) -> str:
         if _has_fractions(values):
             return "fraction"
         values = values[~np.isnan(values)]
-        if not np.isin(values, (0, 1)).all():
+        if ((values != 0) & (values != 1)).any():
             found = "whole"
         elif len(values) and found == "nothing":
             found = "binary"

@@ -109,28 +109,30 @@ def columns_that_vote(
     ``are_free`` is True if the answers are free text.  Then single words are compared instead of
     whole answers.
     """
-    answers = {name: {text.casefold() for text in own} for name, own in texts.items()}
+    answers = {name: frozenset(map(str.casefold, own)) for name, own in texts.items()}
     if are_free:
         answers = {
-            name: {*re.findall(r"[^\W\d_]+", " ".join(own))} for name, own in answers.items()
+            name: frozenset(re.findall(r"[^\W\d_]+", " ".join(own)))
+            for name, own in answers.items()
         }
     known = Counter(text for own in answers.values() for text in own)
-    groups: list[list[str]] = []
-    for name, own in answers.items():
+    # Thousands of columns can have only a few distinct sets of answers, which are compared once.
+    # The groups are in the order of their last columns.
+    groups: list[set[frozenset[str]]] = []
+    for own in reversed(dict.fromkeys(reversed(answers.values()))):
         if not are_shared(own, {text for text in own if known[text] > 1}, are_free=are_free):
             continue
         near = [
             group
             for group in groups
             if any(
-                are_shared(min(own, answers[one], key=len), own & answers[one], are_free=are_free)
-                for one in group
+                are_shared(min(own, one, key=len), own & one, are_free=are_free) for one in group
             )
         ]
         groups = [group for group in groups if group not in near]
-        groups.append([*(one for group in near for one in group), name])
-    order = {name: index for index, name in enumerate(texts)}
-    return [sorted(group, key=order.__getitem__) for group in groups if len(group) > 1]
+        groups.append({own}.union(*near))
+    voters = ([name for name, own in answers.items() if own in group] for group in groups)
+    return [names for names in voters if len(names) > 1]
 
 
 def cells_of(column: Column) -> list[str]:
@@ -225,7 +227,8 @@ def layouts_of_labels(
             may_be_one_column = True
     # In a lone table, only the name of another column outweighs two that share their answers.
     if groups and shared.tables == 1:
-        whole = [name for name in whole if name in chain(*groups) or _is_called_answers(name)]
+        voters = {*chain(*groups)}
+        whole = [name for name in whole if name in voters or _is_called_answers(name)]
     for layout in _in_one_column(table, whole or candidates, shared) if may_be_one_column else ():
         yield layout._replace(is_unlikely=True)
 
@@ -326,7 +329,8 @@ def _has_row_for_each_answer(table: Table) -> bool:
 
 def _are_often_equal(table: Table, names: Sequence[str]) -> bool:
     """Return whether in many rows most columns have one number other than 0, as scores have not."""
-    rows = zip(*(cells_of(table.scalars[name]) for name in names[:_MOST_COMPARED]), strict=True)
+    columns = table.scalars
+    rows = zip(*(cells_of(columns[name]) for name in names[:_MOST_COMPARED]), strict=True)
     leaders = [Counter(row).most_common(1)[0] for row in rows]
     least = max(3, 0.7 * len(names[:_MOST_COMPARED]))
     equal = [cell for cell, count in leaders if count >= least and cell not in ("", "0")]
@@ -412,10 +416,11 @@ def _further_voters(
     # Beside voters that hardly vary, nobody agrees beyond chance.  To give their answer is enough,
     # unless it is a number and there are features, which often have a 0 or a 1 too.
     usual = {text for text, n in Counter(chain(*said)).items() if 4 * n > 3 * len(said)}
-    others = sum(kinds[name] != "text" for name in candidates if name not in group)
+    members = {*group}
+    others = sum(kinds[name] != "text" for name in candidates if name not in members)
     usual = usual if kinds[group[0]] == "text" or others == 1 else set()
     for name in candidates:
-        if name in group:
+        if name in members:
             continue
         cells = cells_of(columns[name])
         counts_rows = are_consecutive(cells)
@@ -456,17 +461,18 @@ def _alternatives(
     for kept, is_likely in _without_others(table, models):
         part = _in_columns(table, kept)
         yield part._replace(facts=layout.facts, hints=layout.hints, is_unlikely=not is_likely)
-    others = [name for name in table.scalars if name not in models]
+    scalars, voters = table.scalars, {*models}
+    others = [name for name in scalars if name not in voters]
     has_key = any(names_samples(name) and not is_name(name) for name in others)
     if layout.facts or shared.options.index_col or has_key:
         return
-    columns = [cells_of(table.scalars[name]) for name in models]
+    columns = [cells_of(scalars[name]) for name in models]
     rows = [*zip(*columns, strict=True)]
     # Rows that agree better than the columns do suggest a model in each row.
     if 1 < len(rows) < _MOST_MODELS and _agreement(columns) >= _agreement(rows):
         is_sure = agreement_of_models(one_hot([*map(Coded.of, rows)])) > SIGNIFICANT
         if is_sure or (len(rows) < len(models) and _agreement(rows) < 1):
-            names = [n for n, kind in shared.cell_kinds.items() if n in models or kind == "nothing"]
+            names = [n for n, kind in shared.cell_kinds.items() if n in voters or kind == "nothing"]
             turned = _with_rows_of_models(table, names, shared)
             # A few weak models on a few samples look like this too, but their rows have no names.
             is_named = any(shared.cell_kinds[name] == "text" for name in turned.schemas[0].model)

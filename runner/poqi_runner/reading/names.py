@@ -9,6 +9,7 @@ Indonesian.  So columns of fractions always count as outputs, regardless of thei
 import re
 from collections.abc import Collection
 from enum import StrEnum
+from functools import lru_cache
 from string import ascii_lowercase
 
 
@@ -122,11 +123,17 @@ _OPTIONS = re.compile(r"(answer )?(options|choices|candidates)")
 """Pattern for names of columns with the possible answers to each question."""
 
 
+_CACHED_NAMES = 1 << 14
+"""Number of names whose words and role are kept; a guess asks for them dozens of times."""
+
+
+@lru_cache(maxsize=_CACHED_NAMES)
 def words_of(name: str) -> str:
     """Normalize a name to lower-case words: ``image id`` for ``ImageId`` and for ``image_id``."""
     return " ".join(re.findall(r"[^\W_]+", re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name))).casefold()
 
 
+@lru_cache(maxsize=_CACHED_NAMES)
 def role_by_name(name: str) -> ColumnRole | None:
     """Return the role that the name of a column or array suggests, or None."""
     if is_model(name):
