@@ -84,5 +84,5 @@ def run(arguments: argparse.Namespace) -> int:
         print(as_text(answer) + describe_reading(source, reading))
     if arguments.html is not None:
         vote = vote_without_liars(source, reading, answer.faults)
-        write_html(arguments.html, replace(answer, vote=vote).report, warnings)
+        write_html(arguments.html, replace(answer, vote=vote).report, reading, warnings)
     return Exit.OK if answer.undetermined is None else Exit.UNDETERMINED

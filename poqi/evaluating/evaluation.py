@@ -17,7 +17,7 @@ from poqi.evaluating.evaluator import Evaluator, load_evaluator
 from poqi.evaluating.explanation import format_explanation
 from poqi.evaluating.fields import AccuracyFields, list_accuracies
 from poqi.evaluating.given_truth import Truth
-from poqi.evaluating.report import with_warnings
+from poqi.evaluating.report import with_notes
 from poqi.evaluating.requests import EvaluateRequest
 from poqi.evaluating.sample_run import EvaluatedSample
 from poqi.evaluating.sample_table import build_sample_table, list_sample_columns
@@ -121,7 +121,8 @@ class Evaluation:
             save(Path(path), Results(table, report=self._report))
 
     def _report(self) -> Report:
-        return with_warnings(build_evaluation_page(self._evaluator, self.vote), self._warnings)
+        page = build_evaluation_page(self._evaluator, self.vote)
+        return with_notes(page, self._evaluator.reading, self._warnings)
 
     def _repr_html_(self) -> str:
         return self._report().fragment()
@@ -160,9 +161,9 @@ def evaluate(
             of each model; one table for all; a file or folder; or the result of :func:`poqi.ask`.
             None for the bundled outputs of seven networks on CIFAR-10.
         truth: the true label of each sample, the path of their file, or the name of their column.
-            A dict is matched by its keys.  A Series is matched by its index if that has the names
-            of all samples, and otherwise by position.  By default the labels are looked for beside
-            the answers.
+            An array is matched by position, and a dict by its keys.  A Series can be meant in
+            either way; a warning says if the models' answers had to decide.  By default the labels
+            are looked for beside the answers.
         faults: f, the number of liars that the protocol tolerates; by default (N-1)/3 for N models,
             or (N-1)/2 for the profile ``experiments``.
         faulty_nodes: the models that lie, by name or by number from 0.

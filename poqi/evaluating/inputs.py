@@ -7,6 +7,7 @@ from poqi.evaluating.votes import all_warnings, warnings_about_first
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_common.progress import StepProgress, TaskProgress
+from poqi_common.terminal import fitted
 from poqi_runner.errors import DataError
 from poqi_runner.guessing.guess import understood
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -65,6 +66,16 @@ def load_labelled_answers(
         return reading, [*all_warnings(reading), *warnings_about_first(source.samples, reading)]
 
 
-def describe_reading(source: AnswerSource, reading: LoadedAnswers) -> str:
-    """Return the end of a report, which shows how the user's own files were understood."""
-    return f"\n\n{understood(reading)}" if source.paths and not reading.is_by_picture else ""
+def describe_reading(
+    source: AnswerSource, reading: LoadedAnswers, *, is_verbose: bool = False
+) -> str:
+    """Return the end of a report: the unused true labels, and how the files were understood."""
+    unused = fitted(reading.describe_unused_labels())
+    paragraphs = unused, describe_files(source, reading, is_verbose=is_verbose)
+    return "".join(f"\n\n{paragraph}" for paragraph in paragraphs if paragraph)
+
+
+def describe_files(source: AnswerSource, reading: LoadedAnswers, *, is_verbose: bool) -> str:
+    """Show how the user's own files were understood; "" if there are no such tables."""
+    has_tables = source.paths and not reading.is_by_picture
+    return understood(reading, is_verbose=is_verbose) if has_tables else ""

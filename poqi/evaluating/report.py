@@ -25,7 +25,9 @@ def check_html(path: Path | None) -> None:
     check_save_labels(path, PAGES)
 
 
-def write_html(path: Path | None, report: Callable[[], Report], warnings: Sequence[str]) -> None:
+def write_html(
+    path: Path | None, report: Callable[[], Report], reading: LoadedAnswers, warnings: Sequence[str]
+) -> None:
     """Write the page, if there is a ``path``, with the command's warnings among its notes.
 
     Raises:
@@ -33,13 +35,15 @@ def write_html(path: Path | None, report: Callable[[], Report], warnings: Sequen
     """
     if path is not None:
         with TaskProgress("writing the page"):
-            content = with_warnings(report(), warnings)
+            content = with_notes(report(), reading, warnings)
         save_labels(path, Results(report=lambda: content))
 
 
-def with_warnings(report: Report, warnings: Sequence[str]) -> Report:
-    """Return the report with the warnings among its notes."""
-    return report._replace(notes=(*report.notes, *(f"Warning: {one}" for one in warnings)))
+def with_notes(report: Report, reading: LoadedAnswers, warnings: Sequence[str]) -> Report:
+    """Return the report with the count of unused true labels and the warnings among its notes."""
+    unused = reading.describe_unused_labels()
+    notes = (*report.notes, f"{unused.capitalize()}.") if unused else report.notes
+    return report._replace(notes=(*notes, *(f"Warning: {one}" for one in warnings)))
 
 
 def vote_without_liars(source: AnswerSource, reading: LoadedAnswers, faults: int) -> Agreement:

@@ -10,7 +10,7 @@ from statistics import fmean
 from poqi.evaluating.between_machines import suggest_robustness
 from poqi.evaluating.details import list_details
 from poqi.evaluating.evaluator import Evaluator
-from poqi.evaluating.inputs import describe_reading
+from poqi.evaluating.inputs import describe_files, describe_reading
 from poqi.evaluating.source import AnswerSource
 from poqi_common.arguments import spell_argument, spell_either
 from poqi_common.core_edits import describe_edits
@@ -20,6 +20,7 @@ from poqi_common.words import counted, first_of, joined, percent, without_passwo
 from poqi_runner.kinds.comparison import TruthComparison
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.models.result import AskedModels
+from poqi_runner.reading.files import list_files
 from poqi_runner.reading.names import ColumnRole
 from poqi_runner.report.crashes import describe_stop
 from poqi_runner.report.suspicion import outsider_of
@@ -66,7 +67,7 @@ def format_report(
     if not reading.has_classes:
         parts = [*_about_other_kinds(comparison, rules), *_suggest_truth(evaluator)]
         parts += [f"time: {seconds:.1f} s"] if is_verbose else []
-        return _join(parts) + describe_reading(source, reading)
+        return _join(parts) + describe_reading(source, reading, is_verbose=is_verbose)
     vote = evaluator.name_classes(comparison)
     details = list_details(vote, rules, seconds)
     is_brief = isinstance(source.answers, AskedModels) and vote.run is None
@@ -79,10 +80,18 @@ def format_report(
     if is_brief:
         guarantee = _paragraph(suggest_robustness(evaluator, vote, robustness))
         renumbered = fitted(f"Renumbered: {vote.renumbering}.") if vote.renumbering else ""
+        unused = fitted(reading.describe_unused_labels())
         hints = "\n".join([*_suggest_truth(evaluator), *_suggest_profiles(evaluator)])
-        return _join([fitted(vote_report(vote).text()), renumbered, guarantee, hints, more])
+        return _join([fitted(vote_report(vote).text()), renumbered, unused, guarantee, hints, more])
     return _join(
-        _about_classes(evaluator, vote, more, partial(_spell_command, command), robustness)
+        _about_classes(
+            evaluator,
+            vote,
+            more,
+            partial(_spell_command, command),
+            robustness,
+            is_verbose=is_verbose,
+        )
     )
 
 
@@ -113,6 +122,8 @@ def _about_classes(
     details: str,
     spell: Callable[[Hashable], str],
     robustness: str,
+    *,
+    is_verbose: bool = False,
 ) -> Iterator[str]:
     """Yield the paragraphs on a vote; ``spell`` says how to ask for a sample's explanation.
 
@@ -120,8 +131,13 @@ def _about_classes(
     The protocol's accuracy and the verdicts come last, so that they stay on the screen.
     """
     source, reading, rules = evaluator.request.source, evaluator.reading, evaluator.rules
-    yield _paragraph([*_what_was_run(vote, rules, reading), *_what_was_read(source, reading)])
-    yield describe_reading(source, reading).lstrip("\n") or reading.answers.guess
+    yield _paragraph(
+        [
+            *_what_was_run(vote, rules, reading),
+            *_what_was_read(source, reading, is_verbose=is_verbose),
+        ]
+    )
+    yield describe_files(source, reading, is_verbose=is_verbose) or reading.answers.guess
     if vote.run is None:
         yield "\n".join([_format_accuracy(vote, rules), *_suggest_truth(evaluator)])
         yield _paragraph([" ".join(summary_of(vote))])
@@ -206,7 +222,9 @@ def _what_was_run(vote: VoteFindings, rules: Rules, reading: LoadedAnswers) -> I
         yield "crashed: " + ", ".join(f"{node} {reading.names[node]}" for node in rules.crashed)
 
 
-def _what_was_read(given: AnswerSource, reading: LoadedAnswers) -> Iterator[str]:
+def _what_was_read(
+    given: AnswerSource, reading: LoadedAnswers, *, is_verbose: bool
+) -> Iterator[str]:
     kinds, truth = " and ".join(sorted({source.kind for source in reading.sources})), reading.truth
     used = columns_in_words(reading.columns)
     if ColumnRole.TRUTH not in reading.columns.values():
@@ -216,15 +234,17 @@ def _what_was_read(given: AnswerSource, reading: LoadedAnswers) -> Iterator[str]
         yield reading.renumbering
     if truth and 0 < (labelled := (truth.values >= 0).sum()) < reading.samples:
         yield f"accuracy is measured on the {labelled:,} samples with a true label"
+    if unused := reading.describe_unused_labels():
+        yield unused
     files = [source.path.name for source in reading.sources]
     if given.paths and len({Path(name).suffix for name in files}) > 1:
         yield f"files: {', '.join(files)}"
     if reading.layouts:
         yield f"layout: {'; '.join(reading.layouts)}"
     if reading.left_out:
-        yield f"files left out: {', '.join(reading.left_out)}"
+        yield f"files left out: {list_files(reading.left_out, is_verbose=is_verbose)}"
     if reading.other_files:
-        yield f"files without data: {', '.join(reading.other_files)}"
+        yield f"files without data: {list_files(reading.other_files, is_verbose=is_verbose)}"
 
 
 def columns_in_words(columns: Mapping[str, str]) -> str:

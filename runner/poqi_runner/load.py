@@ -19,7 +19,7 @@ from poqi_runner.errors import DataError, NoFilesError, RequestError, extend_mes
 from poqi_runner.formats.csv import lines_in
 from poqi_runner.formats.json import table_of_document
 from poqi_runner.formats.table import Table
-from poqi_runner.guessing.axes import with_doubt_about_keys
+from poqi_runner.guessing.axes import with_doubt_about_models
 from poqi_runner.guessing.contents import describe_contents
 from poqi_runner.guessing.entries import descriptions_among, table_of_entries, voters_called_true
 from poqi_runner.guessing.label_studio import are_tasks
@@ -121,6 +121,8 @@ def read(
         reading = ANSWER_KINDS[request.kind].read(pictures)
     else:
         reading = by_schema()
+        if not paths and not request.parts[0].role:
+            reading = with_doubt_about_models(reading, request, lambda: source)
     return replace(reading, previews=source.inputs) if isinstance(source, AskedModels) else reading
 
 
@@ -192,14 +194,14 @@ def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:
     if request.parts[0].role:
         return read_tables(files, request)
     if (table := table_of_entries(tables, request)) is not None:
-        return with_doubt_about_keys(_read_table(table, request), lambda: source)
+        return _read_table(table, request)
     is_open = request.kind in (None, "votes") and request.faults is None and not request.voters
     if is_open and (silent := descriptions_among(tables)):
         files.models = {name: own for name, own in files.models.items() if name not in silent}
         files.warnings.append(no_vote_for(silent))
     voters = {name: tables[name] for name in files.models}
     files.warnings += voters_called_true(voters, request)
-    return with_doubt_about_keys(read_tables(files, request), lambda: source)
+    return read_tables(files, request)
 
 
 def _read_table(table: Table, request: ReadRequest) -> LoadedAnswers:

@@ -17,30 +17,61 @@ from poqi_runner.reading.names import (
     role_by_name,
     words_of,
 )
+from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Schema, as_argument
 
 _MODELS_PER_SAMPLE = 20
-"""Number of models for each sample above which a dict of dicts may be meant the other way round."""
+"""Number of models for each sample above which the data may be meant the other way round."""
 
 
-def with_doubt_about_keys(
-    reading: LoadedAnswers, get_document: Callable[[], object]
+def with_doubt_about_models(
+    reading: LoadedAnswers, request: ReadRequest, get_document: Callable[[], object] | None
 ) -> LoadedAnswers:
-    """Add a warning if the outer keys of a dict of dicts give far more models than samples."""
-    models = len(reading.sources)
-    if models <= _MODELS_PER_SAMPLE * reading.samples:
+    """Add a warning if a guess gives far more models than samples, and no column names them.
+
+    ``get_document`` gives the user's object, or the content of a lone JSON file.
+    """
+    models, samples = len(reading.sources), reading.samples + reading.cut_samples
+    if models <= _MODELS_PER_SAMPLE * samples or request.models_in or request.parts[0].model:
         return reading
-    document = get_document()
+    document = get_document and get_document()
     entries = document.values() if isinstance(document, Mapping) else ()
-    if not most(isinstance(entry, Mapping) for entry in entries):
+    # Many models with one plain answer each are the usual vote on a single question.
+    are_lists = bool(entries) and not reading.is_guess and samples > 1
+    if most(isinstance(entry, Mapping) for entry in entries):
+        role = "answer" if reading.answers.scores is None else "scores"
+        role = {"numbers": "number", "tags": "tags"}.get(reading.kind, role)
+        schema = Schema().with_values(role, ("{sample}/{model}",))
+        advice = f"if its outer keys are the samples, use {as_argument(schema)}"
+    elif not are_lists and (not reading.is_guess or any(one.model for one in reading.schemas)):
         return reading
-    role = "answer" if reading.answers.scores is None else "scores"
-    role = {"numbers": "number", "tags": "tags"}.get(reading.kind, role)
+    elif entries and not (reading.schemas and reading.schemas[0].files):
+        advice = "if its keys are the samples, give a dict with the answers of each model instead"
+    else:
+        advice = _advise_on_turning(reading)
     return reading.with_warning(
-        f"the dict of dicts is read as {models:,} models, such as {reading.names[0]}, and "
-        f"{counted(reading.samples, 'sample')}; if its outer keys are the samples, use "
-        f"{as_argument(Schema().with_values(role, ('{sample}/{model}',)))}"
+        f"the data is read as {models:,} models, such as {reading.names[0]}, and "
+        f"{counted(samples, 'sample')}; {advice}"
     )
+
+
+def _advise_on_turning(reading: LoadedAnswers) -> str:
+    """Say how to read the models of a guess as the samples, and its samples as the models."""
+    schema, *others = reading.schemas
+    keys = {"column": schema.values, "file": schema.files, "sheet": schema.sheet}
+    places = [place for place, paths in keys.items() if "{model}" in "".join(paths)]
+    is_flat = schema.role in ("answer", "number")
+    # Rows without names are counted as models only in one table of votes or numbers.
+    if others or len(places) != 1 or not (schema.sample or (is_flat and places == ["column"])):
+        return (
+            "if these models are the samples, save the answers of each model in a file of its own"
+        )
+    values, files, sheet = (
+        tuple(path.replace("{model}", "{sample}") for path in paths) for paths in keys.values()
+    )
+    turned = Schema(files=files, sheet=sheet, model=schema.sample, ignore=schema.ignore)
+    turned = turned.with_values(schema.role, values)
+    return f"if each {places[0]} is a sample and each row a model, use {as_argument(turned)}"
 
 
 def fields_as_samples(found: Found, reading: LoadedAnswers, table: Table) -> Objection | None:

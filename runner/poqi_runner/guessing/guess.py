@@ -10,6 +10,7 @@ from poqi_common.terminal import measure_width, printable, table, wrapped
 from poqi_runner.formats.coded import text_of
 from poqi_runner.kinds.numbers.kind import LoadedNumbers
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.reading.files import list_files
 from poqi_runner.reading.schema import Schema, as_keys, how_to_give, written
 from poqi_runner.reading.spelling import without_common_parts
 from poqi_runner.votes import SparseVotes
@@ -24,8 +25,8 @@ _WIDTH = 18
 """Number of characters to which a name or an answer is cut."""
 
 
-def understood(reading: LoadedAnswers) -> str:
-    """Describe how the data was read."""
+def understood(reading: LoadedAnswers, *, is_verbose: bool = False) -> str:
+    """Describe how the data was read; ``is_verbose`` names all unused files."""
     title = "The data was read by this schema:"
     if reading.is_guess:
         title = f"This schema is a guess; to correct it, {how_to_give()}:"
@@ -34,11 +35,10 @@ def understood(reading: LoadedAnswers) -> str:
     schema = written(reading.schemas, width - 2) if reading.schemas else ()
     lines = [*schema, "", *_fit_samples(reading, width - 2)]
     notes = [reading.renumbering] if reading.renumbering else []
-    for what, names in (
-        ("fields not used", reading.unused),
-        ("files not used", (*reading.left_out, *reading.other_files)),
-    ):
-        notes += [f"{what}: {', '.join(names)}"] if names else []
+    if reading.unused:
+        notes.append(f"fields not used: {', '.join(reading.unused)}")
+    if files := (*reading.left_out, *reading.other_files):
+        notes.append(f"files not used: {list_files(files, is_verbose=is_verbose)}")
     return "\n".join(
         [
             *wrapped(title, width),
@@ -56,6 +56,7 @@ def as_json(reading: LoadedAnswers) -> dict[str, object]:
         "first_samples": first_samples(reading),
         "fields_not_used": reading.unused,
         "files_not_used": [*reading.left_out, *reading.other_files],
+        "labels_without_output": reading.labels_without_output,
         **({"renumbering": reading.renumbering} if reading.renumbering else {}),
     }
 

@@ -36,6 +36,11 @@ _HINTS_FOR_ONE_TABLE = (
 )
 """Lines below the schema that the user can fill in, if one table has all models."""
 
+_HINTS_FOR_ONE_ROW = (
+    '# For all answers on one line, let answer be "{sample}", and leave out sample.',
+)
+"""Such lines for several tables of a single row."""
+
 _HINTS = (
     "# If no field names the samples, leave out sample.",
     '# If a field has the true labels, add truth = "FIELD".',
@@ -97,7 +102,7 @@ def asked(
     """Complete a doubt about a table with its fields, and with the schemas ``offers``."""
     lines = [f"{doubt}.", *_about_tags(table), *_fields(table)]
     lines += [*to_choose_from(offers), ""] if offers else []
-    lines += _template(table, files) if len(offers) < 2 else ["# If none fits, correct one."]
+    lines += _template(table, files)
     return LayoutError("\n".join(lines), table)
 
 
@@ -109,7 +114,7 @@ def _template(table: Table, files: GivenFiles) -> list[str]:
         hints = [*_HINTS_FOR_ONE_TABLE, *_HINTS]
     else:
         place = pattern_of(table, stem_of(table.place), files)
-        hints = [*_HINTS]
+        hints = [*(_HINTS_FOR_ONE_ROW if table.rows == 1 else ()), *_HINTS]
     if table.is_file:
         blank = blank._replace(files=(place,))
         hints += _HINTS_FOR_TEXT if is_text_file(table.path) else ()

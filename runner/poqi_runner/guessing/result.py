@@ -8,7 +8,7 @@ from itertools import chain, product, starmap
 from poqi_common.words import counted
 from poqi_runner.errors import DataError
 from poqi_runner.formats.table import Table
-from poqi_runner.guessing.axes import with_doubt_about_keys
+from poqi_runner.guessing.axes import with_doubt_about_models
 from poqi_runner.guessing.evidence import checked
 from poqi_runner.guessing.guess import understood
 from poqi_runner.guessing.label_studio import proposed_for_exports
@@ -30,6 +30,12 @@ from poqi_runner.reading.schema import Schema
 _MOST_OFFERS = 8
 """Maximum number of readings that are tried for a question."""
 
+_LONGEST_LINE = 2000
+"""Number of fields in a single row above which a question offers no readings.
+
+Each reading would take seconds to try, and have only one sample.
+"""
+
 
 def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedAnswers:
     """Read tables by an inferred schema; ``unread`` rows were skipped at the end of each.
@@ -49,6 +55,8 @@ def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedA
         question = as_question(error, files, request.kind)
         if not isinstance(question, LayoutError):
             raise question from None
+        if question.table.rows == 1 and len(question.table.columns) > _LONGEST_LINE:
+            raise asked(str(question), question.table, files, {}) from None
         rivals, guess = [*question.rivals], found.schemas if found else ()
         if found and guess and not (rivals and question is error):
             rivals += other_fields(found)
@@ -59,8 +67,8 @@ def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedA
         offers = _offers(rivals, files, request, keys)
         raise asked(str(question), question.table, files, offers) from None
     first, *others = files.tables
-    if not others and first.document and first.is_file:
-        reading = with_doubt_about_keys(reading, first.document)
+    if first.is_file:  # The caller has the objects behind other tables.
+        reading = with_doubt_about_models(reading, request, None if others else first.document)
     return _with_guess(reading) if found.is_guess else reading
 
 

@@ -156,7 +156,8 @@ class Crowd(NamedTuple):
 
 def crowd_in(columns: Mapping[str, Column], voters: Sequence[str] = ()) -> Crowd | None:
     """Find columns, other than ``voters``, that form a table of tasks by workers who agree."""
-    others = {name: one for name, one in columns.items() if name not in voters}
+    taken = {*voters}
+    others = {name: one for name, one in columns.items() if name not in taken}
     cells = _repeating(others) if len(others) > 1 else {}
     for size in (1, 2) if len(cells) <= _NARROW else (1,):
         crowds = []

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from poqi_runner.formats.coded import Coded
+from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.formats.table import Table
 from poqi_runner.kinds.encoding import Encoding
 from poqi_runner.kinds.outputs import Source
@@ -72,3 +72,18 @@ class AlignedAnswers(NamedTuple):
         at = align([leader, replace(leader, name="again"), true], complaints).positions[true.name]
         axis = job.axis._replace(positions={true.name: at})
         return Encoding([true], axis, complaints, job.kind, is_described=True)
+
+    def count_without_output(self, truth: Encoding) -> int:
+        """Count the answers in a result of :meth:`truth_as_model` whose sample no model has."""
+        (true,), size = truth.models, self.search.axis.size
+        if true.samples is None:
+            return 0
+        if (at := truth.axis.positions[true.name]) is None:
+            at = np.arange(true.rows)
+        if isinstance(true.values, Coded):
+            is_blank = np.array([one is None for one in true.values.values])[true.values.codes]
+        else:
+            is_blank = np.isnan(true.values)
+        is_unmet = (at >= size) & ~is_blank.reshape(len(at), -1).all(axis=1)
+        names = map(text_of, true.samples.decoded()[is_unmet].tolist())
+        return self.search.count_without_output([(name,) for name in names], size)

@@ -121,7 +121,13 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
     reading = reader.read(AlignedAnswers(job, search, bool(selected.schemas)))
     complaints.warn(*warnings_about_rivals(reading, search))
     repetitions = Repetitions(reading)
-    reading = _first(replace(reading, copies=repetitions.copies), count)
+    reading = replace(
+        reading,
+        copies=repetitions.copies,
+        labels_without_output=reading.truth.without_output if reading.truth else 0,
+        cut_samples=search.total - count,
+    )
+    reading = _first(reading, count)
     reading = _with_origin(reading, selected, chosen, schema)
     complaints.warn(*repetitions.warnings(files.authors.keys()))
     complaints.warn(*warnings_about_twins(files.twins, search.models))

@@ -9,6 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.arguments import spell_either
+from poqi_common.words import counted
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.errors import DataError, setting
 from poqi_runner.kinds.boxes.tables import not_for_boxes
@@ -108,6 +109,8 @@ class LoadedAnswers:
         copies: name of each voter that repeats another one -> the name of that one.
         was_crowd: :attr:`is_crowd` before :meth:`labelled` left samples out; None if it has not.
         unused_names: if the samples have no names, the cells of a column that is called like them.
+        labels_without_output: the number of true labels or masks whose sample is in no output.
+        cut_samples: the number of samples after the first ones that the user wants.
     """
 
     answers: NodeAnswers
@@ -130,6 +133,8 @@ class LoadedAnswers:
     copies: Mapping[str, str] = field(default_factory=dict)
     was_crowd: bool | None = None
     unused_names: tuple[Hashable, ...] = ()
+    labels_without_output: int = 0
+    cut_samples: int = 0
 
     @property
     def is_crowd(self) -> bool:
@@ -194,6 +199,13 @@ class LoadedAnswers:
             elif key == "scores" and name and is_wide and not (roles and self.answers.classes):
                 roles[name] = ColumnRole.CLASS
         return roles
+
+    def describe_unused_labels(self) -> str:
+        """Return the line of a report that counts :attr:`labels_without_output`; "" for none."""
+        if not (count := self.labels_without_output):
+            return ""
+        what, unit = ("masks", "image") if self.kind == "masks" else ("labels", "sample")
+        return f"true {what} not used: those of {counted(count, unit)} that no output has"
 
     def with_warning(self, warning: str) -> "LoadedAnswers":
         """Return these answers with one more warning."""

@@ -5,9 +5,9 @@ tries every combination, and picks the one under which the models are most accur
 """
 
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import partial
-from itertools import product
+from itertools import compress, product
 from pathlib import Path
 from typing import NamedTuple, TypeAlias
 
@@ -64,6 +64,7 @@ class TrueLabels(NamedTuple):
             classes: with 3 classes, the first gets the number 3.
         meaning: how the labels were converted to ``values``; empty if they name or number the
             classes as the models do.
+        without_output: the number of further true labels, whose samples are in no output.
     """
 
     path: Path
@@ -71,6 +72,7 @@ class TrueLabels(NamedTuple):
     column: str = ""
     never_predicted: tuple[str, ...] = ()
     meaning: str = ""
+    without_output: int = 0
 
     @property
     def is_counted_from_1(self) -> bool:
@@ -147,6 +149,23 @@ class TruthSearch(NamedTuple):
         """Return the column that the user names, or else one that is called like the truth."""
         unused = [name for name, key in self.used.items() if not key and self.find]
         return self.schema.truth or next(iter(called_true(unused)), None)
+
+    def count_without_output(self, unmet: Collection[Sequence[str]], matched: int) -> int:
+        """Count the true labels whose sample is in no output.
+
+        ``unmet`` has the possible names of each label that none of the first ``matched`` samples
+        has got.  The names of later samples are not read, so each is taken to have such a label.
+        """
+        if not unmet:
+            return 0
+        # A sample of too few models is left out with a warning of its own.
+        strays = {
+            text_of(name)
+            for model in self.models
+            if model.samples and (at := self.axis.positions[model.name]) is not None
+            for name in map(model.samples.values.__getitem__, model.samples.codes[at < 0].tolist())
+        }
+        return max(sum(map(strays.isdisjoint, unmet)) - (self.total - matched), 0)
 
     def key_columns(self) -> set[str]:
         """Return what the user's columns or indexes with the names of the samples are called."""
@@ -269,9 +288,18 @@ def _given_labels(given: Sequence[object], search: TruthSearch, known: Known) ->
     order, rows = _match_given_rows(texts, search, known)
     if numbers := _given_numbers(texts, known):
         meaning, values = numbers
-        return TrueLabels(path, np.where(rows < 0, ABSTAINS, values[rows]), meaning=meaning)
-    table = Table(path, (Column("truth", column_of_text(texts)),))
-    return _choose_labels(table, _candidates(table, None, known), {order: rows}, search, known)
+        labels = TrueLabels(path, np.where(rows < 0, ABSTAINS, values[rows]), meaning=meaning)
+    else:
+        table = Table(path, (Column("truth", column_of_text(texts)),))
+        labels = _choose_labels(
+            table, _candidates(table, None, known), {order: rows}, search, known
+        )
+    if not order or (keys := search.request.truth_keys) is None:
+        return labels
+    is_given = _with_blanks(column_of_text(texts), search.schema, known) != ""
+    unmet = {*compress(keys.texts, is_given)} - {keys.texts[row] for row in rows[rows >= 0]}
+    count = search.count_without_output([(key,) for key in unmet], len(rows))
+    return labels._replace(without_output=count)
 
 
 def _given_numbers(texts: Sequence[str], known: Known) -> tuple[str, LabelNumbers] | None:
@@ -449,8 +477,23 @@ def _choose_labels(
             f"{table.path} has no label for {len(lacking)} samples, the first in row {lacking[0]}; "
             "name the samples in all files, or leave these samples out"
         )
-    never_predicted = _labels_never_predicted(candidates[best.column], known)
-    return TrueLabels(table.path, found[best], best.column, never_predicted, best.meaning)
+    cells = candidates[best.column]
+    never_predicted = _labels_never_predicted(cells, known)
+    unmet = _count_unmet_rows(table, cells, orders[best.order], search)
+    return TrueLabels(table.path, found[best], best.column, never_predicted, best.meaning, unmet)
+
+
+def _count_unmet_rows(
+    table: Table, labels: AnyArray, rows: LabelNumbers, search: TruthSearch
+) -> int:
+    """Count a table's ``labels`` whose sample is in no output; the samples have got ``rows``."""
+    is_unmet = labels != ""
+    is_unmet[rows[rows >= 0]] = False
+    if not is_unmet.any():
+        return 0
+    keys = [as_text(one.cells[is_unmet]) for one in table.scalars.values() if one.is_distinct]
+    names = [[key[row] for key in keys] for row in range(is_unmet.sum())]
+    return search.count_without_output(names, len(rows))
 
 
 def _ways_to_match_rows(

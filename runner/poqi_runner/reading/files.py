@@ -15,6 +15,7 @@ from zipfile import BadZipFile, ZipFile
 from poqi_common.arguments import spell_either
 from poqi_common.output import protect
 from poqi_common.result_files import is_result
+from poqi_common.words import first_of
 from poqi_runner.errors import DataError, NoFilesError, RequestError
 from poqi_runner.formats.cells import as_text, markers_among
 from poqi_runner.formats.registry import (
@@ -49,6 +50,9 @@ _UNREADABLE = re.compile(
 
 _MANY_FILES = 10
 """Number of files in a model's folder from which they are its parts, whatever their names."""
+
+_SHOWN = 5
+"""Number of unused files that a list names."""
 
 _SEARCHED = 10_000
 """Maximum number of files among which tables are looked for in the folders further down."""
@@ -164,11 +168,16 @@ class GivenFiles:
         """Return a warning about the :attr:`spare_labels`, for answers that cannot judge them."""
         if self.truth is None or not self.spare_labels:
             return []
-        spare = ", ".join(str(self.root / place) for place in self.spare_labels)
+        spare = list_files([str(self.root / place) for place in self.spare_labels])
         return [
             f"the true labels are taken from {self.truth.path}, and not from {spare}; "
             f"{how_to_name_labels()}"
         ]
+
+
+def list_files(names: Sequence[str], *, is_verbose: bool = False) -> str:
+    """Name the first of some unused files, and count the rest; ``is_verbose`` names all."""
+    return first_of(names, len(names) if is_verbose else _SHOWN)
 
 
 def how_to_name_labels() -> str:
@@ -416,13 +425,13 @@ def _sorted_by_purpose(
         _check_deeper(folder)
         raise NoFilesError(
             f"{folder} has no outputs"
-            + (f" in a supported format, only {', '.join(unread)}" if unread else "")
+            + (f" in a supported format, only {list_files(unread)}" if unread else "")
             + "; it should have a file for each node, such as a.npy"
         )
     if unread:
         found.left_out += unread
         found.warnings.append(
-            f"{', '.join(unread)}: this format is not supported, so these models are left out; "
+            f"{list_files(unread)}: this format is not supported, so these models are left out; "
             "save them as .npy, .csv or .parquet"
         )
     return models, labels

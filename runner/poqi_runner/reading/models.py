@@ -6,6 +6,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 
 from poqi_common.arguments import spell_argument, spell_either
+from poqi_common.words import first_of
 from poqi_runner.errors import DataError, RequestError
 from poqi_runner.formats.registry import READ, stem_of
 
@@ -109,8 +110,8 @@ def _explain_default(names: Sequence[str]) -> str:
         command="add --exclude ''", call="pass exclude=[], or rename it for poqi.agree"
     )
     return (
-        f"no vote for {', '.join(names)}: a model with crossval in its name may have been trained "
-        f"on the test samples; to include it, {remedy}"
+        f"no vote for {first_of(names, 5)}: a model with crossval in its name may have been "
+        f"trained on the test samples; to include it, {remedy}"
     )
 
 

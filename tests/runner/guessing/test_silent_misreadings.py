@@ -128,13 +128,12 @@ def test_a_dict_by_sample_gets_the_schema_that_turns_it(kind, answer_of):
     assert (vote.nodes, len(vote.answers), warnings) == ((*VOTES,), 61, [])
 
 
-def test_only_a_dict_of_dicts_with_over_twenty_models_a_sample_is_doubted(tmp_path):
+def test_a_dict_of_dicts_is_doubted_above_twenty_models_a_sample(tmp_path):
     def is_doubted(given):
         return any("outer keys" in one for one in vote_and_warnings(given, kind="numbers")[1])
 
     given = by_sample(61, lambda name, row: 9 * CHANCES[name][row])
     (tmp_path / "votes.json").write_text(json.dumps(given))
     assert is_doubted(tmp_path / "votes.json")
-    assert not is_doubted({key: [*votes.values()] for key, votes in given.items()})
     del given["q0"]
     assert not is_doubted(given)

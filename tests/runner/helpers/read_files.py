@@ -33,7 +33,9 @@ def offered_for(answers: object, doubt: str = "", **arguments: object) -> list[d
     """Return the schemas that ``poqi.agree`` offers in a question about ``doubt``."""
     with pytest.raises(ValueError, match=doubt or None) as question:
         vote_on(answers, **arguments)
-    return [*map(literal_eval, re.findall("^schema=(.*)", str(question.value), re.M))]
+    schemas = [*map(literal_eval, re.findall("^schema=(.*)", str(question.value), re.M))]
+    # The last one is the template, which tests expect only beside fewer than two offers.
+    return schemas[:-1] if len(schemas) > 2 else schemas
 
 
 def true_labels(answers: object, truth: Path | None = None, **arguments: object) -> list[int]:
@@ -60,6 +62,14 @@ def report_on(outputs: Path, *options: object) -> dict[str, Any]:
     status, report, error = _evaluate(outputs, *options)
     assert status == 0, error
     return json.loads(report)
+
+
+def screen_of(outputs: Path, *options: object, command: str = "evaluate") -> str:
+    """Return the warnings and the report of a command, with single blanks between words."""
+    with redirect_stdout(io.StringIO()) as out, redirect_stderr(out):
+        status = main([*map(str, [command, "--outputs", outputs, *options])])
+    assert status == 0, out.getvalue()
+    return " ".join(out.getvalue().split())
 
 
 def refusal_of(outputs: Path, *options: object) -> str:

@@ -4,7 +4,7 @@ Overlapping boxes of different models are grouped, and the models vote on the cl
 A model without a box in the group votes for "nothing".
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -12,6 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.output import AGREEING_MODELS
+from poqi_common.words import counted
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.agreement.export import Columns, Results
 from poqi_runner.agreement.result import Agreement
@@ -45,12 +46,14 @@ class LoadedBoxes(LoadedAnswers):
         box_columns: the columns and the format of the models' tables, if they gave any.
         true_boxes: the file with the true boxes; None if there is none.
         is_part: True if these are only the first pictures.
+        named_pictures: all pictures that some model's table names, also those that are left out.
     """
 
     boxes: BoxAnswers
     box_columns: BoxColumns
     true_boxes: Path | None
     is_part: bool
+    named_pictures: frozenset[Hashable]
 
     @property
     def has_truth(self) -> bool:
@@ -87,6 +90,7 @@ def read(given: GivenPictures) -> LoadedBoxes:
         box_columns=tables.columns if tables else BoxColumns(),
         true_boxes=truth,
         is_part=given.request.first is not None,
+        named_pictures=frozenset().union(*tables.models.values()) if tables else frozenset(),
     )
 
 
@@ -194,7 +198,13 @@ def compare(reading: LoadedBoxes, rules: Rules) -> TruthComparison[AgreedBoxes]:
                 f"{100 * part:.1f}" for part in truth.precision(by_name, is_part=reading.is_part)
             ]
         rows.append(row)
-    return TruthComparison(result, rows, warnings, result._list_paragraphs())
+    paragraphs = [*result._list_paragraphs()]
+    if truth and (count := truth.count_other_images(reading.named_pictures)):
+        fate = "not used" if reading.is_part else "counted as missed"
+        paragraphs.append(
+            f"true boxes {fate}: those of {counted(count, 'image')} that no output has"
+        )
+    return TruthComparison(result, rows, warnings, paragraphs)
 
 
 def write(comparison: TruthComparison[AgreedBoxes], reading: LoadedBoxes) -> Results:

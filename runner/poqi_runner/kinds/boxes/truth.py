@@ -2,7 +2,7 @@
 
 import io
 import json
-from collections.abc import Hashable, Mapping
+from collections.abc import Hashable, Iterable, Mapping
 from contextlib import redirect_stdout
 from pathlib import Path
 
@@ -72,6 +72,11 @@ class TrueBoxes:
                             f"{self._path} has no {kind} {name}; it has {', '.join([*known][:5])}"
                         )
         return ""
+
+    def count_other_images(self, pictures: Iterable[Hashable]) -> int:
+        """Count the images that have a true box, and are not among ``pictures``."""
+        with_boxes = {box["image_id"] for box in self._coco.dataset["annotations"]}
+        return len(with_boxes - {self._pictures.get(str(name)) for name in pictures})
 
     def precision(self, found: Mapping[Hashable, Detected], *, is_part: bool) -> list[float]:
         """Compute the average precision of boxes over all classes, from 0 to 1.

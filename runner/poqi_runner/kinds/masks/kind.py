@@ -74,12 +74,24 @@ def read(given: GivenPictures) -> LoadedAnswers:
     masks = read_masks(given.matched(models, samples), request.classes)
     answers, truth = masks.answers._replace(nodes=(*models,) if are_named else ()), None
     answers = answers._replace(warnings=(*about_names, *answers.warnings))
+    unmet = 0
     if true is not None and request.truth is not False:
+        answered = {picture for name in models for picture in files[name]}
+        # A single file is matched whatever its name.
+        unmet = len(true.keys() - answered) if len(true) > 1 else 0
         pixels, warnings = true_masks(true, masks)
         answers = answers._replace(warnings=(*answers.warnings, *warnings))
         truth = TrueLabels(paths[0], pixels.astype(np.int64, copy=False))
     sources = given.sources(models, "masks")
-    return LoadedMasks(answers, sources, truth=truth, kind="masks", is_by_picture=True, masks=masks)
+    return LoadedMasks(
+        answers,
+        sources,
+        truth=truth,
+        kind="masks",
+        is_by_picture=True,
+        masks=masks,
+        labels_without_output=unmet,
+    )
 
 
 def masks_of_arrays(

@@ -58,8 +58,9 @@ def _true_numbers(aligned: AlignedAnswers) -> TrueLabels | None:
     """Read the true numbers from their own table, or from a column beside the answers."""
     search = aligned.search
     if (table := aligned.true_table) is not None:
-        (numbers,) = matched(aligned.truth_as_model(table, "number")).nodes.values()
-        return TrueLabels(table.path, cast("Indices", numbers))
+        job = aligned.truth_as_model(table, "number")
+        (numbers,), unmet = matched(job).nodes.values(), aligned.count_without_output(job)
+        return TrueLabels(table.path, cast("Indices", numbers), without_output=unmet)
     name = None if search.request.truth is False else search.named_column()
     if not name or (beside := column_beside(search.models, search.axis, name)) is None:
         return None

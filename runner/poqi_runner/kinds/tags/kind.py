@@ -15,6 +15,7 @@ from poqi_runner.kinds.comparison import TruthComparison, accuracies, on_samples
 from poqi_runner.kinds.encoding import Encoding, check_gaps, node_answers, stacked
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.tags.marks import tag_votes
+from poqi_runner.kinds.tags.truth import select_true_tags
 from poqi_runner.kinds.truth import TrueLabels
 from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.rules import Rules
@@ -46,21 +47,22 @@ def _encoded(job: Encoding) -> NodeAnswers:
     return node_answers(job, votes, (False, True))._replace(labels_of_sets=tags)
 
 
-def _true_tags(aligned: AlignedAnswers, table: Table, tags: tuple[Hashable, ...]) -> TrueLabels:
+def _true_tags(
+    aligned: AlignedAnswers, table: Table, tags: tuple[Hashable, ...]
+) -> TrueLabels | None:
     """Read the true marks for the models' ``tags``, followed by those that no model gives."""
-    has_columns = not aligned.search.schema.truth and len(table.columns[-1].shape) == 1
-    paths = tuple(map(text_of, aligned.search.models[0].classes)) if has_columns else ()
-    true = _encoded(aligned.truth_as_model(table, "tags", paths)._replace(classes=tags))
+    if (job := select_true_tags(aligned, table, tags)) is None:
+        return None
+    true, unmet = _encoded(job._replace(classes=tags)), aligned.count_without_output(job)
     columns = {text_of(tag): index for index, tag in enumerate(true.labels_of_sets)}
     marks, known = true.labels[0], [*map(text_of, tags)]
     if not known:
-        return TrueLabels(table.path, marks)
+        return TrueLabels(table.path, marks, without_output=unmet)
     unknown = columns.keys() - known
     missed = tuple(tag for tag in columns if tag in unknown and marks[:, columns[tag]].max() > 0)
     marks = np.hstack([marks, np.minimum(marks[:, :1], 0)])
-    return TrueLabels(
-        table.path, marks[:, [columns.get(tag, -1) for tag in (*known, *missed)]], "", missed
-    )
+    marks = marks[:, [columns.get(tag, -1) for tag in (*known, *missed)]]
+    return TrueLabels(table.path, marks, never_predicted=missed, without_output=unmet)
 
 
 def vote(reading: LoadedAnswers, rules: Rules) -> Agreement:
