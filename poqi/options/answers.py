@@ -114,7 +114,7 @@ def _add_outputs_options(parser: argparse.ArgumentParser, *, has_data_set: bool)
             "--data-set",
             choices=DATA_SETS,
             metavar="NAME",
-            help=f"test set of --model or of bundled outputs: {', '.join(DATA_SETS)}",
+            help="cifar10 (default), fashion_mnist, svhn: bundled outputs, or --model's inputs",
         )
     data.add_argument(
         "--nodes",
