@@ -3,6 +3,7 @@
     python benchmarks/check.py
     python benchmarks/check.py --beside OLD/.venv/bin/python
     python benchmarks/check.py --sizes
+    python benchmarks/check.py --lost-message
     python benchmarks/check.py --nearby --beside OLD/.venv/bin/python
 
 The first table includes Python's start-up time.  The second compares the ``full`` and ``reduced``
@@ -13,6 +14,7 @@ installations, and whether it loads numba.  ``--only WORDS`` selects the command
 that end with all verdicts within 3.5 times its CPU time; with ``--beside``, its time there.
 
 ``--sizes`` divides the CPU time of the table of sizes by that of README's check.
+``--lost-message`` does so for the table of ``synchronous`` with one lost message.
 """
 
 import argparse
@@ -64,6 +66,8 @@ SIZES = "check -n 3-7 -f 1-3"
 LOSSY = "--network lossy --losses 1"
 ASYNCHRONOUS = "--network asynchronous"
 CRASH, SILENCE, NONE = (f"--fault {fault}" for fault in ("crash", "silence", "none"))
+
+LOST_MESSAGE = f"check -n 4-7 -f 1-3 --profile synchronous {LOSSY} --property agreement"
 
 CHANGES = {
     "paper": (
@@ -200,13 +204,13 @@ def count_quick_questions(unit_python: str, questions: Sequence[str]) -> None:
     print(f"{quick} of {len(questions)} have all verdicts within {MOST_TIMES} units")
 
 
-def time_table_of_sizes() -> None:
-    """Print the CPU time of the table of sizes beside README's check, each with an empty cache."""
+def time_table_of_sizes(command: str) -> None:
+    """Print the CPU time of a table of sizes beside README's check, each with an empty cache."""
     before, table, after = (
-        measure_first_time(sys.executable, arguments)[0] for arguments in (README, SIZES, README)
+        measure_first_time(sys.executable, arguments)[0] for arguments in (README, command, README)
     )
     unit = (before + after) / 2
-    print(f"poqi {SIZES}: {table:.1f} s, {table / unit:.1f} times README's check ({unit:.1f} s)")
+    print(f"poqi {command}: {table:.1f} s, {table / unit:.1f} times README's check ({unit:.1f} s)")
 
 
 def compare_engines() -> None:
@@ -239,10 +243,11 @@ def main() -> None:
     parser.add_argument("--only", metavar="WORDS", default="", help="time only these commands")
     parser.add_argument("--nearby", action="store_true", help="ask questions near README's check")
     parser.add_argument("--sizes", action="store_true", help="time the table of sizes")
+    parser.add_argument("--lost-message", action="store_true", help="time a table with one loss")
     options = parser.parse_args()
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
-    if options.sizes:
-        time_table_of_sizes()
+    if options.sizes or options.lost_message:
+        time_table_of_sizes(SIZES if options.sizes else LOST_MESSAGE)
         return
     if options.nearby:
         questions = [arguments for arguments in NEARBY if options.only in arguments]

@@ -109,7 +109,10 @@ class RunProbabilities(NamedTuple):
     crashes: float
     """Probability that a faulty node crashes in a round, if it can crash."""
     loses: float
-    """Probability that the network loses a message, until the question's loss limit is reached."""
+    """Probability that a message is lost, until the question's loss limit is reached.
+
+    In ``synchronous``, it is the probability that a round loses messages.
+    """
 
 
 def draw_probabilities(instance: Instance, random: Random) -> RunProbabilities:
@@ -139,7 +142,7 @@ def draw_probabilities(instance: Instance, random: Random) -> RunProbabilities:
         slowness={node: random.choice((1, 1, slowest)) for node in range(instance.config.nodes)},
         late={kind: random.choice((0.0, 0.0, 0.3, 0.9)) for kind in kinds},
         crashes=random.choice((0.05, 0.2, 0.5)) if instance.fault.crashes else 0.0,
-        loses=random.choice((0.02, 0.2, 0.5)),
+        loses=random.choice((0.1, 0.3, 0.5) if instance.config.has_broadcast else (0.02, 0.2, 0.5)),
     )
 
 

@@ -7,6 +7,7 @@ arrives in each round.
 """
 
 from abc import ABC, abstractmethod
+from collections.abc import Iterator
 from heapq import heappop, heappush
 from random import Random
 
@@ -221,14 +222,10 @@ class _LockStep(_Schedule):
 
     def _begin_round(self) -> None:
         """Schedule the events of the new round, except for lost messages."""
-        losses = self._rounds.losses
-        for node, event, sure in self._rounds.due():
-            if isinstance(event, Received):
-                if losses and self.random.random() < self.chances.loses:
-                    losses -= 1
-                    continue
-                if not sure and self.random.random() < UNSURE_IS_LOST:
-                    continue
+        not_lost = self._lose_by_round() if self.config.has_broadcast else self._lose_by_message()
+        for node, event, sure in not_lost:
+            if not sure and self.random.random() < UNSURE_IS_LOST:
+                continue
             if not isinstance(event, RoundEnded):
                 self.schedule(node, event)
         for node in self.execution.run.running[len(self.instance.honest) :]:
@@ -237,6 +234,37 @@ class _LockStep(_Schedule):
         for node in self.instance.honest:
             while self.can_forge and self.random.random() < self.chances.byzantine:
                 self.forge(node)
+
+    def _lose_by_message(self) -> Iterator[tuple[int, Event, bool]]:
+        """Toss a coin for each message, and yield the due events that are not lost.
+
+        This favours early losses, which leave later views and samples to show the damage.
+        """
+        losses = self._rounds.losses
+        for node, event, sure in self._rounds.due():
+            if losses and isinstance(event, Received) and self.random.random() < self.chances.loses:
+                losses -= 1
+            else:
+                yield node, event, sure
+
+    def _lose_by_round(self) -> Iterator[tuple[int, Event, bool]]:
+        """Toss one coin for the round, and yield the due events that are not lost.
+
+        In a broadcast, a coin for each message would spend nearly all losses in the first round,
+        where relays make up for them.  Most later messages repeat what their recipient knows.
+        """
+        losses, due, lost = self._rounds.losses, list(self._rounds.due()), []
+        if losses and self.random.random() < self.chances.loses:
+            news = [
+                (node, event) for node, event, sure in due if sure and self._is_news(node, event)
+            ]
+            lost = self.random.sample(news, min(self.random.randint(1, losses), len(news)))
+        return ((node, event, sure) for node, event, sure in due if (node, event) not in lost)
+
+    def _is_news(self, node: int, event: Event) -> bool:
+        """Return whether ``event`` is a message that would change ``node``."""
+        before = self.execution.states[node]
+        return isinstance(event, Received) and self.player.effect(node, event)[0] != before
 
     def schedule_consequences(self, executed: ExecutedStep) -> None:
         """Do nothing: :meth:`go_on` schedules all messages."""

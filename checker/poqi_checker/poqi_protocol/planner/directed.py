@@ -3,6 +3,10 @@
 They use no reduction and no proof, and come from :mod:`..adversary.simulation`.  They cannot show
 that a property holds, and their counterexamples are not yet shortened.  Which runs are played,
 and in which order, depends only on the question.
+
+A lost message can *split* the evidence of ``synchronous``: honest nodes then count different votes.
+That changes a label only near a tie.  So the next runs are *repeats*, which have the same seed and
+faulty nodes, and other predictions.
 """
 
 from collections import Counter
@@ -19,11 +23,16 @@ from poqi_checker.poqi_protocol.adversary.simulation import draw_divided_instanc
 from poqi_checker.poqi_protocol.results.cache import has_passed, note_passes
 from poqi_checker.poqi_protocol.results.counterexamples import confirm
 from poqi_checker.question import Question
-from poqi_core.properties import EVERY_PROPERTY, Property
+from poqi_core.properties import EVERY_PROPERTY, Property, property_named
 from poqi_core.runs.run import Run
 
 _BITS = range(12)
 """The binary digits of a number of runs."""
+
+_SAME_EVIDENCE = property_named("evidence-agreement")
+
+_REPEATS = 15
+"""The number of repeats after a run that splits the evidence."""
 
 
 class RandomRuns:
@@ -32,7 +41,7 @@ class RandomRuns:
     Attributes:
         question: the question whose runs are drawn.
         violations: the name of each violated property -> ``(instance, counterexample)``.
-        runs: the number of runs so far, with those that were skipped.
+        runs: the number of runs so far, with repeats and with those that were skipped.
         played: those of the runs that an answer may report: this check has played them for all
             its properties, or an earlier one that the cache remembers.
         error: the first exception of an edited rule; its run was given up.
@@ -47,12 +56,15 @@ class RandomRuns:
         self.aim: Aim | None = None
         self.question = question
         self._draws = draw_cases(question)
+        self._repeats_splits = _can_lose_votes(question) and question.predictions is None
+        self._next_repeats: list[tuple[Instance, str]] = []
+        self._repeats = 0
 
     def play(self, runs: int, is_enough: Callable[[], bool]) -> None:
         """Go on up to that many ``runs`` in all, or until ``is_enough`` returns True.
 
         A property is not judged again in the runs that it has survived with the same code, in an
-        earlier check.
+        earlier check.  A series with repeats skips nothing, as each run decides which comes next.
 
         Raises:
             ExhaustedError: the budget of the running search is used up.
@@ -62,6 +74,8 @@ class RandomRuns:
         # The code of a user's property is not part of what the cache knows.
         known = {entry.for_protocol(self.question.config) for entry in EVERY_PROPERTY}
         keys = {one: (subject, one.name, repr(self.aim)) for one in self.properties if one in known}
+        if self._repeats_splits:
+            keys = {}
         before = {one: _runs_survived(keys[one]) if one in keys else 0 for one in self.properties}
         survived = dict(before)
         while self.runs < runs and not is_enough():
@@ -79,23 +93,43 @@ class RandomRuns:
     def _play_next(self, properties: Sequence[Property]) -> Instance:
         """Draw the next instance, and play its run if one of ``properties`` applies to it."""
         check_budget()
+        aim, may_repeat = None, False
         if self.aim is not None and self.aim.steers(self.runs, self.question.nodes):
             aim, seed = self.aim, f"steered {self.runs}"
             instance = draw_divided_instance(self.question, Random(self.runs))
+        elif self._next_repeats:
+            instance, seed = self._next_repeats.pop()
         else:
-            aim, (instance, seed) = None, next(self._draws)
+            instance, seed = next(self._draws)
+            # With many losses most runs split.  About half of the runs must remain new ones.
+            may_repeat = self._repeats_splits and 2 * self._repeats <= self.runs
         asked = [entry for entry in properties if entry.premise(instance.predicted_by_honest)]
+        judged = [*asked, _SAME_EVIDENCE] if may_repeat else asked
         try:
-            drawn = run_of(self.question, instance, asked, Random(seed), aim) if asked else None
+            drawn = run_of(self.question, instance, judged, Random(seed), aim) if judged else None
         except RuleRaisesError as error:
             self.error, drawn = self.error or error, None
         self.runs += 1
+        if may_repeat and drawn is not None and _SAME_EVIDENCE.name in drawn.violated:
+            self._plan_repeats(instance, seed)
         for entry in asked:
             if drawn is not None and entry.name in drawn.violated:
                 run = up_to_violation(drawn.run, entry)
                 confirm(run, entry)
                 self.violations[entry.name] = instance, run
         return instance
+
+    def _plan_repeats(self, instance: Instance, seed: str) -> None:
+        same_faulty, random = replace(self.question, byzantine=instance.byzantine), Random(seed)
+        self._next_repeats = [
+            (draw_divided_instance(same_faulty, random), seed) for _ in range(_REPEATS)
+        ]
+        self._repeats += _REPEATS
+
+
+def _can_lose_votes(question: Question) -> bool:
+    """Return whether single lost messages can split the evidence."""
+    return question.config.has_broadcast and question.losses > 0
 
 
 def _note_survival(survived: Mapping[Hashable, int]) -> None:
@@ -120,11 +154,13 @@ def _runs_survived(key: Hashable) -> int:
 def draw_cases(question: Question) -> Iterator[tuple[Instance, str]]:
     """Yield the instance and the seed of each run.
 
-    An instance has the same runs in every question.  So a violation is found again at once if only
-    its instance is checked.
+    Each run of an instance is also among its first runs if only that instance is checked.  So a
+    violation is found again at once.  For this to be true of repeats, their questions give the same
+    seeds to all instances with the same faulty nodes.
     """
     random, visits = Random(0), Counter[object]()
     while True:
         instance = draw_instance(question, random)
-        visits[instance.predicted] += 1
-        yield instance, f"{instance.predicted} {visits[instance.predicted]}"
+        key = instance.byzantine if _can_lose_votes(question) else instance.predicted
+        visits[key] += 1
+        yield instance, f"{key} {visits[key]}"
