@@ -228,6 +228,34 @@ def test_a_trace_replays_and_says_how_it_stores_the_crashed_node(liars, kind, tm
     assert trace.breach.property == "termination"
 
 
+@pytest.mark.slow
+def test_a_trace_has_the_decisions_of_its_evaluation(tmp_path):
+    met, path = set(), tmp_path / "run.itf.json"
+    for seed in seed_range(ci=10, soak=200):
+        random = np.random.default_rng(seed)
+        crashed, liar = random.permutation(5)[:2].tolist()
+        result = poqi.evaluate(
+            draw_scores(random, 5, random.integers(4, size=9)),
+            crashed_nodes=[crashed],
+            faulty_nodes=[liar] if seed % 2 else [],
+            profile=PROFILES[seed % 5],
+        )
+        stuck = result.vote.run.stuck_by_crash
+        sample = stuck[-1] if stuck else 7
+        result.explain(sample).save(path)
+        trace = poqi_traces.read(path)
+        poqi_traces.replay(trace)
+        violated = trace.breach and trace.breach.property
+        if stuck:
+            assert violated == "termination", "no step is left, so the protocol alone has stopped"
+        if violated in (None, "termination"):  # Other traces end at their violation.
+            for node, history in result.vote.histories.items():
+                replayed = trace.snapshots[-1].records[node].history
+                assert dict(replayed).get(sample) == dict(history).get(sample), seed
+        met.add(bool(stuck))
+    assert met == {True, False}
+
+
 def test_a_label_needs_a_vote_however_many_nodes_are_down():
     assert "needs at least 1 vote)" in text_of(unanimous(4, [0, 1], "synchronous").explain(0))
 

@@ -307,7 +307,7 @@ def voter_records(findings: VoteFindings) -> VoterRecords:
     """
     truth = findings.truth if has_truth(findings) else None
     votes = findings.votes
-    if findings.crashed:
+    if findings.unsent is not None:
         votes = findings.predictions.copy()
         votes[[*findings.crashed]] = findings.unsent
     records = VoterRecords.of(votes, findings.labels if truth is None else truth)
