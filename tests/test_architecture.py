@@ -50,7 +50,7 @@ MAY_IMPORT = {
 ORDER = {
     "poqi_core": "messages node protocols runs",
     "poqi_common": "",
-    "poqi_traces": "itf shrinking counterfactuals text drawings custom",
+    "poqi_traces": "itf shrinking counterfactuals text drawings custom tla",
     "poqi_checker": "engine symbolic actors composable question poqi_protocol answer examples",
     "poqi_checker.poqi_protocol": "results assumptions adversary monolithic compositional "
     "conformance proofs evidence planner analyses",

@@ -14,7 +14,7 @@ COMMANDS = tuple(module.name.replace("_", " ") for module in iter_modules(__path
 
 FAMILIES = {
     "cluster": "Let models on several machines agree",
-    "trace": "Repeat or shorten a recorded run",
+    "trace": "Repeat, shorten or validate a recorded run",
     "paper": "Repeat the experiments of the paper",
 }
 """Command family (the first word of a two-word command) -> its summary in ``poqi --help``."""

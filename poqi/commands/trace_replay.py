@@ -19,18 +19,13 @@ not a recorded run, 3 unknown; for several files, the highest.
 """
 
 import argparse
-import json
-from collections import Counter
 
 from poqi.arguments.readings import parse_changes
 from poqi.checking.recorded import read_run
 from poqi.checking.replay_answer import ReplayAnswer, answer_replay
-from poqi.command_line.errors import failure
+from poqi.command_line.several_files import print_answers
 from poqi.options.common import add_readings_options
 from poqi.options.recorded import add_protocol_file_option
-from poqi_common.errors import COMMAND, Exit
-from poqi_common.terminal import print_message, printable
-from poqi_core.version import format_fields
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -47,39 +42,9 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Replay the runs, and print whether the results are the same."""
     readings = parse_changes(arguments.profile or "paper", arguments.reading)
-    if len(arguments.files) > 1:
-        return _replay_several(arguments, readings)
-    answer = _replay(arguments.files[0], arguments, readings)
-    if arguments.json:
-        print(json.dumps(answer.fields))
-    else:
-        print_message("\n".join(answer.lines))
-    return answer.status
 
+    def replay(file: str) -> ReplayAnswer:
+        recorded = read_run(file, arguments.protocol)
+        return answer_replay(recorded, arguments.property, arguments.profile, readings)
 
-def _replay_several(arguments: argparse.Namespace, readings: dict[str, str]) -> Exit:
-    """Print a line for each file, and count them."""
-    highest, counts = Exit.OK, Counter[str]()
-    for file in arguments.files:
-        try:
-            answer = _replay(file, arguments, readings)
-        except Exception as error:  # An edited rule can fail on one run, and work on the next.
-            said, status = failure(error, COMMAND.get())
-            fields = {**format_fields(1, "schema"), "file": file, "error": said}
-            brief = "not replayed: " + said.removeprefix(f"{file}: ")
-            answer = ReplayAnswer(status, fields, [], brief, "not replayed")
-        if arguments.json:
-            print(json.dumps(answer.fields), flush=True)
-        else:
-            print_message(printable(f"{file}: {answer.brief}"))
-        highest = max(highest, answer.status)
-        counts[answer.group] += 1
-    if not arguments.json:
-        groups = ", ".join(f"{count} {group}" for group, count in counts.most_common())
-        print_message(f"{len(arguments.files)} files: {groups}")
-    return highest
-
-
-def _replay(file: str, arguments: argparse.Namespace, readings: dict[str, str]) -> ReplayAnswer:
-    recorded = read_run(file, arguments.protocol)
-    return answer_replay(recorded, arguments.property, arguments.profile, readings)
+    return print_answers(arguments.files, replay, failed="not replayed", as_json=arguments.json)

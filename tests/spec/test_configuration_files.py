@@ -16,10 +16,10 @@ from poqi_checker.question import Question
 from poqi_core.config import Config
 from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED, LITERAL, PAPER, REGISTER, Readings
+from poqi_traces.tla.translation import constants
 from tests.soaking import scaled
 from tests.spec.helpers import tlc
 from tests.spec.helpers.compared_graphs import IN_NO_COMPARISON
-from tests.spec.helpers.translation import constants
 
 needs_tlc = pytest.mark.skipif(bool(tlc.missing()), reason=tlc.missing())
 
@@ -70,7 +70,7 @@ def test_the_first_command_of_the_page_finds_the_violation_of_agreement(tmp_path
 def test_no_module_uses_one_that_the_stored_comparisons_leave_out() -> None:
     for path in tlc.SPEC.glob("*.tla"):
         named = {*re.findall(r"\w+", path.read_text(encoding="utf-8"))}
-        assert named & IN_NO_COMPARISON <= {path.stem}
+        assert path.stem in IN_NO_COMPARISON or not named & IN_NO_COMPARISON
 
 
 def test_for_each_profile_something_must_hold_and_something_must_break() -> None:
@@ -83,6 +83,7 @@ def test_every_module_is_reached_from_one_that_tlc_is_given() -> None:
     modules = {path.stem: path.read_text(encoding="utf-8") for path in tlc.SPEC.glob("*.tla")}
     reached: set[str] = set()
     waiting = ["MCAgreement", "MCPoQI", "MCMembers", "MCRounds", "Simulation", "Ledger"]
+    waiting += ["TraceAsynchronous", "TraceRounds"]
     while waiting:
         name = waiting.pop()
         if name in modules and name not in reached:

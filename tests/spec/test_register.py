@@ -23,9 +23,9 @@ from poqi_core import PROFILES, Clause
 from poqi_core.node.node_in_step import Node
 from poqi_core.node.reasons_to_ignore import Reason
 from poqi_core.readings import REGISTER, Reading, parse_value, with_changes
+from poqi_traces.tla.tlc import SPEC
 from tests.soaking import scaled
 from tests.spec.helpers.configurations import table
-from tests.spec.helpers.tlc import SPEC
 
 ROOT = SPEC.parent
 TESTS = ROOT / "tests" / "core"

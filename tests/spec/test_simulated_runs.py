@@ -12,11 +12,12 @@ from pathlib import Path
 import pytest
 
 from poqi_checker.instance import Instance
+from poqi_traces.tla.values import Function, Value
 from tests.soaking import scaled, seed_range
 from tests.spec.helpers import tlc
 from tests.spec.helpers.configurations import Configuration, parsed
 from tests.spec.helpers.replayed_core import Core
-from tests.spec.helpers.tla_value import Function, Reader, Value, entries, field
+from tests.spec.helpers.tla_value import Reader, entries, field
 from tests.spec.helpers.translation import environment
 
 pytestmark = pytest.mark.slow  # Runs TLC.

@@ -11,9 +11,11 @@ from poqi_checker.poqi_protocol.analyses.membership import (
     ChangingMembers,
     MembersChange,
 )
+from poqi_traces.tla.translation import NO_LABEL, of_state
+from poqi_traces.tla.values import function, written
 from tests.spec.helpers import tlc
-from tests.spec.helpers.tla_value import entries, function, written
-from tests.spec.helpers.translation import NO_LABEL, environment, of_state
+from tests.spec.helpers.tla_value import entries
+from tests.spec.helpers.translation import environment
 
 CHANGE = MembersChange((0, 0), ((0, 0), (0, 0)), (1, None))
 """A change in a group of two nodes: node 0 leaves, node 1 becomes node 0, a new node 1 joins."""

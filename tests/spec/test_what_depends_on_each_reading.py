@@ -15,8 +15,8 @@ from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
 from poqi_checker.question import Question
 from poqi_core.readings import PROFILES, REGISTER, Reading, Readings, with_changes
+from poqi_traces.tla.tlc import SPEC
 from tests.soaking import scaled
-from tests.spec.helpers.tlc import SPEC
 
 SECTION = (
     (SPEC / "README.md").read_text(encoding="utf-8").split("## What depends on each reading")[1]

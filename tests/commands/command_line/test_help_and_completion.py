@@ -109,7 +109,7 @@ entry()
     ("line", "offered"),
     [
         ("poqi ce", ["certify "]),
-        ("poqi trace ", ["replay", "shrink"]),
+        ("poqi trace ", ["replay", "shrink", "validate"]),
         ("poqi check --network l", ["lossy "]),
         ("poqi check --reading decide=", ["commits", "obey"]),
         ("poqi show out.", ["out.itf.json "]),

@@ -12,13 +12,13 @@ from functools import cache
 from hashlib import sha256
 from pathlib import Path
 
+from poqi_traces.tla.tlc import SPEC, Model
 from tests.spec.helpers.explored_core import Explored
-from tests.spec.helpers.tlc import SPEC, Model
 
 FILE = Path(__file__).parents[1] / "compared_graphs.txt"
 
-IN_NO_COMPARISON = {"MCAgreement"}
-"""The modules that TLC never reads for a comparison, as no other module extends them."""
+IN_NO_COMPARISON = {"MCAgreement", "TraceAsynchronous", "TraceRounds", "TraceSteps"}
+"""The modules that TLC never reads for a comparison, as no compared module extends them."""
 
 
 def digest_of(model: Model, explored: Explored, spec: Path = SPEC) -> str:

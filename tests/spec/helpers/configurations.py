@@ -9,8 +9,9 @@ from poqi_checker.instance import Instance, parse_patterns
 from poqi_checker.question import Question
 from poqi_core.readings import PROFILES, with_changes
 from poqi_core.runs.faults_and_networks import Partition, parse_partition
-from tests.spec.helpers.tlc import SPEC, Model
-from tests.spec.helpers.translation import environment, losing
+from poqi_traces.tla.tlc import SPEC, Model
+from poqi_traces.tla.translation import losing
+from tests.spec.helpers.translation import environment
 
 TABLE = SPEC / "configurations.txt"
 LARGER = SPEC / "larger-configurations.txt"
@@ -120,7 +121,7 @@ def model_of(instance: Instance, network: str, inputs: int = 0) -> Model:
     statements = ["INIT Init", "NEXT Next", "INVARIANT Reported"]
     constants = environment(instance, inputs)
     if network in ("rounds", "lossy"):
-        constants |= losing(instance)
+        constants |= losing(instance.losses, instance.partition)
     return Model(MODULES[network], constants, statements)
 
 

@@ -18,19 +18,13 @@ from poqi_checker.poqi_protocol.monolithic.system import HonestMessage, PoqiSyst
 from poqi_core.history import Record
 from poqi_core.messages.events import BallotTimeOut, Event, Received, RoundEnded, Sample, TimeOut
 from poqi_core.messages.quoted_signatures import Statement
+from poqi_traces.tla.translation import of_event, of_patterns, of_record, of_state
+from poqi_traces.tla.values import Value, function
 from tests.checker.helpers.plain_rounds import PlainRounds, properties_of
 from tests.checker.helpers.plain_rounds import World as Rounds
 from tests.checker.helpers.silent_observer import SilentObserver
 from tests.spec.helpers.state_graph import GlobalState, StateGraph, Transition
-from tests.spec.helpers.tla_value import Value, function
-from tests.spec.helpers.translation import (
-    batches,
-    of_event,
-    of_packet,
-    of_patterns,
-    of_record,
-    of_state,
-)
+from tests.spec.helpers.translation import batches, of_packet
 
 _OF_ROUNDS = ("predicted", "state", "shown", "due", "next_round", "told", "on_record", "signing")
 

@@ -9,15 +9,9 @@ from poqi_core.messages.events import Event
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import IgnoredEvent
 from poqi_core.step import step
-from tests.spec.helpers.tla_value import Value
-from tests.spec.helpers.translation import (
-    batches,
-    of_event,
-    of_fact,
-    of_packet,
-    of_record,
-    of_state,
-)
+from poqi_traces.tla.translation import of_event, of_record, of_state
+from poqi_traces.tla.values import Value
+from tests.spec.helpers.translation import batches, of_fact, of_packet
 
 
 class Taken(NamedTuple):

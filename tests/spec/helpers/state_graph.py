@@ -4,7 +4,8 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple, TypeAlias
 
-from tests.spec.helpers.tla_value import Function, Value, entries, written
+from poqi_traces.tla.values import Function, Value, written
+from tests.spec.helpers.tla_value import entries
 
 GlobalState: TypeAlias = tuple[Value, ...]
 """A global state: the values of all variables of a TLA+ module, in a fixed order."""

@@ -1,0 +1,1 @@
+"""Runs in TLA+, and their validation by TLC against the specification."""
