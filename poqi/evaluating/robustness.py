@@ -141,7 +141,9 @@ class Robustness:
         if self.undetermined is not None:
             headline = "Undetermined"
         figures = figure_table(_HEADER, _titled_rows(self), _FORMATS)
-        remarks = (tag("p.verdict", remark) for remark in _compare_with_certify(self))
+        remarks = (
+            tag("p.verdict", f"One liar is {remark}.") for remark in _compare_with_certify(self)
+        )
         return vote_report(self.vote).with_analysis(
             ShortAnswer(headline, _summarize(self), is_alarming=not share),
             section("If one or two lie", self.scope, figures, *remarks),
@@ -179,8 +181,8 @@ def _compare_with_certify(answer: Robustness) -> Iterator[str]:
         certify = spell_either(command="poqi certify -f ", call="poqi.certify with faults=")
         liars = "liar" if faults == 1 else f"{faults} liars"
         yield (
-            f"Here a liar is the same model on all samples; {certify}{faults} takes the worst "
-            f"{liars} for each sample, so its figure can be lower."
+            f"the same model on all samples; {certify}{faults} takes the worst "
+            f"{liars} for each sample, so its figure can be lower"
         )
 
 
@@ -301,8 +303,8 @@ def as_text(answer: Robustness) -> str:
         ("random lies", "one run each"),
         ("guaranteed", "against every lie and every order of messages"),
         ("one machine", "guaranteed by a majority vote on one trusted machine"),
+        *(("one liar", remark) for remark in _compare_with_certify(answer)),
         ("worst pair", _worst_pair_of(answer)),
         ("code proved", answer.code_proved or ""),
     ]
-    head = " ".join([_summarize(answer), *_compare_with_certify(answer)])
-    return "\n".join([fitted(head), "", fitted_table(rows), "", scope_table(scope)])
+    return "\n".join([fitted(_summarize(answer)), "", fitted_table(rows), "", scope_table(scope)])

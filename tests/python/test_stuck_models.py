@@ -78,6 +78,7 @@ def count_firm_contradictions(votes: np.ndarray, model: int) -> int:
     return count
 
 
+@pytest.mark.slow
 def test_a_model_is_called_stuck_exactly_if_a_recount_says_so() -> None:
     met = set()
     for seed in seed_range(ci=36, soak=600):
@@ -105,6 +106,7 @@ def test_a_model_is_called_stuck_exactly_if_a_recount_says_so() -> None:
     assert len(met) == 4
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("defects", "is_stuck", "answer"),
     [

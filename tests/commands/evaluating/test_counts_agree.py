@@ -13,11 +13,11 @@ import poqi
 from poqi.main import main
 from tests.commands.evaluating.test_html import words
 from tests.selection import as_slow
-from tests.soaking import seed_range
+from tests.soaking import scaled, seed_range
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 
-SAMPLES = 20
+SAMPLES = scaled(ci=10, soak=25)
 CLASSES = np.array(["ant", "bee", "cow"])
 FILES = "--html report.html --save-labels agreed.csv --per-sample samples.csv"
 

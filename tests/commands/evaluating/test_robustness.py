@@ -37,9 +37,9 @@ def test_a_sentence_a_table_and_the_scope(capsys: pytest.CaptureFixture[str]) ->
         "If one of your 7 models lies, the agreed label is still right for at least "
         f"{worst:.1f} % of the samples, whatever the liar does; if two lie, for "
         f"{pair.split()[-2][:-1]} %. The protocol runs between machines, where 2 honest votes can "
-        "come too late. Here a liar is the same model on all samples; poqi certify -f 2 takes the "
-        "worst 2 liars for each sample, so its figure can be lower."
+        "come too late."
     )
+    assert "poqi certify -f 2 takes the worst 2 liars for each sample" in " ".join(scope.split())
     assert scope.splitlines()[:3] == [
         "Scope",
         "  protocol    profile hardened with f = 2",

@@ -55,7 +55,6 @@ def test_three_commands_name_the_settings_of_their_three_figures(run) -> None:
     assert f"wrong one. That is between machines, where {ONE_LATE}." in words()
 
 
-@pytest.mark.slow  # Plays attacks.
 def test_a_witness_names_its_setting(run) -> None:
     text = run("certify -f 1 --profile hardened --witness 9")
     assert "No lies can" in text
@@ -79,6 +78,7 @@ def test_results_in_python_name_their_setting() -> None:
     assert "every honest vote counts" in repr(poqi.certify(VOTES, TRUTH, profile="synchronous"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "hint", "models"),
     [
@@ -152,7 +152,7 @@ def certify_wrong_models(profile: str, nodes: int, faults: int) -> str:
     return str(result.certified.argmin() - 1)
 
 
-@pytest.mark.parametrize("nodes", [4, 5, *as_slow(6, 7, 8, 9, 10)])
+@pytest.mark.parametrize("nodes", [4, *as_slow(5, 6, 7, 8, 9, 10)])
 def test_the_table_for_choosing_n_and_f_is_certified(nodes: int) -> None:
     cells = [
         " / ".join(certify_wrong_models(one, nodes, faults) for one in ("hardened", "synchronous"))
