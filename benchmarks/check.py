@@ -3,6 +3,7 @@
     python benchmarks/check.py
     python benchmarks/check.py --beside OLD/.venv/bin/python
     python benchmarks/check.py --sizes
+    python benchmarks/check.py --validate --repeats 3
     python benchmarks/check.py --lost-message
     python benchmarks/check.py --nearby --beside OLD/.venv/bin/python
 
@@ -13,7 +14,8 @@ installations, and whether it loads numba.  ``--only WORDS`` selects the command
 ``--nearby`` asks questions that are an option or two away from README's check, and counts those
 that end with all verdicts within 3.5 times its CPU time; with ``--beside``, its time there.
 
-``--sizes`` divides the CPU time of the table of sizes by that of README's check.
+``--sizes`` divides the CPU time of the table of sizes by that of README's check.  ``--validate``
+does so for TLC's validation of README's trace, and fails above 2.
 ``--lost-message`` does so for the table of ``synchronous`` with one lost message.
 """
 
@@ -213,6 +215,23 @@ def time_table_of_sizes(command: str) -> None:
     print(f"poqi {command}: {table:.1f} s, {table / unit:.1f} times README's check ({unit:.1f} s)")
 
 
+def time_validation(repeats: int) -> None:
+    """Print the median CPU time of validating README's trace, beside the check that finds it."""
+    checks, validations = [], []
+    for _ in range(repeats):
+        with TemporaryDirectory() as folder:
+            compile_bytecode(sys.executable, README, folder)
+            checks.append(time_command(sys.executable, f"{README} --trace out.json", folder).cpu)
+            timing = time_command(sys.executable, "trace validate out.json --json", folder)
+        if json.loads(timing.printed)["verdict"] != "confirmed":
+            sys.exit(f"TLC does not confirm README's trace: {timing.printed.decode()}")
+        validations.append(timing.cpu)
+    unit, spent = median(checks), median(validations)
+    print(f"trace validate: {spent:.1f} s, {spent / unit:.1f} times README's check ({unit:.1f} s)")
+    if spent > 2 * unit:
+        sys.exit("the validation may take at most twice as long as the check")
+
+
 def compare_engines() -> None:
     """Print how fast the engines ``full`` and ``reduced`` explore the same questions."""
     print(
@@ -239,13 +258,17 @@ def main() -> None:
     """Print the tables that the options ask for."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--beside", metavar="PYTHON", help="the Python of another installation")
-    parser.add_argument("--repeats", type=int, default=1, help="runs of each command with --beside")
+    parser.add_argument("--repeats", type=int, default=1, help="runs with --beside or --validate")
     parser.add_argument("--only", metavar="WORDS", default="", help="time only these commands")
     parser.add_argument("--nearby", action="store_true", help="ask questions near README's check")
     parser.add_argument("--sizes", action="store_true", help="time the table of sizes")
     parser.add_argument("--lost-message", action="store_true", help="time a table with one loss")
+    parser.add_argument("--validate", action="store_true", help="time TLC on README's trace")
     options = parser.parse_args()
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+    if options.validate:
+        time_validation(options.repeats)
+        return
     if options.sizes or options.lost_message:
         time_table_of_sizes(SIZES if options.sizes else LOST_MESSAGE)
         return

@@ -33,11 +33,12 @@ from pathlib import Path
 from resource import RUSAGE_CHILDREN, getrusage
 from typing import NamedTuple
 
-from spin_and_tlc import GCC_OPTIONS, tlc_archive
+from spin_and_tlc import GCC_OPTIONS
 
 import poqi_checker
 from poqi_checker.engine.compiled.array_format import NO_MASKS
 from poqi_checker.engine.compiled.machine_code import compile_search_functions
+from poqi_traces.tla.tlc import find_jar
 
 MODELS = Path(__file__).parent / "models"
 NAMES = ("two_phase_commit", "election", "raft", "broadcast", "abd")
@@ -176,7 +177,7 @@ def main() -> None:
         help="which (all)",
     )
     arguments = parser.parse_args()
-    archive = tlc_archive()
+    archive = find_jar()
     missing = [program for program in ("spin", "gcc", "java") if shutil.which(program) is None]
     if arguments.names == ["gossip"]:  # It needs none of the other tools.
         print(gossip_row(arguments.rounds))

@@ -46,7 +46,8 @@ def promised(file: Path) -> str | None:
 )
 def test_tlc_finds_what_the_file_says(file: Path, tmp_path: Path) -> None:
     module = "MCMembers.tla" if file.stem.startswith("Members") else "MCPoQI.tla"
-    checked = tlc.check(module, file.name, tlc.SPEC, tmp_path)
+    # A current TLC writes each counterexample beside the module.
+    checked = tlc.check(module, file.name, copytree(tlc.SPEC, tmp_path / "spec"), tmp_path)
     assert checked.violated == promised(file)
     assert checked.violated or "No error has been found" in checked.printed
 
