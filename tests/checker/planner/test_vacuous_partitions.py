@@ -107,3 +107,12 @@ def test_no_random_run_decides_where_agreement_is_called_vacuous(fault) -> None:
     assert (True, True) not in met
     assert (True, False) in met
     assert (False, True) in met
+
+
+@pytest.mark.slow
+def test_a_liar_completes_the_quorum_of_a_group_that_it_is_not_in() -> None:
+    question = split("0,1/2,3", BYZANTINE, case="AAA?")
+    instance = question.instance(question.predictions)
+    seeds = seed_range(ci=1_000, soak=5_000)
+    assert any(run_of(question, instance, [NOBODY_DECIDES], Random(one)).violated for one in seeds)
+    assert not vacuous.is_vacuous(question, question.properties[0])
