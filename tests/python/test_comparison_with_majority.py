@@ -40,6 +40,7 @@ def test_without_true_labels_nothing_is_compared():
     assert "is ahead" not in result._repr_html_()
 
 
+@pytest.mark.slow
 def test_json_counts_the_rows_of_the_table_of_samples(capsys):
     assert main(["evaluate", "--profile", "hardened", "--samples", "2000", "--json"]) == 0
     found = json.loads(capsys.readouterr().out)["against_majority"]

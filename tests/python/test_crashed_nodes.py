@@ -277,6 +277,7 @@ def test_the_guarantee_between_machines_is_said_to_ignore_the_crashes():
     assert "but without crashed_nodes" in text
 
 
+@pytest.mark.slow
 def test_a_crashed_model_that_guesses_casts_no_doubt(tmp_path):
     truth, guesses = np.random.default_rng(0).integers(5, size=(2, 300))
     rows = (f"c{one},c{one},c{one},c{guess}\n" for one, guess in zip(truth, guesses, strict=True))
@@ -324,6 +325,7 @@ def test_misuse_is_refused(crashed, arguments, message):
         unanimous(4, crashed, "hardened", **arguments)
 
 
+@pytest.mark.slow
 def test_numbers_and_crowds_are_told_to_exclude(tmp_path, capsys):
     numbers, crowd = tmp_path / "numbers.csv", tmp_path / "crowd.csv"
     numbers.write_text("w0,w1,w2\n1.5,1.6,1.7\n2.5,2.6,2.7\n")

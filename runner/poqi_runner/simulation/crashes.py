@@ -63,4 +63,4 @@ def find_helpful_timeout(config: Config, crashed: Collection[int]) -> str | None
         return None
     if config.uses_evidence:
         return "ballot" if config.has_ballots else None
-    return "vote" if config.rejects(config.nodes - len(crashed)) else None
+    return "vote" if config.nodes - len(crashed) >= config.objections_needed else None
