@@ -8,7 +8,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.arguments import spell_either
-from poqi_common.errors import IN_COMMAND
 from poqi_common.fitted_tables import fitted_table, table_of_first_models
 from poqi_common.output import AGREED_SETS
 from poqi_common.words import counted, percent
@@ -137,7 +136,7 @@ def summary_of(agreement: VoteFindings) -> Iterator[str]:
     nodes, total = count_running(agreement), agreement.labels.size
     decided = np.count_nonzero(agreement.labels != UNDECIDED)
     # An evaluation counts each label that its accuracy counts.  To agree takes two models.
-    is_evaluated = agreement.accuracy is not None or IN_COMMAND.get()
+    is_evaluated = spell_either(command=True, call=agreement.accuracy is not None)
     agreed = f"{'agrees' if nodes == 1 else 'agree'} on {decided - agreement.rests_on_one.sum():,}"
     outcome = f"decided {decided:,}" if is_evaluated else agreed
     holding = agreement.holds_if_one_lies.sum()
