@@ -30,7 +30,7 @@ from poqi_runner.reading.schema import Schema
 _MOST_OFFERS = 8
 """Maximum number of readings that are tried for a question."""
 
-_LONGEST_LINE = 2000
+_LONGEST_LINE = 500
 """Number of fields in a single row above which a question offers no readings.
 
 Each reading would take seconds to try, and have only one sample.

@@ -577,8 +577,9 @@ def _samples_in_columns(table: Table, shared: SharedColumns) -> list[str]:
 
 def _with_rows_of_models(table: Table, names: Sequence[str], shared: SharedColumns) -> TableLayout:
     """Return the layout with a model in each row, and a sample in each of the columns ``names``."""
+    taken = {*names}
     others = [
-        name for name, column in table.scalars.items() if name not in names and column.is_distinct
+        name for name, column in table.scalars.items() if name not in taken and column.is_distinct
     ]
     others.sort(
         key=lambda name: (name != shared.options.index_col, not (is_model(name) or is_name(name)))

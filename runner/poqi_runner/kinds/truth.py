@@ -505,7 +505,7 @@ def _ways_to_match_rows(
         DataError: there is no way.
     """
     # With one sample of each class, the labels look like the numbers of shuffled samples.
-    keys = [key for key in table.columns if key.cells.ndim == 1 and {key.name} != {*candidates}]
+    keys = [key for key in table.columns if key.cells.ndim == 1 and {key.name} != candidates.keys()]
     orders = dict(_orders(table, keys, search))
     # A file that was merely found nearby, and lacks samples, may belong to another test set.
     if not orders and search.files.truth is not None and search.files.is_truth_sure:

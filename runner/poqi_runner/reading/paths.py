@@ -109,10 +109,15 @@ def is_ignored(schema: Schema, name: str) -> bool:
     above = accumulate(path_of(name).split("/"), "{}/{}".format)
     return any(path in schema.ignore for path in above) or any(
         captured(pattern, path) is not None
-        for pattern in schema.ignore
-        if is_pattern(pattern) or pattern.isdecimal()
+        for pattern in _patterns_among(schema.ignore)
         for path in _spellings(name)
     )
+
+
+@lru_cache(maxsize=16)  # Each of thousands of columns is compared with the same paths.
+def _patterns_among(paths: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the paths that can match another name than their own."""
+    return tuple(path for path in paths if is_pattern(path) or path.isdecimal())
 
 
 def is_mentioned(schema: Schema, name: str) -> bool:

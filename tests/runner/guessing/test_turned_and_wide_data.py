@@ -46,6 +46,7 @@ def test_a_dict_of_lists_is_doubted_but_not_an_array_or_a_single_question():
     assert not doubt_about(TURNED.iloc[0].to_dict())
 
 
+@pytest.mark.slow
 def test_models_that_a_column_or_the_user_names_are_not_doubted(tmp_path):
     assert not doubt_about(TURNED.reset_index().melt("id", var_name="model", value_name="answer"))
     assert not doubt_about(TURNED, schema={"answer": "{model}"})
@@ -58,6 +59,7 @@ def test_samples_are_counted_before_the_cut(tmp_path):
     assert "is read as" not in screen_of(tmp_path / "all.json", "--samples", 1)
 
 
+@pytest.mark.slow
 def test_a_question_with_several_offers_has_the_template_too(tmp_path):
     random = np.random.default_rng(0)
     for name in "ann", "bob", "eve":
@@ -71,7 +73,7 @@ def test_a_question_with_several_offers_has_the_template_too(tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("labels", "models"), [(200, 3), (2001, 2)])
+@pytest.mark.parametrize(("labels", "models"), [(200, 3), (501, 2)])
 def test_labels_on_one_line_get_a_working_hint_without_a_long_search(
     labels, models, tmp_path, monkeypatch
 ):
@@ -85,6 +87,16 @@ def test_labels_on_one_line_get_a_working_hint_without_a_long_search(
     assert report_on(tmp_path, "--schema", "answer={sample}")["samples"] == labels
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(("labels", "has_offers"), [(40, True), (501, False)])
+def test_no_readings_are_tried_for_a_long_line(labels, has_offers, tmp_path):
+    for model in range(3):
+        votes = np.random.default_rng(model).integers(3, size=labels)
+        (tmp_path / f"m{model}.csv").write_text(",".join(map(str, votes)))
+    assert ("Choose a schema" in refusal_of(tmp_path, "--kind", "votes")) == has_offers
+
+
+@pytest.mark.slow
 def test_a_list_of_unused_files_names_five(tmp_path):
     for number in range(7):
         np.save(tmp_path / f"m{number}.npy", [0, 1, 1])

@@ -10,6 +10,7 @@ from PIL import Image
 
 import poqi
 from tests.runner.helpers.read_files import report_on, screen_of
+from tests.selection import as_slow
 
 MODELS, OUTPUTS = ["ann", "bob", "eve", "joe"], Path("outputs")
 LINE = "true labels not used: those of 3 samples that no output has"
@@ -40,7 +41,7 @@ def count(*options):
     return report_on(OUTPUTS, "--labels", "gold.csv", *options)["input"]["labels_without_output"]
 
 
-@pytest.mark.parametrize("prefix", ["q", ""])
+@pytest.mark.parametrize("prefix", ["q", *as_slow("")])
 def test_a_lost_batch_is_counted_but_not_what_the_user_takes_out(prefix):
     save_scores(prefix=prefix)
     Path("known.csv").write_text(f"id,label\n{prefix}0,0\n{prefix}1,1\n")
@@ -84,6 +85,7 @@ def test_the_keys_of_a_dict_or_a_series_are_counted_once(labels):
     assert "no output has" not in str(poqi.evaluate(votes, truth[:3].set_axis([7, 8, 9])))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "columns"),
     [
