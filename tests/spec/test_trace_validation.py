@@ -2,6 +2,7 @@
 
 import json
 import os
+import shlex
 import shutil
 import subprocess
 import sys
@@ -30,7 +31,6 @@ from poqi_core.runs.faults_and_networks import SILENCE, parse_partition
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces import Trace
 from poqi_traces.tla.kept_folder import keep_model
-from poqi_traces.tla.tlc import decline_statistics
 from poqi_traces.tla.trace_model import list_lacking, name_lacking_property
 from poqi_traces.trace import Breach, stored_property
 from tests.spec.helpers import tlc
@@ -98,9 +98,11 @@ def assert_lacks(answer: dict, words: str) -> None:
     assert f"the specification lacks {lacking}" in answer["reason"]
 
 
-def run_kept(command: str, home: Path) -> subprocess.CompletedProcess:
-    environment = os.environ | {"JAVA_TOOL_OPTIONS": decline_statistics(home)}
-    return subprocess.run(command, shell=True, capture_output=True, text=True, env=environment)
+def run_kept(command: str) -> subprocess.CompletedProcess:
+    """Run the command of ``--keep``, if it opts out of TLC's statistics."""
+    (home,) = (word for word in shlex.split(command) if word.startswith("-Duser.home="))
+    assert Path(home.partition("=")[2], ".tlaplus", "esc.txt").read_text() == "NO_STATISTICS\n"
+    return subprocess.run(command, shell=True, capture_output=True, text=True)
 
 
 # Tampered traces
@@ -152,12 +154,12 @@ def test_a_silent_node_sends_nothing(ask) -> None:
 
 
 @slow
-def test_a_run_that_can_go_on_is_no_deadlock_also_in_the_kept_folder(ask, tmp_path) -> None:
+def test_a_run_that_can_go_on_is_no_deadlock_also_in_the_kept_folder(ask) -> None:
     answer = ask(claiming(recorded("asynchronous"), "termination"), "--keep", "kept")
     assert answer["status"] == 1
     assert answer["is_behaviour"] is True
     assert "termination is not violated" in answer["reason"]
-    ran = run_kept(answer["tlc_command"], tmp_path)
+    ran = run_kept(answer["tlc_command"])
     assert ran.returncode != 0
     assert "The run is not confirmed" in ran.stdout
 
@@ -310,7 +312,7 @@ def test_several_files_give_the_highest_status_and_a_folder_each(tmp_path, capsy
     assert lying == f"{LYING}: confirmed: violates agreement"
     assert count == "3 files: 1 undetermined, 1 confirmed, 1 not validated"
     assert [folder.name for folder in kept.iterdir()] == ["2"]
-    ran = run_kept(command, tmp_path)
+    ran = run_kept(command)
     assert ran.returncode == 0, ran.stdout
     assert '"confirmed, violated:", {"agreement"}' in ran.stdout
 
@@ -324,12 +326,12 @@ def test_no_free_text_gets_into_a_kept_folder_and_no_file_of_the_user_is_lost(
     assert keep_model(trace, tmp_path)
     assert keep_model(replace(trace, origin=origin, **own), tmp_path)
     (tmp_path / "Run.cfg").write_text("mine")
-    before = {file: file.read_text() for file in tmp_path.iterdir()}
+    before = {file: file.read_text() for file in tmp_path.glob("*.*")}
     assert "stranger" not in "".join(before.values())
     assert main(["trace", "validate", str(LYING), "--keep", str(tmp_path)]) == 2
     assert "Run.cfg exists" in capsys.readouterr().err
     assert main(["trace", "validate", str(LYING), "--keep", str(tmp_path / "Run.cfg")]) == 2
-    assert {file: file.read_text() for file in tmp_path.iterdir()} == before
+    assert {file: file.read_text() for file in tmp_path.glob("*.*")} == before
 
 
 def validate_from(*folders: Path) -> subprocess.CompletedProcess:
@@ -350,6 +352,8 @@ def test_a_wheel_has_the_modules_and_stays_unchanged(tmp_path) -> None:
     installed = tmp_path / "installed"
     with ZipFile(wheel) as archive:
         archive.extractall(installed)
+    packed = {path.name for path in (installed / "poqi_spec").iterdir()}
+    assert packed == {path.name for path in tlc.SPEC.glob("*.tla") if "_TTrace_" not in path.name}
     before = {path: path.stat().st_mtime_ns for path in installed.rglob("*")}
     ran = validate_from(installed)
     assert ran.returncode == 0, ran.stderr

@@ -5,7 +5,14 @@ from pathlib import Path
 
 from poqi_common.errors import CommandError
 from poqi_common.output import MARK, check_writable, write_result
-from poqi_traces.tla.tlc import JAVA_OPTIONS, QUICK_START, SPEC, TLC_OPTIONS, require_tlc
+from poqi_traces.tla.tlc import (
+    JAVA_OPTIONS,
+    QUICK_START,
+    SPEC,
+    TLC_OPTIONS,
+    decline_statistics,
+    require_tlc,
+)
 from poqi_traces.tla.trace_model import build_model, list_lacking
 from poqi_traces.trace import Trace
 
@@ -32,6 +39,7 @@ def keep_model(trace: Trace, folder: Path) -> str | None:
         check_writable(folder / name)
     for name, text in files.items():
         write_result(folder / name, f"{text}\\* {MARK}\n")
-    java = "java", *JAVA_OPTIONS, *QUICK_START, "-cp", str(require_tlc())
+    home = decline_statistics(folder.absolute() / "tlc-home")
+    java = "java", *JAVA_OPTIONS, *QUICK_START, home, "-cp", str(require_tlc())
     paths = "-metadir", str(folder.absolute() / "states"), str(folder.absolute() / "Run.tla")
     return shlex.join([*java, "tlc2.TLC", *TLC_OPTIONS, *paths])
