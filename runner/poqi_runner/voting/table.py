@@ -134,11 +134,11 @@ def is_mask(agreement: VoteFindings) -> bool:
 def summary_of(agreement: VoteFindings) -> Iterator[str]:
     """Yield sentences that count the agreed, tied and undecided samples."""
     nodes, total = count_running(agreement), agreement.labels.size
-    decided = np.count_nonzero(agreement.labels != UNDECIDED)
+    labelled = np.count_nonzero(agreement.labels != UNDECIDED)
     # An evaluation counts each label that its accuracy counts.  To agree takes two models.
-    is_evaluated = spell_either(command=True, call=agreement.accuracy is not None)
-    agreed = f"{'agrees' if nodes == 1 else 'agree'} on {decided - agreement.rests_on_one.sum():,}"
-    outcome = f"decided {decided:,}" if is_evaluated else agreed
+    decided = f"decided {labelled:,}"
+    agreed = f"{'agrees' if nodes == 1 else 'agree'} on {labelled - agreement.rests_on_one.sum():,}"
+    outcome = spell_either(command=decided, call=decided if agreement.accuracy else agreed)
     holding = agreement.holds_if_one_lies.sum()
     holds = (
         f"; {holding:,} {'answer holds' if holding == 1 else 'answers hold'} if any one node lies"
@@ -157,7 +157,7 @@ def summary_of(agreement: VoteFindings) -> Iterator[str]:
         rule = rule_of(agreement.evidence)
         yield f"{rule[0].upper()}{rule[1:]}."
     yield from doubts_of(agreement)
-    if is_evaluated and agreement.tied.any():
+    if outcome == decided and agreement.tied.any():
         yield "A tie gets one of its labels, and counts as decided."
     if agreement.unreadable:
         yield f"T{about_unread(agreement.unreadable)[1:]}."
