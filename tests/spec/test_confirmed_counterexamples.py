@@ -65,8 +65,7 @@ def test_tlc_confirms_drawn_counterexamples(kind: str, seed: int) -> None:
     assert trace.run.network == network
     assert bool(trace.run.faulty) == (fault != "none")
     result = validate(trace, SECONDS)
-    if scaled(ci=False, soak=trace.run.config.uses_evidence) and "signers" in "".join(
-        result.lacking
-    ):
-        pytest.xfail("random liars choose signers freely; see spec/README.md")
+    if scaled(ci=False, soak=trace.run.config.uses_evidence):
+        if any("signers" in one or "keep early" in one for one in result.lacking):
+            pytest.xfail("random runs of the repairs can go beyond TLA+; see spec/README.md")
     assert result == CONFIRMED

@@ -219,6 +219,17 @@ def test_a_step_beyond_the_bounds_after_a_rest_is_undetermined(ask) -> None:
 
 
 @slow
+def test_a_kept_message_that_delays_a_timer_is_undetermined(ask) -> None:
+    votes = (
+        Delivery(0, Received(liar, ViewChange(liar, 6, True, Fraction(0)))) for liar in (2, 3, 4)
+    )
+    early = Delivery(1, Received(0, replace(PROPOSAL.message, view=6)), 1)
+    config = Config(6, 1, EXPERIMENTS, samples=1, keep_early=True)
+    steps = *votes, early, Delivery(1, TimeOut(5), 2)
+    assert_lacks(ask(recorded("rounds", *steps, config=config, start_view=5)), "keep early")
+
+
+@slow
 def test_rounds_without_the_next_sample_are_undetermined(ask) -> None:
     decision = Received(2, Decision(2, 0, 2))
     steps = Delivery(0, decision), Delivery(1, decision, 2)

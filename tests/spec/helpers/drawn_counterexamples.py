@@ -4,6 +4,7 @@ from random import Random
 
 import poqi
 from poqi_core.config import Config, ConfigError
+from poqi_core.messages.prediction import Batch
 from poqi_core.readings import PROFILES, REGISTER, with_changes
 from poqi_traces import Trace
 from tests.soaking import scaled
@@ -22,6 +23,12 @@ def draw_readings(random: Random, profile: str) -> dict[str, str]:
             return changes
 
 
+def has_batches(trace: Trace) -> bool:
+    """Return whether the nodes of a random run sign batches, as real ones do; TLA+ lacks these."""
+    events = (delivery.event for delivery in trace.run.deliveries)
+    return any(isinstance(getattr(event, "prediction", None), Batch) for event in events)
+
+
 def draw_counterexample(seed: int, profile: str, network: str, fault: str, method: str) -> Trace:
     """Ask random questions until one has a violation, and return a counterexample of some length.
 
@@ -37,6 +44,8 @@ def draw_counterexample(seed: int, profile: str, network: str, fault: str, metho
             for _ in range(2 if method in ("simulate", "auto") else 1)
         ]
         readings = draw_readings(random, profile) | ({"support": "1"} if is_repair else {})
+        if method == "composed" and readings.get("other_view") == "vote":
+            continue
         options = {"profile": profile, "readings": readings, "network": network, "fault": fault}
         options |= {"predictions": predictions}
         if network == "lossy":
@@ -50,6 +59,7 @@ def draw_counterexample(seed: int, profile: str, network: str, fault: str, metho
             result = poqi.check(nodes, faults, engine=method, max_states=2000, **options)
         traces = [one.trace for name, one in result.counterexamples.items() if name != "validity"]
         traces = [trace for trace in traces if 6 <= trace.steps <= scaled(ci=50, soak=200)]
+        traces = [trace for trace in traces if not has_batches(trace)]
         if traces:
             return max(traces, key=lambda one: (one.violation.property != "termination", one.steps))
     raise AssertionError("no drawn question has a violation")

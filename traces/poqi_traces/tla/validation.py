@@ -118,6 +118,8 @@ def _judge(trace: Trace, reached: list[_Reached]) -> Validation:
     complete = [one for one in reached if one.taken == trace.steps and one.agrees]
     if not complete:
         refusal = _find_refusal(reached)
+        if refusal.mismatch is not Mismatch.STATE and _BEYOND["early"] in max(reached).beyond:
+            return _lacks(_BEYOND["early"])  # To keep a message makes a round busy, so timers wait.
         if lacking := _name_lacking_bound(trace, refusal):
             return _lacks(lacking)
         return Validation(Verdict.REFUSED, False, refusal)
