@@ -53,7 +53,7 @@ def test_unnamed_tags_take_the_columns_by_position(read, truth):
 
 
 def test_the_ids_0_and_1_are_no_tag(read):
-    assert read(SCORES[1:3], TABLE[1:3].assign(id=[0, 1])) == (1, "")
+    assert read(SCORES[3:5], TABLE[3:5].assign(id=[0, 1])) == (1, "")
 
 
 def test_a_single_tag_has_a_single_column(read):
