@@ -198,7 +198,8 @@ def test_the_printed_schema_reads_the_same(
     (tmp_path / "schema.toml").write_text(guess.partition("\n\n")[0])
     assert main([*command, "--schema", str(tmp_path / "schema.toml")]) == 0
     again, schema = capsys.readouterr().out.split("The data was read by this schema:")
-    assert schema == guess
+    options = re.compile(r" --(schema|kind) \S+$", re.M)  # A suggested command repeats them.
+    assert options.sub("", schema) == options.sub("", guess)
     assert re.sub("time: .*\n", "", again) == re.sub("(layout|time): .*\n", "", report)
     assert said_in(vote_on(folder, schema=tmp_path / "schema.toml")) == world.said
 
