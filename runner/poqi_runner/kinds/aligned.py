@@ -7,14 +7,16 @@ from typing import NamedTuple
 
 import numpy as np
 
+from poqi_runner.formats.cells import as_text
 from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.formats.table import Table
 from poqi_runner.kinds.encoding import Encoding
 from poqi_runner.kinds.outputs import Source
-from poqi_runner.kinds.truth import TruthSearch
+from poqi_runner.kinds.truth import TruthSearch, are_shuffled_numbers
 from poqi_runner.reading.align import align
 from poqi_runner.reading.answers import Complaints, ModelAnswers
 from poqi_runner.reading.fields import select
+from poqi_runner.reading.names import names_samples
 from poqi_runner.reading.paths import path_of
 from poqi_runner.reading.schema import Paths, Schema
 
@@ -57,6 +59,8 @@ class AlignedAnswers(NamedTuple):
         """
         job, schema = self.job, self.search.schema
         sample = tuple(path for path in schema.sample if path in map(path_of, table.scalars))
+        if not sample:
+            self._warn_of_shuffled_ids(table)
         own = Schema(
             sample=sample, split=schema.split if role == "tags" else None, name="the truth"
         )
@@ -72,6 +76,14 @@ class AlignedAnswers(NamedTuple):
         at = align([leader, replace(leader, name="again"), true], complaints).positions[true.name]
         axis = job.axis._replace(positions={true.name: at})
         return Encoding([true], axis, complaints, job.kind, is_described=True)
+
+    def _warn_of_shuffled_ids(self, table: Table) -> None:
+        for name, column in table.scalars.items():
+            if names_samples(name) and are_shuffled_numbers(as_text(column.cells), table.rows):
+                self.job.complaints.warn(
+                    f"the rows of {table.path} go by position, but its column {name} numbers them "
+                    "in another order; if the outputs have that order, sort the rows by it"
+                )
 
     def count_without_output(self, truth: Encoding) -> int:
         """Count the answers in a result of :meth:`truth_as_model` whose sample no model has."""

@@ -562,7 +562,7 @@ def _orders(
     are_row_numbers = False
     for key in keys:
         theirs = as_text(key.cells)
-        if not ours and _are_shuffled_numbers(theirs, search.total):
+        if not ours and are_shuffled_numbers(theirs, search.total):
             yield f" by {key.name}", np.argsort([*map(int, theirs)])[:size]
             return
         are_row_numbers |= _count_differently(ours, theirs)
@@ -577,7 +577,7 @@ def _orders(
         yield order, np.arange(size)
 
 
-def _are_shuffled_numbers(names: list[str], samples: int) -> bool:
+def are_shuffled_numbers(names: list[str], samples: int) -> bool:
     """Return whether ``names`` number all samples, but in another order than their rows."""
     return (
         len(names) == samples > 1

@@ -56,6 +56,19 @@ def test_the_ids_0_and_1_are_no_tag(read):
     assert read(SCORES[3:5], TABLE[3:5].assign(id=[0, 1])) == (1, "")
 
 
+def test_shuffled_ids_beside_unnamed_samples_get_a_warning(read):
+    shuffled = np.arange(24) * 5 % 24
+    _, said = read(SCORES, TABLE.assign(id=shuffled))
+    assert "its column id numbers them in another order" in said
+    assert read(SCORES, TABLE.assign(age=shuffled)) == (1, "")
+    assert read(SCORES, TABLE.assign(id=7 * shuffled)) == (1, "")
+
+
+def test_shuffled_ids_that_the_models_have_too_get_no_warning(read):
+    truth = TABLE.assign(id=range(24))
+    assert read(truth, truth[::-1], schema={"sample": "id", "tags": TAGS}) == (1, "")
+
+
 def test_a_single_tag_has_a_single_column(read):
     assert read(SCORES[:, :1], TABLE[["sun"]]) == (1, "")
 
