@@ -41,7 +41,7 @@ def answer_validation(file: str, folder: Path | None, max_seconds: float) -> Rep
         result = validate(trace, max_seconds)
     verdict, refusal = result.verdict.value, result.refusal
     reason = _explain(trace, result, max_seconds)
-    fields = {
+    fields: dict[str, object] = {
         **format_fields(1, "schema"),
         "file": file,
         "steps": trace.steps,

@@ -31,7 +31,7 @@ def print_answers(
             answer = answer_for(file)
         except Exception as error:  # An edited rule can fail on one run, and work on the next.
             said, status = failure(error, COMMAND.get())
-            fields = {**format_fields(1, "schema"), "file": file, "error": said}
+            fields: dict[str, object] = {**format_fields(1, "schema"), "file": file, "error": said}
             brief = f"{failed}: " + said.removeprefix(f"{file}: ")
             answer = ReplayAnswer(status, fields, [], brief, failed)
         if as_json:

@@ -7,7 +7,6 @@ import json
 from dataclasses import replace
 
 import pytest
-from poqi_checker.reasons import CausedByRules
 
 import poqi
 from poqi.checking import scope_text
@@ -24,6 +23,7 @@ from poqi_checker.poqi_protocol.compositional import conditions
 from poqi_checker.poqi_protocol.conformance.explanation import Premise
 from poqi_checker.poqi_protocol.planner.notes import list_obstacles, select_main_notes
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Obstacle
+from poqi_checker.reasons import CausedByRules
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
 from poqi_core.node.state import initial
