@@ -28,7 +28,7 @@ from poqi_core.properties import Property, Violation
 
 OF_POQI_ASK = {
     *("--inputs", "--model", "--prompt", "--system", "--prepare", "--device", "--fresh"),
-    *("--cache", "--batch-size"),
+    *("--cache", "--batch-size", "--data"),
 }
 ANSWERS_AND_TRUTH = {"--outputs", "--labels"}
 OF_POQI_WITNESS = {"--witness", "--damage", "--trace"}

@@ -89,7 +89,7 @@ class StandInModule:
         return self
 
 
-def load_stand_in(network, address, options):
+def load_stand_in(network, address, options, usual=None):
     """Load a network as far as that needs no torch."""
 
     def prepare(image):
@@ -127,7 +127,8 @@ def stand_in(monkeypatch, own_folder):
     monkeypatch.setitem(sys.modules, "torch.utils.data", stand_in_loader)
     monkeypatch.setattr(functions, "is_network", lambda given: isinstance(given, StandInModule))
     monkeypatch.setattr(functions, "model_of_network", load_stand_in)
-    monkeypatch.setattr(functions, "torch_device", str)
+    monkeypatch.setattr("poqi_runner.models.networks.torch.model_of_network", load_stand_in)
+    monkeypatch.setattr("poqi_runner.models.networks.torch.torch_device", str)
     return write_networks(stand_in_loader, np.array)
 
 
