@@ -157,3 +157,8 @@ def test_json_names_the_step_only_if_there_is_one(capsys) -> None:
     early, due = map(json.loads, capsys.readouterr().out.splitlines())
     assert early["early_sample_step"] == EARLY_STEP
     assert "early_sample_step" not in due
+
+
+def test_a_run_with_an_early_sample_is_written_and_read_again(old: Trace, tmp_path: Path) -> None:
+    (copy := tmp_path / "copy.itf.json").write_text(poqi_traces.write(old), encoding="utf-8")
+    assert poqi_traces.read(copy) == old

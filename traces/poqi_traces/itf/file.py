@@ -136,7 +136,8 @@ def write(trace: Trace) -> str:
     """
     header = _header_of(trace)
     stored = _with_start(_run_without_deliveries(header)[0], header, trace.snapshots[0].nodes)
-    if stored != replace(trace.run, deliveries=()):
+    # The header does not say whether samples come early: a reader sees that in the states.
+    if stored != replace(trace.run, deliveries=(), allows_early_samples=False):
         raise TraceError("a trace file cannot hold a run that begins in the middle")
     fields = json.loads(json.dumps(encode(Header, header)), object_hook=_with_json_number)
     for name, default in Header._field_defaults.items():
