@@ -48,3 +48,10 @@ def test_named_columns_and_votes_go_by_name(tmp_path):
     pd.DataFrame(marks[:, ::-1], columns=[*"cba"]).to_csv(tmp_path / "true.csv", index=False)
     assert accuracy(3 * marks - 0.5, tmp_path / "true.csv", classes=[*"abc"]) == 1
     assert accuracy(marks.argmax(axis=1), marks, classes=[2, 0, 1]) == 1
+
+
+def test_one_column_without_a_name_leaves_the_others_their_names(tmp_path):
+    marks = one_hot(3)
+    table = pd.DataFrame(np.pad(marks[:, ::-1], ((0, 0), (0, 1))), columns=[*"cba", ""])
+    table.to_csv(tmp_path / "true.csv", index=False)
+    assert accuracy(3 * marks - 0.5, tmp_path / "true.csv", classes=[*"abc"]) == 1

@@ -172,3 +172,10 @@ def test_another_length_needs_names_and_only_a_named_index_gets_advice():
         evaluate(VOTES[:20], SWAPPED["gold"])
     with pytest.raises(ValueError, match="but 25 labels; to match the labels by their index"):
         evaluate(VOTES, BY_ID[5:])
+
+
+def test_samples_without_distinct_names_go_by_position_even_if_the_index_fits_better():
+    table = build_table([5, 5, *range(6, 30)]).set_index("id")
+    _, said = evaluate(table[MODELS], table["gold"][::-1].rename_axis(None), index_col="id")
+    assert said.startswith(BY_POSITION)
+    assert "fit the models better" in said

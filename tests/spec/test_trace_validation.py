@@ -98,6 +98,12 @@ def assert_lacks(answer: dict, words: str) -> None:
     assert f"the specification lacks {lacking}" in answer["reason"]
 
 
+def test_the_command_of_a_kept_folder_is_printed_also_without_a_verdict(tmp_path, capsys) -> None:
+    options = "--keep", str(tmp_path), "--max-seconds", "0.01"
+    assert main(["trace", "validate", str(LYING), *options]) == 3
+    assert shlex.split(capsys.readouterr().out.splitlines()[-1])[-1] == str(tmp_path / "Run.tla")
+
+
 def run_kept(command: str) -> subprocess.CompletedProcess:
     """Run the command of ``--keep``, if it opts out of TLC's statistics."""
     (home,) = (word for word in shlex.split(command) if word.startswith("-Duser.home="))

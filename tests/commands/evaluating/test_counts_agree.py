@@ -159,3 +159,9 @@ def test_a_gold_label_of_an_unanswered_sample_is_in_both_tables() -> None:
     result = poqi.evaluate(GAP, known={0: "ant", 1: "bee"})
     assert [*result.vote.to_frame().agreed_label] == ["ant", "bee", "bee"]
     assert [*result.to_frame().poqi] == ["ant", "bee", "bee"]
+
+
+def test_a_report_without_a_tie_does_not_explain_ties() -> None:
+    text = " ".join(str(poqi.evaluate([[0, 1]] * 4, [0, 1], profile="hardened")).split())
+    assert "decided 2 of 2" in text
+    assert "counts as decided" not in text

@@ -110,3 +110,13 @@ def test_a_list_of_unused_files_names_five(tmp_path):
     assert verbose.count("p6.pkl") == 2
     assert verbose.count("n6.md") == 2
     assert len(report_on(tmp_path)["input"]["files_not_used"]) == 14
+
+
+@pytest.mark.parametrize(
+    ("total", "rows", "is_group"), [(1, 2, True), (9, 4, False), (9, 5, True), (9, 8, True)]
+)
+def test_adjacent_counts_are_a_group_once_their_sum_cannot_be_chance(total, rows, is_group):
+    counts = np.arange(rows, dtype=float)
+    table = np.column_stack([counts, total - counts, 100 + 50 * counts])
+    found = groups.groupings(("cat", "dog", "weight"), (), table, 0, is_alone=False)
+    assert any(one.groups == (("cat", "dog"),) for one in found) == is_group
