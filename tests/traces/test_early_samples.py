@@ -59,6 +59,7 @@ def test_a_random_run_gets_only_samples_that_are_due(profile: str, network: str)
     assert all(awaited)
 
 
+@pytest.mark.slow
 def test_no_example_has_an_early_sample() -> None:
     traces = map(poqi_traces.read, FOLDER.glob("*.itf.json"))
     assert {trace.early_sample_step for trace in traces} == {None}
@@ -130,6 +131,7 @@ def test_a_shrunk_run_keeps_its_rule(file: Path) -> None:
 
 
 @pytest.mark.parametrize("file", [OLD_SPLIT, NEW_SPLIT], ids=["early", "due"])
+@pytest.mark.slow
 def test_the_explorer_offers_an_early_sample_only_after_a_file_with_one(old, file: Path) -> None:
     run = scenario_of_trace(poqi_traces.read(file)).before_steps.fork()
     *before, early = old.run.deliveries[:EARLY_STEP]
@@ -145,6 +147,7 @@ def test_other_rules_keep_the_early_sample(old: Trace) -> None:
 @pytest.mark.parametrize(
     ("words", "status"), [([], 0), (["--reading", "name_sample=yes"], 1), ([str(NEW_SPLIT)], 0)]
 )
+@pytest.mark.slow
 def test_the_replay_has_one_note(words: list[str], status: int, capsys) -> None:
     assert main(["trace", "replay", str(OLD_SPLIT), *words]) == status
     said = " ".join(capsys.readouterr().out.split())

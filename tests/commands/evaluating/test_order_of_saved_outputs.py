@@ -57,6 +57,7 @@ def advice(capsys):
     return run
 
 
+@pytest.mark.slow
 def test_the_advised_nodes_repeat_the_run_of_the_models(capsys):
     def evaluate(command):
         assert main(f"{command} --profile paper --faulty-nodes 3 --json".split()) == 0

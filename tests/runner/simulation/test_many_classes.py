@@ -31,6 +31,7 @@ def test_the_runner_up_goes_by_votes_then_by_scores_and_then_by_lot():
 
 
 @pytest.mark.parametrize(("attack", "computations"), [("colluding", 1), ("equivocating", 2)])
+@pytest.mark.slow
 def test_receivers_that_were_told_the_same_share_their_baselines(attack, computations, monkeypatch):
     logits = np.random.default_rng(0).normal(size=(4, 4, 6))
     logits[3] = 2 * logits[2]  # An equivocating liar tells these two nodes the same.
@@ -67,6 +68,7 @@ def test_converted_scores_are_those_of_the_reading(monkeypatch):
 @pytest.mark.parametrize(
     ("options", "steps"), [("paper", [2, 3]), ("hardened --explain 0", []), ("hardened", [])]
 )
+@pytest.mark.slow
 def test_progress_moves_while_a_simulation_waits_for_scores(options, steps, tmp_path, monkeypatch):
     shown = []
 
