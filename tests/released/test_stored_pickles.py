@@ -54,18 +54,8 @@ def test_a_pickled_result_has_what_it_had(release: str, name: str, tmp_path: Pat
         assert result.counterexample.trace.run.config.readings == LITERAL
         assert poqi_traces.replay(result.counterexample.trace)
         result.counterexample.save(tmp_path / "run.json")
-    if release in (
-        "2c0ba706",
-        "32c361e1",
-        "838adc8a",
-        "8ac3017c",
-        "0dd53e5f",
-        "1a086b6e",
-        "5f080746",
-    ) and name not in (
-        "numbers",
-        "check",
-    ):
+    lacks_votes = release == "7d2d6f3d" and name in ("certify", "robustness")
+    if not lacks_votes and name not in ("numbers", "check"):
         result.save(tmp_path / "report.html")
 
 
