@@ -3,6 +3,8 @@
 from random import Random
 
 import poqi
+from poqi_checker.composable import obstacle_in_readings
+from poqi_checker.question import Question
 from poqi_core.config import Config, ConfigError
 from poqi_core.messages.prediction import Batch
 from poqi_core.readings import PROFILES, REGISTER, with_changes
@@ -44,7 +46,8 @@ def draw_counterexample(seed: int, profile: str, network: str, fault: str, metho
             for _ in range(2 if method in ("simulate", "auto") else 1)
         ]
         readings = draw_readings(random, profile) | ({"support": "1"} if is_repair else {})
-        if method == "composed" and readings.get("other_view") == "vote":
+        rules = with_changes(PROFILES[profile], readings)
+        if method == "composed" and obstacle_in_readings(Question(nodes, 1, rules)):
             continue
         options = {"profile": profile, "readings": readings, "network": network, "fault": fault}
         options |= {"predictions": predictions}
