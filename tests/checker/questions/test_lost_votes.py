@@ -164,6 +164,7 @@ def test_the_series_does_not_depend_on_the_properties(play) -> None:
 
 def test_each_run_comes_again_if_only_its_instance_is_checked(play) -> None:
     _, played = play(QUESTION, 30, splits={9})
+    assert max(count_runs_of_each_seed(played)) > 1, "some runs are repeats"
     for number, (instance, chance) in enumerate(played, 1):
         alone = draw_cases(replace(QUESTION, predictions=instance.predicted))
         assert chance in [Random(seed).random() for _, seed in islice(alone, number)]
