@@ -340,6 +340,8 @@ class PlainRounds:
             ends = [timer(self._config, node.state) for timer in (collection_timer, time_out)]
             if changes or node.next_round or any(self._sample(node.state)):
                 return False
+            if self._is_news(world, node.state, time_out(self._config, node.state)):
+                return False
             if any(
                 self._changes(node.state, end)
                 for end in (*ends, round_end(self._config, node.state))
