@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 import poqi
+from poqi_runner.models.model import ModelLoadError
 from poqi_runner.models.networks.torch import network_with
 from tests.soaking import seed_range
 
@@ -119,3 +120,45 @@ def test_torchvision_takes_its_number_of_classes_from_under_the_prefix():
     torch.save(weights_of(encoder=network, head=nn.Linear(3, 2)), "net.pt")
     whole = nn.Sequential(network, nn.Softmax(1))
     assert "head.weight, head.bias;" in assert_answers_as(whole, "torchvision:mnasnet0_5@net.pt")
+
+
+@pytest.mark.parametrize("keys", [["network"], ["state", "model"], ["model", "run", "weights"]])
+@pytest.mark.parametrize(
+    "beside",
+    [
+        {"epoch": 3},
+        {"best_acc": torch.tensor(91.7)},
+        {"losses": torch.ones(5)},
+        {"metrics": {"acc": torch.ones(1)}},
+        {"random": {"cpu": torch.get_rng_state()}},
+    ],
+)
+def test_the_only_set_of_weights_loads_wherever_it_is(small, keys, beside):
+    state = own = small().state_dict()
+    for key in reversed(keys):
+        state = {key: state, **beside}
+    torch.save(state, "net.pt")
+    trained = network_with(small, "net.pt")
+    assert all(map(torch.equal, trained.network.state_dict().values(), own.values()))
+    assert (trained.warnings, trained.choice) == ((), "")
+
+
+def test_the_usual_place_is_tried_first(small):
+    network = small()
+    torch.save(weights_of(student=network) | {"old": weights_of(teacher=small())}, "net.pt")
+    assert "leaves out old" in assert_answers_as(network, "nets:small@net.pt")
+
+
+def test_weights_that_do_not_fit_are_not_replaced_by_another_set(small):
+    right, wrong, figure = small().state_dict(), small(5).state_dict(), torch.tensor(0.9)
+    for state, reason in [
+        ({"ema": right, "model": wrong}, "size mismatch"),
+        ({**wrong, "ema": right}, "size mismatch"),
+        ({**wrong, "scaling": {"mean": torch.ones(3)}}, "size mismatch"),
+        ({"network": wrong, "best_acc": figure}, "size mismatch"),
+        ({"student": right, "teacher": right, "best_acc": figure}, "does not fit"),
+        ({"state": {"student": right, "teacher": right}}, "'state/student', 'state/teacher'"),
+    ]:
+        torch.save(state, "net.pt")
+        with pytest.raises(ModelLoadError, match=reason):
+            network_with(small, "net.pt")

@@ -2,7 +2,7 @@
 
 import re
 from collections import OrderedDict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from pickle import UnpicklingError
@@ -82,8 +82,11 @@ def _plain_dict(*_: object) -> "OrderedDict[object, object]":
     return OrderedDict()
 
 
-def weights_in(file: Path) -> ChosenWeights:
+def weights_in(file: Path) -> list[ChosenWeights]:
     """Read a ``state_dict``, which can be a part of a checkpoint.
+
+    Returns:
+        What to try, in this order: the tensors in a usual place, and the only set further down.
 
     Raises:
         ModelLoadError: the file has something else.
@@ -93,7 +96,7 @@ def weights_in(file: Path) -> ChosenWeights:
     if file.suffix == ".safetensors":
         from safetensors.torch import load_file
 
-        return ChosenWeights(cast("Weights", load_file(file)))
+        return [ChosenWeights(cast("Weights", load_file(file)))]
     if is_zipfile(file):
         with ZipFile(file) as archive:
             parts = {Path(name).name for name in archive.namelist()}
@@ -108,13 +111,15 @@ def weights_in(file: Path) -> ChosenWeights:
         except Exception:  # Its message would advise to run the code.
             with suppress(Exception):
                 others = sorted(torch.serialization.get_unsafe_globals_in_checkpoint(file))
-    weights, sets = _weights_among(state), dict(_sets_in(state, _DEPTH))
-    if weights is None and len(sets) > 1:
+    usual, nested = _weights_among(state), [*_sets_in(state, _DEPTH)]
+    sets = {"/".join(map(str, one.keys)): one.state for one in nested}
+    found = [*filter(None, (usual, _only_set(nested, usual)))]
+    if not found and len(sets) > 1:
         raise ModelLoadError(
             f"{file} has several sets of weights, {listed([*sets])}; write one of them with "
             "torch.save(checkpoint[KEY], FILE)"
         )
-    if weights is None:
+    if not found:
         what = (
             f"has {listed(others)}" if others else "is damaged, or has other objects than weights"
         )
@@ -122,28 +127,48 @@ def weights_in(file: Path) -> ChosenWeights:
             f"{file} {what}, and loading these could run code; write it with "
             "torch.save(network.state_dict(), FILE)"
         )
-    return weights._replace(choice=_choice_of(weights.state, sets, file))
+    return [one._replace(choice=_choice_of(one.state, sets, file)) for one in found]
 
 
-def _sets_in(state: object, depth: int, place: str = "") -> Iterator[tuple[str, Weights]]:
-    """Yield each dict with tensors in a checkpoint, with its keys as in ``ema/module``."""
+def _sets_in(state: object, depth: int, keys: tuple[str, ...] = ()) -> Iterator[ChosenWeights]:
+    """Yield each dict with tensors inside a checkpoint."""
     import torch
 
     if isinstance(state, Mapping) and depth:
-        if place and any(map(torch.is_tensor, state.values())):
-            yield place, state
+        if keys and any(map(torch.is_tensor, state.values())):
+            yield ChosenWeights(state, keys=keys)
         # An optimiser numbers its tensors.
         for key in (key for key in state if isinstance(key, str)):
-            yield from _sets_in(state[key], depth - 1, f"{place}/{key}" if place else key)
+            yield from _sets_in(state[key], depth - 1, (*keys, key))
+
+
+def _only_set(nested: Sequence[ChosenWeights], usual: ChosenWeights | None) -> ChosenWeights | None:
+    """Return the only innermost dict of weights, unless ``usual`` has these weights or a copy."""
+    sets = [one for one in nested if any(map(_is_weight, one.state.values()))]
+    outer = {one.keys[:depth] for one in sets for depth in range(len(one.keys))}
+    innermost = [one for one in sets if one.keys not in outer]
+    if len(innermost) != 1 or (usual and _has_same_network(usual.state, innermost[0].state)):
+        return None
+    return innermost[0]
+
+
+def _is_weight(value: object) -> bool:
+    """Tell weights from single figures, and from the bytes of a random generator's state."""
+    import torch
+
+    return isinstance(value, torch.Tensor) and value.is_floating_point() and value.numel() > 1
+
+
+def _has_same_network(state: Weights, other: Weights) -> bool:
+    """Return whether ``state`` has the first weight of ``other``, under any prefix."""
+    first = without_wrappers(str(next(iter(other))))
+    return any(f".{name}".endswith(f".{first}") for name in state)
 
 
 def _choice_of(taken: Weights, sets: Mapping[str, Weights], file: Path) -> str:
     """Say which weights were taken, if other sets are of the same network; else return ""."""
-    first = without_wrappers(str(next(iter(taken))))
     others = [
-        place
-        for place, own in sets.items()
-        if own is not taken and any(f".{name}".endswith(f".{first}") for name in own)
+        place for place, own in sets.items() if own is not taken and _has_same_network(own, taken)
     ]
     places = [place for place, own in sets.items() if own is taken]
     if not (others and places):

@@ -42,7 +42,19 @@ def load_checkpoint(file: str, network_for: Callable[[Weights], "Module"]) -> Tr
     Raises:
         ModelLoadError: the weights fit under no prefix, or under several.
     """
-    chosen = weights_in(Path(file))
+    errors: dict[ModelLoadError, int] = {}
+    for chosen in weights_in(Path(file)):
+        try:
+            return _load_set(file, chosen, network_for)
+        except ModelLoadError as error:
+            errors[error] = sum(hasattr(value, "shape") for value in chosen.state.values())
+    # The user has meant the set with more tensors.
+    raise max(errors, key=errors.__getitem__)
+
+
+def _load_set(
+    file: str, chosen: ChosenWeights, network_for: Callable[[Weights], "Module"]
+) -> TrainedNetwork:
     prefix, state = "", chosen.state
     if _load(network_for(state), state) is not None:
         prefix = _find_prefix(file, chosen, network_for)
