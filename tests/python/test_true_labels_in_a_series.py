@@ -114,11 +114,21 @@ def test_the_models_decide_an_open_order_with_a_warning(truth, way, fit, kind):
     assert "truth.to_dict()" in said
 
 
-def test_a_tie_goes_by_position_and_one_model_cannot_break_it():
-    votes = VOTES.copy()
-    votes.iloc[:2] = "fox"
-    votes["ann"] = BY_ID
-    assert evaluate(votes, BY_ID.rename_axis(None))[1].startswith(BY_POSITION)
+@pytest.mark.parametrize(
+    ("leads", "way"),
+    [
+        ([0, 0, 0, 0], BY_POSITION),
+        ([2, 0, 0, 0], BY_INDEX),
+        ([2, 0, 0, -2], BY_POSITION),
+        ([1, 0, 0, -2], BY_POSITION),
+        ([2, 2, -1, -1, -1], BY_POSITION),
+    ],
+)
+def test_the_median_model_decides_and_then_the_mean_and_then_the_position(leads, way):
+    answers = {2: "cat dog", 1: "cat fox", 0: "fox fox", -1: "dog fox", -2: "dog cat"}
+    rest = SWAPPED["gold"][2:]
+    votes = {f"m{at}": [*answers[lead].split(), *rest] for at, lead in enumerate(leads)}
+    assert evaluate(pd.DataFrame(votes, VOTES.index), BY_ID.rename_axis(None))[1].startswith(way)
 
 
 def test_only_models_that_answer_the_samples_in_doubt_have_a_say():

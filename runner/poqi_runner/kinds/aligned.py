@@ -1,22 +1,25 @@
 """Answers that a schema has selected, matched by sample: what a kind of answers reads."""
 
 from collections.abc import Mapping
-from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
 
-from poqi_runner.formats.cells import as_text
 from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.formats.table import Table
 from poqi_runner.kinds.encoding import Encoding
 from poqi_runner.kinds.outputs import Source
-from poqi_runner.kinds.truth import TruthSearch, are_shuffled_numbers
-from poqi_runner.reading.align import align
-from poqi_runner.reading.answers import Complaints, ModelAnswers
+from poqi_runner.kinds.truth import TruthSearch
+from poqi_runner.kinds.truth_rows import (
+    place_rows,
+    sort_by_ids,
+    warnings_about_last_column,
+    warnings_about_position,
+    warnings_about_unread_ids,
+)
+from poqi_runner.reading.answers import Complaints
 from poqi_runner.reading.fields import select
-from poqi_runner.reading.names import names_samples
 from poqi_runner.reading.paths import path_of
 from poqi_runner.reading.schema import Paths, Schema
 
@@ -57,33 +60,27 @@ class AlignedAnswers(NamedTuple):
         Raises:
             DataError: they do not fit the models' answers.
         """
-        job, schema = self.job, self.search.schema
+        job, schema, outputs = self.job, self.search.schema, self.search.outputs
         sample = tuple(path for path in schema.sample if path in map(path_of, table.scalars))
-        if not sample:
-            self._warn_of_shuffled_ids(table)
         own = Schema(
             sample=sample, split=schema.split if role == "tags" else None, name="the truth"
         )
+        if not (paths or schema.truth):
+            job.complaints.warn(*warnings_about_last_column(table, outputs))
         paths = paths or (schema.truth or path_of(table.columns[-1].name),)
-        (true,) = select([own.with_values(role, paths)], [table]).models
-        names = job.axis.names or range(self.search.axis.size)
-        if later := self.search.files.later:  # In a trial, the truth has the other samples too.
-            names = (*names, *(f"\0{number}" for number in range(len(later))))
-        leader = ModelAnswers(
-            "the answers", role, np.empty(len(names)), samples=Coded(names, np.arange(len(names)))
-        )
+        (true,), used = select([own.with_values(role, paths)], [table])
         complaints = Complaints([true])
-        at = align([leader, replace(leader, name="again"), true], complaints).positions[true.name]
+        columns = [one for one in table.scalars.values() if one.shape == (true.rows,)]
+        others = [one for one in columns if not used.get(one.name)] if true.samples is None else []
+        if role == "answer":  # Masks are taken from the table itself, and so stay in its order.
+            job.complaints.warn(*warnings_about_unread_ids(table, outputs))
+        if role != "answer" and (by_ids := sort_by_ids(true, others, outputs)):
+            true, at = by_ids, None
+        else:
+            at = place_rows(true, outputs)
+            job.complaints.warn(*warnings_about_position(table.path, others, outputs))
         axis = job.axis._replace(positions={true.name: at})
         return Encoding([true], axis, complaints, job.kind, is_described=True)
-
-    def _warn_of_shuffled_ids(self, table: Table) -> None:
-        for name, column in table.scalars.items():
-            if names_samples(name) and are_shuffled_numbers(as_text(column.cells), table.rows):
-                self.job.complaints.warn(
-                    f"the rows of {table.path} go by position, but its column {name} numbers them "
-                    "in another order; if the outputs have that order, sort the rows by it"
-                )
 
     def count_without_output(self, truth: Encoding) -> int:
         """Count the answers in a result of :meth:`truth_as_model` whose sample no model has."""
@@ -98,4 +95,4 @@ class AlignedAnswers(NamedTuple):
             is_blank = np.isnan(true.values)
         is_unmet = (at >= size) & ~is_blank.reshape(len(at), -1).all(axis=1)
         names = map(text_of, true.samples.decoded()[is_unmet].tolist())
-        return self.search.count_without_output([(name,) for name in names], size)
+        return self.search.outputs.count_without_output([(name,) for name in names], size)

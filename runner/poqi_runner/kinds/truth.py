@@ -1,11 +1,12 @@
-"""Read the true labels, in a file or beside the answers, and match them to samples and classes.
+"""Read the true labels, in a file or beside the answers, and match them to the classes.
 
 The label column, the sample of each row and the class of each label can all be ambiguous.  PoQI
-tries every combination, and picks the one under which the models are most accurate.
+tries every combination, and picks the one under which the models are most accurate.  The ways to
+match rows to samples come from :mod:`.truth_rows`.
 """
 
 import re
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import compress, product
 from pathlib import Path
@@ -18,11 +19,19 @@ from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.cells import as_text, has_no_number, is_missing, markers_among
-from poqi_runner.formats.coded import Coded, text_of
+from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.numpy import table_of_arrays
 from poqi_runner.formats.table import Column, Table, column_of_text
 from poqi_runner.kinds.checks import SAME_LABELS, compared_samples
+from poqi_runner.kinds.truth_rows import (
+    BY_ROW,
+    OutputSamples,
+    are_shuffled_numbers,
+    count_unmet_rows,
+    match_given_rows,
+    ways_to_match_rows,
+)
 from poqi_runner.reading.align import SampleAxis, column_beside
 from poqi_runner.reading.answers import ModelAnswers
 from poqi_runner.reading.files import GivenFiles, how_to_name_labels
@@ -30,7 +39,6 @@ from poqi_runner.reading.names import (
     TRUE_ROLES,
     ColumnRole,
     called_true,
-    is_name,
     names_samples,
     role_by_name,
 )
@@ -38,13 +46,8 @@ from poqi_runner.reading.paths import fields_at, path_of
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Schema
 from poqi_runner.reading.spelling import (
-    are_consecutive,
-    are_consecutive_in_any_order,
     classes_of_labels,
-    same_samples,
-    samples_in_common,
 )
-from poqi_runner.reading.truth_keys import MATCH_BY_INDEX, SampleNames, match_integers, match_keys
 from poqi_runner.votes import NodeAnswers, SparseVotes
 
 LabelNumbers: TypeAlias = NDArray[np.int64]
@@ -118,11 +121,8 @@ A guess is accepted only if it makes the models better than chance.  Errors show
 _FROM_1 = ", counted from 1"
 """Phrase for labels from 1 to the number of classes, which are lowered by 1."""
 
-_BY_ROW = " in the order of the rows"
-"""Phrase that marks an interpretation as a guess: row i has the true label of sample i.
-
-A guess is accepted only if it makes the models better than chance.  Errors show the phrase.
-"""
+_AS_SCORES, _AS_NUMBER = "column k of the scores", "the class that is called k"
+"""Phrases for what column k of unnamed one-hot rows can stand for."""
 
 
 class TruthSearch(NamedTuple):
@@ -150,31 +150,10 @@ class TruthSearch(NamedTuple):
         unused = [name for name, key in self.used.items() if not key and self.find]
         return self.schema.truth or next(iter(called_true(unused)), None)
 
-    def count_without_output(self, unmet: Collection[Sequence[str]], matched: int) -> int:
-        """Count the true labels whose sample is in no output.
-
-        ``unmet`` has the possible names of each label that none of the first ``matched`` samples
-        has got.  The names of later samples are not read, so each is taken to have such a label.
-        """
-        if not unmet:
-            return 0
-        # A sample of too few models is left out with a warning of its own.
-        strays = {
-            text_of(name)
-            for model in self.models
-            if model.samples and (at := self.axis.positions[model.name]) is not None
-            for name in map(model.samples.values.__getitem__, model.samples.codes[at < 0].tolist())
-        }
-        return max(sum(map(strays.isdisjoint, unmet)) - (self.total - matched), 0)
-
-    def key_columns(self) -> set[str]:
-        """Return what the user's columns or indexes with the names of the samples are called."""
-        if self.files.authors:  # In the files of models that PoQI has asked, the column is its own.
-            return set()
-        if self.used:
-            return {name for name, key in self.used.items() if key == "sample"}
-        # No schema reads a Series for each model, whose table begins with the index.
-        return {table.columns[0].name for table in self.files.tables if table.columns[1:]}
+    @property
+    def outputs(self) -> OutputSamples:
+        """The samples to which the true answers are matched."""
+        return OutputSamples(self.files, self.models, self.axis, self.total, self.used)
 
 
 class Known(NamedTuple):
@@ -190,6 +169,7 @@ class Known(NamedTuple):
         answers: the classes that some models give for these samples; shape (models, samples).
         votes: the classes that they give for all samples that are read.
         read_texts: reads some of the unread texts, for which ``votes`` has no rows.
+        one_hot_column: what column k of unnamed one-hot rows stands for beside scores.
     """
 
     classes: tuple[str, ...] = ()
@@ -201,6 +181,7 @@ class Known(NamedTuple):
     answers: LabelNumbers = np.full((1, 1), -1)
     votes: LabelNumbers = np.full((1, 1), -1)
     read_texts: TextReader | None = None
+    one_hot_column: str = _AS_SCORES
 
     @classmethod
     def of(cls, answers: NodeAnswers, count: int, ordered: bool, *, are_votes: bool) -> "Known":
@@ -235,7 +216,7 @@ def true_labels(search: TruthSearch, known: Known) -> TrueLabels | None:
     if given is False:
         return None
     if isinstance(given, Sequence):
-        return _given_labels(given, search, known)
+        return _choose_one_hot_reading(partial(_given_labels, given), search, known)
     if search.files.truth is not None:
         try:
             found = labels_in(search.files.truth, search, known, column)
@@ -285,7 +266,9 @@ def _given_labels(given: Sequence[object], search: TruthSearch, known: Known) ->
         if _are_columns_of_scores(marked, width, known):
             texts = _name_columns(marked, known).tolist()
     known = known._replace(are_votes=bool(known.classes) or known.are_votes)
-    order, rows = _match_given_rows(texts, search, known)
+    keys = search.request.truth_keys
+    lead_of = partial(_lead_over_position, texts, search.schema, known)
+    order, rows = match_given_rows(texts, keys, search.outputs, lead_of)
     if numbers := _given_numbers(texts, known):
         meaning, values = numbers
         labels = TrueLabels(path, np.where(rows < 0, ABSTAINS, values[rows]), meaning=meaning)
@@ -294,11 +277,11 @@ def _given_labels(given: Sequence[object], search: TruthSearch, known: Known) ->
         labels = _choose_labels(
             table, _candidates(table, None, known), {order: rows}, search, known
         )
-    if not order or (keys := search.request.truth_keys) is None:
+    if not order or keys is None:
         return labels
     is_given = _with_blanks(column_of_text(texts), search.schema, known) != ""
     unmet = {*compress(keys.texts, is_given)} - {keys.texts[row] for row in rows[rows >= 0]}
-    count = search.count_without_output([(key,) for key in unmet], len(rows))
+    count = search.outputs.count_without_output([(key,) for key in unmet], len(rows))
     return labels._replace(without_output=count)
 
 
@@ -314,42 +297,10 @@ def _given_numbers(texts: Sequence[str], known: Known) -> tuple[str, LabelNumber
     return meaning, values
 
 
-def _match_given_rows(
-    texts: Sequence[str], search: TruthSearch, known: Known
-) -> tuple[str, LabelNumbers]:
-    """Return how labels from Python are matched to the samples, as :func:`_orders` does.
-
-    Raises:
-        DataError: their keys do not fit; or they go by position, and not each sample has one.
-    """
-    keys, rows = search.request.truth_keys, None
-    if keys is not None and keys.are_integers:
-        names = SampleNames(search.axis.names, search.total, search.key_columns())
-        lead_of = partial(_lead_over_position, texts, search.schema, known)
-        rows = match_integers(keys, texts, names, lead_of, search.files.warnings)
-    elif keys is not None:
-        samples = search.axis.names or range(search.total)
-        has_column = bool(search.key_columns())
-        rows = match_keys(keys, texts, samples, search.files.warnings, has_key_column=has_column)
-    if rows is not None:
-        return " by name", rows
-    if len(texts) != search.total:
-        # Unnamed integers may number former rows, and then the advice would mix up the labels.
-        may_be_names = keys is not None and (keys.name or not keys.are_integers)
-        advice = f"; {MATCH_BY_INDEX}" if may_be_names else ""
-        raise DataError(f"there are {search.total} samples, but {len(texts)} labels{advice}")
-    if "" in texts:
-        raise DataError(f"the true label of sample {texts.index('')} is missing")
-    return "", np.arange(search.total)
-
-
 def _lead_over_position(
     texts: Sequence[str], schema: Schema, known: Known, samples: LabelNumbers, rows: LabelNumbers
 ) -> float:
-    """Say how much better the median model fits the labels in ``rows`` than those in ``samples``.
-
-    The result is in standard deviations of a fair coin that is tossed for each answer.
-    """
+    """Return the :func:`_lead` of the labels in ``rows`` over those in the rows ``samples``."""
     read = np.count_nonzero(samples < known.votes.shape[1])
     if not read:
         return 0
@@ -364,12 +315,71 @@ def _lead_over_position(
             return 0
         _, labels = found
         votes, by_name, by_position = known.votes[:, samples], labels[rows], labels[samples]
+    return _lead(votes, by_name, by_position)
+
+
+def _lead(votes: LabelNumbers, labels: LabelNumbers, others: LabelNumbers) -> float:
+    """Say how much better the median model fits ``labels`` than ``others``; in a tie, the mean.
+
+    The result is in standard deviations of a fair coin that is tossed for each answer.
+    """
     leads = [
-        ((own == by_name)[given].sum() - (own == by_position)[given].sum()) / given.sum() ** 0.5
+        ((own == labels)[given].sum() - (own == others)[given].sum()) / given.sum() ** 0.5
         for own, given in zip(votes, votes != ABSTAINS, strict=True)
         if given.any()
     ]
-    return float(np.median(leads or [0]))
+    # The error of a float must not break a tie.
+    median, mean = np.round([np.median(leads or [0]), np.mean(leads or [0])], 9)
+    return float(median or mean)
+
+
+def _choose_one_hot_reading(
+    read: Callable[[TruthSearch, Known], TrueLabels], search: TruthSearch, known: Known
+) -> TrueLabels:
+    """Call ``read``; beside classes such as 2, 0, 1, try both readings of unnamed one-hot rows.
+
+    Raises:
+        DataError: the labels fit in neither reading.
+    """
+    if not _are_reordered_numbers(known.classes):
+        return read(search, known)
+    # Each reading matches the rows by itself, and only the warnings of the chosen one count.
+    trials = {way: search._replace(files=search.files.copy()) for way in (_AS_SCORES, _AS_NUMBER)}
+    found: dict[str, TrueLabels] = {}
+    errors = []
+    for way, trial in trials.items():
+        try:
+            found[way] = read(trial, known._replace(one_hot_column=way))
+        except DataError as error:
+            errors.append(error)
+    if not found:
+        raise errors[0]
+    chosen = _better_way(found, known)
+    search.files.warnings[:] = trials[chosen].files.warnings
+    if errors or not np.array_equal(found[_AS_SCORES].values, found[_AS_NUMBER].values):
+        (other,) = trials.keys() - {chosen}
+        search.files.warnings.append(
+            f"column k of the one-hot labels is read as {chosen}; reading it as {other} would "
+            "give other labels, and fit the models no better; to leave no doubt, give the class "
+            "of each sample"
+        )
+    return found[chosen]
+
+
+def _are_reordered_numbers(classes: Sequence[str]) -> bool:
+    """Return whether the classes are the numbers from 0, but in another order."""
+    return are_shuffled_numbers(classes, len(classes)) and 0 in map(int, classes)
+
+
+def _better_way(found: Mapping[str, TrueLabels], known: Known) -> str:
+    """Return the reading of one-hot rows that the models fit better; in a tie, as the scores."""
+    if len(found) == 1:
+        return next(iter(found))
+    read = known.votes.shape[1]
+    numbers, columns = found[_AS_NUMBER].values[:read], found[_AS_SCORES].values[:read]
+    differs = numbers != columns
+    lead = _lead(known.votes[:, differs], numbers[differs], columns[differs])
+    return _AS_NUMBER if lead > 0 else _AS_SCORES
 
 
 def labels_in_column(
@@ -438,6 +448,12 @@ def labels_in(table: Table, search: TruthSearch, known: Known, column: str | Non
             classes of the outputs, or the table is ambiguous.
     """
     table = _without_inputs(table, search.total)
+    return _choose_one_hot_reading(partial(_labels_of_table, table, column), search, known)
+
+
+def _labels_of_table(
+    table: Table, column: str | None, search: TruthSearch, known: Known
+) -> TrueLabels:
     candidates = _candidates(table, column, known)
     is_named = search.request.truth or search.request.parts[0].labels
     if is_named and not (candidates or column) and len(search.schema.answer) == 1:
@@ -449,7 +465,7 @@ def labels_in(table: Table, search: TruthSearch, known: Known, column: str | Non
             f"{table.path} has no column of labels, only {', '.join(shown).strip()}; labels must "
             "be whole numbers or names, one for each sample, or one-hot vectors"
         )
-    orders = _ways_to_match_rows(table, candidates, search, known)
+    orders = ways_to_match_rows(table, candidates, search.outputs, known.size)
     return _choose_labels(table, candidates, orders, search, known)
 
 
@@ -471,7 +487,7 @@ def _choose_labels(
         raise _unknown_label_error(table.path, next(iter(candidates.values())), known)
     best = _best(found, table, candidates, known)
     # Without names, a gap is more likely a shifted row than an unknown label.
-    is_by_name = best.order not in ("", _BY_ROW) or any(map(names_samples, table.scalars))
+    is_by_name = best.order not in ("", BY_ROW) or any(map(names_samples, table.scalars))
     if not is_by_name and (lacking := np.flatnonzero(found[best] < 0)).size:
         raise DataError(
             f"{table.path} has no label for {len(lacking)} samples, the first in row {lacking[0]}; "
@@ -479,40 +495,8 @@ def _choose_labels(
         )
     cells = candidates[best.column]
     never_predicted = _labels_never_predicted(cells, known)
-    unmet = _count_unmet_rows(table, cells, orders[best.order], search)
+    unmet = count_unmet_rows(table, cells, orders[best.order], search.outputs)
     return TrueLabels(table.path, found[best], best.column, never_predicted, best.meaning, unmet)
-
-
-def _count_unmet_rows(
-    table: Table, labels: AnyArray, rows: LabelNumbers, search: TruthSearch
-) -> int:
-    """Count a table's ``labels`` whose sample is in no output; the samples have got ``rows``."""
-    is_unmet = labels != ""
-    is_unmet[rows[rows >= 0]] = False
-    if not is_unmet.any():
-        return 0
-    keys = [as_text(one.cells[is_unmet]) for one in table.scalars.values() if one.is_distinct]
-    names = [[key[row] for key in keys] for row in range(is_unmet.sum())]
-    return search.count_without_output(names, len(rows))
-
-
-def _ways_to_match_rows(
-    table: Table, candidates: Mapping[str, AnyArray], search: TruthSearch, known: Known
-) -> dict[str, LabelNumbers]:
-    """Return the description of each way -> the row of each sample, or -1.
-
-    Raises:
-        DataError: there is no way.
-    """
-    # With one sample of each class, the labels look like the numbers of shuffled samples.
-    keys = [key for key in table.columns if key.cells.ndim == 1 and {key.name} != candidates.keys()]
-    orders = dict(_orders(table, keys, search))
-    # A file that was merely found nearby, and lacks samples, may belong to another test set.
-    if not orders and search.files.truth is not None and search.files.is_truth_sure:
-        orders = dict(_partial_orders(table, search))
-    if not orders:
-        raise _unknown_order_error(table, search, known)
-    return orders
 
 
 def _interpretations(
@@ -542,175 +526,6 @@ def _without_inputs(table: Table, samples: int) -> Table:
     fitting = {name: cells for name, cells in flat.items() if len(cells) == samples}
     named = {name: cells for name, cells in flat.items() if role_by_name(name) in TRUE_ROLES}
     return table_of_arrays(table.path, fitting or named or flat) if flat else table
-
-
-def _orders(
-    table: Table, keys: Sequence[Column], search: TruthSearch
-) -> Iterator[tuple[str, LabelNumbers]]:
-    """Yield each possible way to match the rows of a table to the samples.
-
-    Rows are matched by the sample names in one of the columns ``keys``, or by their order.
-
-    Yields:
-        ``(description, rows)``: a phrase such as ``by id``, and the row index of each sample.
-
-    Raises:
-        DataError: the table has no sample names, and the output files order their samples
-            differently.
-    """
-    ours, size = [*map(text_of, search.axis.names)], search.axis.size
-    are_row_numbers = False
-    for key in keys:
-        theirs = as_text(key.cells)
-        if not ours and are_shuffled_numbers(theirs, search.total):
-            yield f" by {key.name}", np.argsort([*map(int, theirs)])[:size]
-            return
-        are_row_numbers |= _count_differently(ours, theirs)
-        if (rows := _rows_by_name(ours, theirs)) is not None:
-            yield f" by {key.name}", rows
-            # Numbers may only count the rows, unless the outputs have the very same column.
-            if not are_row_numbers or (key.name in search.used and not is_name(key.name)):
-                return
-    if (rows := _rows_by_several_columns(table, search)) is not None:
-        yield " by several columns", rows
-    elif (order := _order_of_rows(table, search, are_row_numbers=are_row_numbers)) is not None:
-        yield order, np.arange(size)
-
-
-def are_shuffled_numbers(names: list[str], samples: int) -> bool:
-    """Return whether ``names`` number all samples, but in another order than their rows."""
-    return (
-        len(names) == samples > 1
-        and are_consecutive_in_any_order(names)
-        and not are_consecutive(names)
-    )
-
-
-def _count_differently(ours: list[str], theirs: list[str]) -> bool:
-    """Return whether both lists number their samples, and begin with different numbers."""
-    if not ours or not are_consecutive_in_any_order(theirs):
-        return False
-    return are_consecutive_in_any_order(ours) and theirs[0] != ours[0]
-
-
-def _rows_by_name(ours: list[str], theirs: list[str]) -> LabelNumbers | None:
-    """Return the place of each of ``ours`` among ``theirs``; None if one has none, or several."""
-    if not ours or len({*theirs}) < len(theirs):
-        return None
-    names = same_samples([*dict.fromkeys(ours)], theirs)  # The same question can be asked twice.
-    if names is None:
-        return None
-    rows = {name: row for row, name in enumerate(theirs)}
-    return np.array([rows[names[name]] for name in ours])
-
-
-def _rows_by_several_columns(table: Table, search: TruthSearch) -> LabelNumbers | None:
-    """Match rows by all columns that the outputs have too, such as a query and a document."""
-    shared: dict[str, Coded] = {}
-    for name in table.scalars:
-        can_be_key = role_by_name(name) in (None, ColumnRole.SAMPLE) and name in search.used
-        if can_be_key and (found := column_beside(search.models[:1], search.axis, name)):
-            shared[name] = found[0]
-    if len(shared) < 2:
-        return None
-    joint = Coded.together([table.scalars[name].texts for name in shared])
-    rows = {joint.values[code]: row for row, code in enumerate(joint.codes.tolist())}
-    wanted = Coded.together([*shared.values()]).decoded().tolist()
-    if len(rows) < table.rows or not rows.keys() >= {*wanted}:
-        return None
-    return np.array([rows[name] for name in wanted])
-
-
-def _order_of_rows(table: Table, search: TruthSearch, *, are_row_numbers: bool) -> str | None:
-    """Describe the match of row i to sample i; None if the table rules it out.
-
-    Raises:
-        DataError: the output files order their samples differently.
-    """
-    ours = [*map(text_of, search.axis.names)]
-    has_all = table.rows == search.total
-    is_bare_list = [column.name for column in table.columns] == [""]
-    # If both sides name their samples, and the names do not match, these are other samples.
-    is_unnamed = not ours or is_bare_list or not any(map(_has_names_of_samples, table.columns))
-    if (has_all and is_unnamed) or (are_row_numbers and table.rows >= search.total):
-        if not search.axis.ordered:
-            raise DataError(
-                f"{table.path} does not say which sample is which, but the output files have them "
-                "in different orders; add a column with their names"
-            )
-        return ""
-    # The numbers of the outputs may merely count their rows, which the accuracy has to confirm.
-    return _BY_ROW if has_all and are_consecutive(ours) else None
-
-
-def _has_names_of_samples(column: Column) -> bool:
-    is_text = column.cells.ndim == 1 and column.cells.dtype.kind in "UO"
-    return (
-        is_text
-        and role_by_name(column.name) is ColumnRole.SAMPLE
-        and not are_consecutive_in_any_order(as_text(column.cells))
-    )
-
-
-def _partial_orders(table: Table, search: TruthSearch) -> Iterator[tuple[str, LabelNumbers]]:
-    """Yield the ways to match a table by name that has only some of the samples.
-
-    At least half of the table's names, or of the samples, must meet.
-
-    Yields:
-        ``(description, rows)`` as :func:`_orders` does, with -1 for a sample without a row.
-    """
-    if all(one.samples is None for one in search.models):
-        return
-    ours = [*map(text_of, search.axis.names or range(search.axis.size))]
-    samples = len({*ours})
-    for one in table.scalars.values():
-        theirs = as_text(one.cells)
-        if not _can_be_key(one.name, theirs, search) or not (
-            names := samples_in_common(ours, theirs)
-        ):
-            continue
-        strangers = [name for name in theirs if name not in names]
-        if strangers and search.axis.size == search.total:
-            search.files.warnings.append(
-                f"{table.path.name} has {len(strangers):,} samples that the outputs lack, such as "
-                f"{strangers[0]!r}, and lacks {samples - len(names):,} of theirs"
-            )
-        rows = {names[name]: row for row, name in enumerate(theirs) if name in names}
-        yield f" by {one.name}", np.array([rows.get(name, -1) for name in ours])
-
-
-def _can_be_key(column: str, cells: list[str], search: TruthSearch) -> bool:
-    """Return whether a column of a partial table can name its samples."""
-    counts_rows = (is_name(column) or column == "row") and are_consecutive(cells)
-    if counts_rows or len({*cells}) < len(cells):
-        return False
-    # Any numbers, such as those of the rows, meet samples that are called by numbers.
-    is_key = search.used.get(column) == "sample" or names_samples(column)
-    return is_key or not all(map(str.isdecimal, cells))
-
-
-def _unknown_order_error(table: Table, search: TruthSearch, known: Known) -> DataError:
-    has_names = bool(search.axis.names) and any(map(names_samples, table.scalars))
-    if not has_names and (table.rows != search.total or not search.axis.names):
-        advice = "give the labels of the same test set"
-        if table.rows == known.size:
-            advice = "save their transpose"
-            if table.rows == [*search.used.values()].count("scores"):
-                advice += f", or if each field is a sample, use {setting('scores', '{sample}')}"
-        return DataError(
-            f"{table.path} has {table.rows} labels and the outputs have {search.total} samples of "
-            f"{known.size} classes; {advice}"
-        )
-    theirs = {name for one in table.scalars.values() for name in as_text(one.cells)}
-    ours = search.axis.names
-    lacking = next((name for name in ours if text_of(name) not in theirs), None)
-    if lacking is None:
-        return DataError(f"{table.path} has several rows for one sample; keep one row for each")
-    return DataError(
-        f"{table.path} has no sample {lacking!r}, which the outputs have; use "
-        "the same names in all files"
-    )
 
 
 def _candidates(table: Table, column: str | None, known: Known) -> dict[str, AnyArray]:
@@ -757,9 +572,11 @@ def _are_columns_of_scores(marked: LabelNumbers, width: int, known: Known) -> bo
 
 
 def _name_columns(columns: LabelNumbers, known: Known) -> AnyArray:
-    """Return the class of these columns of the scores; its number unless the names are distinct."""
+    """Return the class of these one-hot columns; its number unless the names are distinct."""
     has_names = len({*known.classes} - {""}) == known.size
-    return np.array(known.classes)[columns] if has_names else columns.astype(str)
+    if has_names and known.one_hot_column == _AS_SCORES:
+        return np.array(known.classes)[columns]
+    return columns.astype(str)
 
 
 def _may_hold_labels(one: Column, named: str | None) -> bool:
@@ -945,9 +762,7 @@ def _best(
     """
     interpretations = [*found]
     is_open = len({labels.tobytes() for labels in found.values()}) > 1
-    guesses = {
-        one for one in interpretations if one.meaning == _BY_ALPHABET or one.order == _BY_ROW
-    }
+    guesses = {one for one in interpretations if one.meaning == _BY_ALPHABET or one.order == BY_ROW}
     if not is_open and interpretations[0] not in guesses:
         return interpretations[0]
     # The median is safe from a model that tries to favour a wrong interpretation.

@@ -110,3 +110,36 @@ def test_columns_that_do_not_fit_are_named_and_give_no_accuracy(read, truth, cla
     share, said = read(SCORES, truth, classes=classes)
     assert share is None
     assert f"gold.csv are not used: {', '.join(truth)}; the models have 3 tags" in said
+
+
+@pytest.mark.parametrize(
+    ("answers", "classes"), [(SCORES, TAGS), (SETS, ()), (0.6 * TABLE + 0.2, ())]
+)
+def test_columns_fit_in_any_letter_case(read, answers, classes):
+    assert read(answers, TABLE[TAGS[::-1]].rename(columns=str.title), classes=classes) == (1, "")
+
+
+def test_lists_and_single_tags_fit_in_any_letter_case(read):
+    joined = ["|".join(one) for one in SETS]
+    truth = (1 - TABLE).assign(tags=[*map(str.upper, joined)])
+    assert read(joined, truth, schema={"split": "|"}) == (1, "")
+    truth = pd.DataFrame({"hard": 1, "tag": TAGS * 4})
+    assert read([{tag.upper()} for tag in TAGS * 4], truth) == (1, "")
+
+
+def test_tags_that_differ_only_in_case_stay_apart(read):
+    both = TABLE.set_axis(["us", "US", "fog"], axis=1)
+    assert read(0.6 * both + 0.2, both[["US", "fog", "us"]]) == (1, "")
+    for tag in "us", "US":
+        assert read(0.6 * both[[tag, "fog"]] + 0.2, both) == (1, "")
+    assert read([{"us", "US"}] * 4, pd.DataFrame({"tag": ["Us"] * 4}))[0] == 0
+
+
+def test_listed_tags_take_columns_by_position_only_if_they_have_an_order(read):
+    numbered = [{*np.flatnonzero(row).tolist()} for row in MARKS]
+    assert read(numbered, TABLE) == (1, "")
+    assert read(numbered, TABLE[TAGS[::-1]], classes=[2, 1, 0]) == (1, "")
+    for classes in (), [*TAGS, "hail"]:
+        share, said = read(SETS, TABLE, header=False, classes=classes)
+        assert share is None
+        assert "are not used" in said

@@ -15,7 +15,7 @@ from poqi_runner.kinds.comparison import TruthComparison, accuracies, on_samples
 from poqi_runner.kinds.encoding import Encoding, check_gaps, node_answers, stacked
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.tags.marks import tag_votes
-from poqi_runner.kinds.tags.truth import select_true_tags
+from poqi_runner.kinds.tags.truth import select_true_tags, spell_like
 from poqi_runner.kinds.truth import TrueLabels
 from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.rules import Rules
@@ -54,7 +54,8 @@ def _true_tags(
     if (job := select_true_tags(aligned, table, tags)) is None:
         return None
     true, unmet = _encoded(job._replace(classes=tags)), aligned.count_without_output(job)
-    columns = {text_of(tag): index for index, tag in enumerate(true.labels_of_sets)}
+    spelled = spell_like(tags, true.labels_of_sets)
+    columns = {spelled[text_of(tag)]: index for index, tag in enumerate(true.labels_of_sets)}
     marks, known = true.labels[0], [*map(text_of, tags)]
     if not known:
         return TrueLabels(table.path, marks, without_output=unmet)

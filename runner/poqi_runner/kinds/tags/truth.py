@@ -1,6 +1,7 @@
 """Read the true tags: from one column of lists, or from a column of 0 and 1 for each tag."""
 
-from collections.abc import Hashable, Mapping, Sequence
+from collections import Counter
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
@@ -35,18 +36,36 @@ def select_true_tags(
     search, last, names = aligned.search, table.columns[-1], [*map(text_of, tags)]
     if search.schema.truth or len(last.shape) > 1:
         return aligned.truth_as_model(table, "tags")
-    own = tuple(map(text_of, search.models[0].classes))
+    columns = [one for one in table.columns if not _is_id(one, aligned)]
+    spelled = spell_like([*names, *aligned.job.classes], (one.name for one in columns))
+    column_of = {tag: name for name, tag in spelled.items()}
+    own = tuple(column_of.get(tag, tag) for tag in map(text_of, search.models[0].classes))
     if own and table.scalars.keys() >= {*own}:
         return aligned.truth_as_model(table, "tags", own)
-    columns = [one for one in table.columns if not _is_id(one, aligned)]
     marks = {one.name: one for one in map(_as_marks, columns) if one}
     if _has_lists(last, aligned, names):
         return aligned.truth_as_model(table, "tags")
-    if tag_of := _match_columns([*marks], aligned, names):
+    if tag_of := _match_columns([spelled[name] for name in marks], aligned, names):
+        tag_of = {column_of[name]: tag for name, tag in tag_of.items()}
         return _select_marks(aligned, table, marks, tag_of)
     if own or all(one is last for one in columns):
         return aligned.truth_as_model(table, "tags", own)
     return _select_last_column(aligned, table, columns, marks, names)
+
+
+def spell_like(tags: Iterable[Hashable], true_tags: Iterable[Hashable]) -> dict[str, str]:
+    """Return each true tag -> the same tag in the letter case of the models' ``tags``.
+
+    Two tags of one side that differ only in case are different tags, and keep their spelling.
+    """
+    ours, theirs = {*map(text_of, tags)}, {*map(text_of, true_tags)}
+    spellings = Counter(map(str.casefold, ours)) | Counter(map(str.casefold, theirs))
+    tag_of = {tag.casefold(): tag for tag in ours if spellings[tag.casefold()] == 1}
+    return {name: tag_of.get(name.casefold(), name) for name in theirs}
+
+
+def _has_any(tags: Sequence[str], cells: Iterable[Hashable]) -> bool:
+    return not {*tags}.isdisjoint(spell_like(tags, cells).values())
 
 
 def _is_id(column: Column, aligned: AlignedAnswers) -> bool:
@@ -71,7 +90,7 @@ def _has_lists(column: Column, aligned: AlignedAnswers, tags: Sequence[str]) -> 
     if column.is_nested or not mark:
         return column.is_nested
     lists = (text.split(mark) for text in map(str, column.texts.values) if mark in text)
-    return not {*tags}.isdisjoint(part.strip() for parts in lists for part in parts)
+    return _has_any(tags, (part.strip() for parts in lists for part in parts))
 
 
 def _match_columns(
@@ -121,7 +140,7 @@ def _select_last_column(
 ) -> Encoding | None:
     """Select the last column if it has a tag in each cell, and warn of the unused ``columns``."""
     last = table.columns[-1]
-    with_tags = [one for one in columns if not {*tags}.isdisjoint(one.texts.values)]
+    with_tags = [one for one in columns if _has_any(tags, one.texts.values)]
     is_one_of_marks = last.name in marks and len(marks) > 1
     is_used = last in with_tags and not is_one_of_marks
     if not is_used or len(with_tags) > 1 or len(marks) > 1:

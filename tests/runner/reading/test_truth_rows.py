@@ -1,0 +1,184 @@
+"""True answers meet their samples by id, or a warning says that they go by position."""
+
+from collections import Counter
+from contextlib import suppress
+from itertools import product
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from poqi_runner.errors import DataError
+from poqi_runner.load import read
+from poqi_runner.reading.request import ReadRequest
+from poqi_runner.reading.schema import Schema
+from tests.soaking import seed_range
+
+ROWS = np.arange(24)
+TAGS = np.array(["sun", "rain", "fog"])
+MARKS = (ROWS[:, None] >> np.arange(3)) % 2
+SETS = [[*TAGS[row > 0]] for row in MARKS]
+NAMES = np.array([f"p{row}.jpg" for row in ROWS])
+MIXED = ROWS * 5 % 24
+
+ANSWERS = {
+    "votes": {"answer": TAGS[ROWS % 3]},
+    "texts": {"answer": [f"The answer is {row % 5}." for row in ROWS]},
+    "numbers": {"price": ROWS * 1.5 + 0.25},
+    "multilabel": dict(zip(TAGS, MARKS.T, strict=True)),
+    "sets": {"tags": SETS},
+}
+IDS = {"files": NAMES, "from 0": ROWS, "from 1": ROWS + 1, "mixed": MIXED + 1, "sparse": 7 * MIXED}
+
+
+@pytest.fixture
+def load(tmp_path):
+    """Return a function that reads three perfect models with ids, and a frame of true answers."""
+
+    def load(ids, truth, kind="numbers", key="image_id", rows=ROWS, is_guess=False, **options):
+        ending = "jsonl" if kind == "sets" else "csv"
+        outputs = pd.DataFrame({key: ids, **ANSWERS[kind]}).iloc[rows]
+        paths = [tmp_path / f"{name}.{ending}" for name in ("ann", "bob", "eve", "gold")]
+        for path, frame in zip(paths, [outputs] * 3 + [truth], strict=True):
+            if kind == "sets":
+                frame.to_json(path, orient="records", lines=True)
+            else:
+                frame.to_csv(path, index=False)
+        settings = Schema(
+            kind=kind.replace("sets", "multilabel"), sample=() if is_guess else (key,)
+        )
+        return read(paths[:3], ReadRequest(settings=settings, truth=paths[3], **options))
+
+    return load
+
+
+def prices(**columns):
+    return pd.DataFrame({**columns, **ANSWERS["numbers"]})
+
+
+def outcome(reading):
+    """Return whether each sample has its true number, and the warnings about the truth."""
+    return np.array_equal(reading.truth.values, reading.numbers[0]), doubts_of(reading)
+
+
+def doubts_of(reading):
+    return "".join(one for one in reading.answers.warnings if "gold." in one)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ANSWERS)
+def test_shuffled_rows_and_renamed_ids_change_nothing_in_silence(load, kind):
+    met = Counter()
+    for seed, (form, ids) in product(seed_range(ci=2, soak=40), IDS.items()):
+        truth, is_guess = pd.DataFrame({"image_id": ids, **ANSWERS[kind]}), seed % 2 == 0
+        wanted = load(ids, truth, kind, is_guess=is_guess).truth.values
+        for name in "image_id", "filename", "photo", "index":
+            order = np.random.default_rng(seed).permutation(ROWS)
+            changed = truth.iloc[order].rename(columns={"image_id": name, "answer": "label"})
+            if kind == "texts" and form in ("from 1", "mixed") and name != "image_id":
+                # The numbers may only count the rows, and unread texts cannot settle that.
+                with suppress(DataError):
+                    assert np.array_equal(load(ids, changed, kind).truth.values, wanted)
+                continue
+            reading = load(ids, changed, kind, is_guess=is_guess)
+            is_right = np.array_equal(reading.truth.values, wanted)
+            assert is_right != bool(doubts_of(reading)), (seed, form, name)
+            assert is_right or (name == "photo" and form != "files"), (seed, form, name)
+            met[is_right] += 1
+    assert met[True]
+    assert bool(met[False]) == (kind not in ("votes", "texts"))
+
+
+@pytest.mark.parametrize(
+    ("ids", "columns"),
+    [
+        (NAMES, {"photo": NAMES}),
+        (NAMES, {"id": ROWS, "photo": [f"test/{name}" for name in NAMES], "file": NAMES}),
+        (ROWS, {"rank": MIXED, "uid": ROWS}),
+    ],
+)
+def test_a_column_with_all_names_matches_the_rows(load, ids, columns):
+    assert outcome(load(ids, prices(**columns)[::-1])) == (True, "")
+
+
+@pytest.mark.parametrize(
+    ("ids", "columns", "doubted"),
+    [
+        (ROWS - 3, {"rank": MIXED - 3}, "rank"),
+        (MIXED + 1, {"row": ROWS + 1}, "row"),
+        (NAMES, {"uid": ROWS}, "uid"),
+        (NAMES, {"photo": ["other.jpg", *NAMES[:0:-1]]}, "photo"),
+        (NAMES, {"query_id": ROWS // 4, "doc_id": ROWS % 4}, "query_id"),
+        (ROWS, {"index": ROWS, "file": NAMES}, "file"),
+        (7 * MIXED, {"photo": 7 * MIXED, "file": NAMES}, None),
+        (NAMES, {"index": ROWS, "site_id": ROWS % 4, "age": 20 + MIXED}, None),
+        (ROWS, {"fold": ROWS % 12}, None),
+    ],
+)
+def test_other_rows_go_by_position_with_a_warning_if_they_have_ids(load, ids, columns, doubted):
+    is_right, said = outcome(load(ids, prices(**columns)))
+    assert is_right
+    assert f"go by position, but its column {doubted} seems" in said if doubted else not said
+
+
+def test_outputs_that_only_count_their_rows_have_no_ids(load):
+    assert outcome(load(ROWS, prices(file=NAMES), key="index")) == (True, "")
+    for name in "id", "photo":
+        is_right, said = outcome(load(ROWS, prices(**{name: MIXED}), key="index"))
+        assert is_right
+        assert f"its column {name} numbers them in another order" in said
+
+
+def test_the_answers_are_not_the_ids(load):
+    reading = load(ROWS, pd.DataFrame({"number": MIXED}))
+    assert (reading.truth.values.tolist(), doubts_of(reading)) == (MIXED.tolist(), "")
+
+
+@pytest.mark.parametrize("name", ["image_id", "photo"])
+def test_ids_in_the_place_of_the_answers_get_a_warning(load, name):
+    truth = pd.DataFrame({"cost": ROWS / 2, name: 7 * ROWS})[::-1]
+    assert f"{name}, but it has the ids of the samples" in doubts_of(load(7 * ROWS, truth))
+    assert "last column" not in doubts_of(load(7 * ROWS, truth, schemas=(Schema(truth="cost"),)))
+    assert not doubts_of(load(ROWS, prices().assign(rank=MIXED), key="index"))
+
+
+@pytest.mark.parametrize("height", [5, len(ROWS)])
+@pytest.mark.parametrize(("name", "order"), [("ids", ROWS), ("ids", MIXED), ("files", MIXED)])
+def test_an_array_of_masks_in_another_order_gets_a_warning(name, order, height, tmp_path):
+    masks = np.random.default_rng(0).integers(3, size=(len(ROWS), height, 6))
+    for model in "ann", "bob", "eve":
+        np.savez(tmp_path / model, ids=NAMES, masks=masks)
+    np.savez(tmp_path / "gold", **{name: NAMES[order]}, age=MIXED, masks=masks[order])
+    settings = Schema(kind="masks", answer=("masks",))
+    reading = read(tmp_path, ReadRequest(settings=settings, truth=tmp_path / "gold.npz"))
+    assert np.array_equal(reading.truth.values, masks) != bool(doubts_of(reading))
+
+
+def test_the_column_of_the_outputs_goes_first_and_then_one_called_like_ids(load):
+    assert outcome(load(NAMES, prices(file=NAMES[MIXED], image_id=NAMES)[::-1])) == (True, "")
+    for rival in "neighbour", "index":
+        is_right, said = outcome(load(NAMES, prices(**{rival: NAMES[MIXED]}, file=NAMES)[::-1]))
+        assert is_right
+        assert f"go by its column file, but {rival} has the same ids" in said
+
+
+def test_further_rows_are_counted_but_not_those_of_cut_samples(load):
+    reading = load(NAMES, prices(file=NAMES)[::-1], rows=ROWS[:20], first=9)
+    assert (*outcome(reading), reading.labels_without_output) == (True, "", 4)
+
+
+def test_an_id_can_repeat_with_the_same_answer(load):
+    rows, truth = [*ROWS, 3], prices(file=NAMES)
+    assert outcome(load(NAMES, truth, rows=rows)) == (True, "")
+    assert outcome(load(NAMES, truth.iloc[rows[::-1]])) == (True, "")
+    different = truth.iloc[rows[::-1]].assign(price=np.arange(25) + 0.5)
+    assert "go by position" in doubts_of(load(NAMES, different, rows=rows))
+
+
+@pytest.mark.parametrize(("index", "column"), [("house", "house"), (None, "id")])
+def test_the_index_of_answers_in_python_has_ids_too(index, column, tmp_path):
+    truth = prices(**{column: 7 * MIXED})
+    truth[::-1].to_csv(tmp_path / "gold.csv", index=False)
+    answers = [truth.set_index(column)["price"].rename_axis(index)] * 3
+    request = ReadRequest(settings=Schema(kind="numbers"), truth=tmp_path / "gold.csv")
+    assert outcome(read(answers, request)) == (True, "")
