@@ -10,7 +10,6 @@ from itertools import pairwise
 from poqi_common.progress import StepProgress
 from poqi_runner.arrays import check_size, row_slices, zeros
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.tally import Integers
 from poqi_runner.voting.weights import Floats
 
@@ -24,7 +23,7 @@ def convert_scores(reading: LoadedAnswers) -> LoadedAnswers:
         DataError: the array would be too large.
     """
     answers, samples = reading.answers, reading.samples
-    if isinstance(answers.votes, SparseVotes) or answers.scores is None:
+    if answers.scores is None:
         return reading
     first = answers.scores(slice(0, 1))
     shape = len(first), samples, first.shape[2]

@@ -120,3 +120,32 @@ def test_adjacent_counts_are_a_group_once_their_sum_cannot_be_chance(total, rows
     table = np.column_stack([counts, total - counts, 100 + 50 * counts])
     found = groups.groupings(("cat", "dog", "weight"), (), table, 0, is_alone=False)
     assert any(one.groups == (("cat", "dog"),) for one in found) == is_group
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("layout", "advice"),
+    [
+        ("votes in columns", "if each column is a sample"),
+        ("named votes in files", "if each file is a sample"),
+        ("votes in files", "in a file of its own"),
+        ("scores in columns", "in a file of its own"),
+        ("two layouts", "in a file of its own"),
+        ("columns of files", "in a file of its own"),
+    ],
+)
+def test_a_turned_schema_is_advised_only_if_it_can_name_the_models(layout, advice, tmp_path):
+    scores = pd.DataFrame({"cat": [0.8, 0.3], "dog": [0.2, 0.7]}, TURNED.index)
+    if layout == "votes in columns":
+        TURNED.to_csv(tmp_path / "all.csv", index=False)
+    elif layout == "scores in columns":
+        np.savez(tmp_path / "all.npz", **dict.fromkeys(TURNED, scores.to_numpy()))
+    elif layout == "columns of files":
+        for name in "day", "night":
+            TURNED.add_prefix(name).to_csv(tmp_path / f"{name}.csv")
+    else:
+        for name, votes in TURNED.items():
+            has_votes = layout != "two layouts" or name != "x9"
+            table = votes.rename("answer") if has_votes else scores
+            table.to_csv(tmp_path / f"{name}.csv", index=layout != "votes in files")
+    assert advice in doubt_about(tmp_path)

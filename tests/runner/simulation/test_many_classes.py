@@ -53,6 +53,11 @@ def test_rounding_excuses_a_sum_only_up_to_a_limit():
     assert not sum_to(1, np.full((2, 223), 0.005))
 
 
+def test_votes_are_not_converted():
+    reading = read([[0, 1, 2]] * 3)
+    assert convert_scores(reading) is reading
+
+
 def test_converted_scores_are_those_of_the_reading(monkeypatch):
     monkeypatch.setattr("poqi_runner.arrays._PIECE", 12)
     logits = np.random.default_rng(0).normal(size=(3, 111, 6)).astype(np.float16)
