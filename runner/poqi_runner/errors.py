@@ -1,6 +1,7 @@
 """Errors about the user's data, and how their messages name a setting."""
 
 import errno
+import os
 import pickle
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -94,6 +95,11 @@ class NoArrayError(ValueError):
     """Error for an entry of a sound file that cannot become an array; the message says why."""
 
 
+def folder_error(path: Path) -> RequestError:
+    """Return the error for a folder that is given in place of a file."""
+    return RequestError(f"cannot read {path}: it is a folder; name a file")
+
+
 @contextmanager
 def naming_errors(path: Path, format_name: str, remedy: str = "write it again") -> Iterator[None]:
     """Convert errors in a ``with`` block to a :class:`DataError` that names the file.
@@ -115,6 +121,8 @@ def naming_errors(path: Path, format_name: str, remedy: str = "write it again") 
     except NoArrayError as error:
         raise DataError(f"{path}: {error}; {remedy}") from None
     except Exception as error:  # Each library raises its own exceptions for damaged files.
+        if os.path.isdir(path):  # noqa: PTH112 (Path.is_dir raises if access is denied.)
+            raise folder_error(path) from None
         # EINVAL means damage: a corrupt .npz file can cause a seek to a negative position.
         if isinstance(error, OSError) and error.errno not in (None, errno.EINVAL):
             if error.errno == errno.ENOMEM:

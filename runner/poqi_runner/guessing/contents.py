@@ -3,23 +3,20 @@
 A *group* is the files that have the same fields and the same number of rows.
 """
 
-import glob
-import shlex
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
 
-from poqi_common.arguments import spell_either
 from poqi_common.result_files import is_result
 from poqi_common.terminal import printable
 from poqi_common.words import counted, first_of
 from poqi_runner.errors import DataError
 from poqi_runner.formats.registry import READ, ending_of, stem_of, table_in
 from poqi_runner.formats.table import Table, TableOptions
-from poqi_runner.guessing.layout import common_start
-from poqi_runner.reading.files import is_labels, visible_in_order
+from poqi_runner.reading.file_advice import spell_selection
+from poqi_runner.reading.folders import is_labels, visible_in_order
 
 _SHOWN = 5
 """Maximum number of groups that are listed, and of names in any list."""
@@ -32,9 +29,6 @@ _MOST_FILES = 10_000
 
 _MOST_BYTES = 1 << 28
 """Maximum total size of the files that are opened only to be listed."""
-
-_LONGEST_LIST = 80
-"""Number of characters up to which a group's files are named one by one, and not by a pattern."""
 
 _LONGEST_NAME = 40
 """Number of characters to which a field's name is cut; a log can have a whole line as one."""
@@ -65,7 +59,7 @@ def describe_contents(given: Sequence[Path], options: TableOptions, opened: Sequ
         size = f"{counted(len(files), 'file')} of {counted(rows, 'row')}"
         lines += [
             f"  {size}: {first_of([name[:_LONGEST_NAME] for name in fields], _SHOWN)}",
-            f"    {_selection(files)}",
+            f"    {spell_selection(files)}",
         ]
     if rest := groups[_SHOWN:]:
         lines.append(f"  and {counted(len(rest), 'more group')}")
@@ -134,26 +128,3 @@ def _form_of(table: Table) -> _Form:
         shape = (rows, column.shape[1]) if len(column.shape) == 2 else column.shape
         fields.append(f"{name} {shape}" if len(shape) > 1 else name)
     return rows, (*fields,)
-
-
-def _selection(files: Sequence[Path]) -> str:
-    """Write what selects these files and no others: an option, or an expression in Python."""
-    names = [f"./{path}" if str(path).startswith("-") else str(path) for path in files]
-    pieces = _shared_pieces(names)
-    pattern = "*".join(map(glob.escape, pieces))
-    is_long = len(names) > 1 and len(shlex.join(names)) > _LONGEST_LIST
-    # Unlike Path.glob, this matches as a shell does.
-    if is_long and sorted(glob.glob(pattern)) == sorted(names):  # noqa: PTH207
-        quoted = "*".join(piece and shlex.quote(piece) for piece in pieces)
-        return spell_either(command=f"--outputs {quoted}", call=f"sorted(glob.glob({pattern!r}))")
-    return spell_either(command=shlex.join(["--outputs", *names]), call=repr(names))
-
-
-def _shared_pieces(paths: Sequence[str]) -> list[str]:
-    """Return what all paths share on each level, as the texts between the stars of a pattern."""
-    levels = []
-    for names in zip(*(path.split("/") for path in paths), strict=False):
-        start = common_start(names)
-        end = common_start([name.removeprefix(start)[::-1] for name in names])[::-1]
-        levels.append(start if len({*names}) == 1 else f"{start}\0{end}")  # No path has a NUL.
-    return "/".join(levels).split("\0")

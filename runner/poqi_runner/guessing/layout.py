@@ -9,7 +9,6 @@ import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from itertools import takewhile
 from typing import NamedTuple
 
 from poqi_common.words import first_of
@@ -22,7 +21,7 @@ from poqi_runner.guessing.statistics import argmax_of, constant_sum
 from poqi_runner.reading.paths import captured, is_pattern, path_of
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Paths, Schema
-from poqi_runner.reading.spelling import classes_of_labels
+from poqi_runner.reading.spelling import classes_of_labels, common_start
 
 ROWS_SUM_UP = "rows sum up"
 """Entry of ``TableLayout.facts`` for scores that have the same sum for every sample."""
@@ -192,12 +191,6 @@ def pattern_for(
         not is_cut and placeholder != "sample" and len(names) <= max(_MOST_LISTED, len(ignore))
     )
     return (paths, ()) if is_listed else ((pattern,), ignore)
-
-
-def common_start(texts: Sequence[str]) -> str:
-    """Return the longest text with which all texts begin."""
-    columns = takewhile(lambda marks: len({*marks}) == 1, zip(*texts, strict=False))
-    return "".join(marks[0] for marks in columns)
 
 
 def has_best_class(name: str) -> str:

@@ -10,7 +10,7 @@ from poqi_runner.formats.registry import table_in
 from poqi_runner.guessing.votes import are_shared
 from poqi_runner.kinds.truth import Known, TrueLabels, TruthSearch, labels_in, labels_in_column
 from poqi_runner.reading.align import column_beside
-from poqi_runner.reading.files import is_labels
+from poqi_runner.reading.folders import is_labels
 from poqi_runner.reading.names import TRUE_ROLES, ColumnRole, called_true, role_by_name
 from poqi_runner.reading.own_results import has_agreed_labels
 

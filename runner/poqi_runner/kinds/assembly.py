@@ -29,6 +29,7 @@ from poqi_runner.kinds.rival_labels import warnings_about_rivals
 from poqi_runner.kinds.truth import TruthFinder, TruthSearch
 from poqi_runner.reading.align import SampleAxis, align, column_beside
 from poqi_runner.reading.answers import Complaints, ModelAnswers, most
+from poqi_runner.reading.file_patterns import without_needless_ignores
 from poqi_runner.reading.files import GivenFiles
 from poqi_runner.reading.models import choose_nodes
 from poqi_runner.reading.names import has_word_for_truth
@@ -197,7 +198,7 @@ def _with_origin(
     left_out = [model.name for model in selected.models if model not in taking_part]
     reading = replace(
         reading,
-        schemas=selected.schemas,
+        schemas=tuple(without_needless_ignores(part, files) for part in selected.schemas),
         used={**selected.used, **dict.fromkeys(_fields_of_other_lengths(selected), "")},
         left_out=(*files.left_out, *left_out),
         other_files=tuple(files.others),
@@ -215,7 +216,7 @@ def _with_origin(
         part._replace(
             truth=column, labels=labels, ignore=tuple(p for p in part.ignore if p != column)
         )
-        for part in selected.schemas
+        for part in reading.schemas
     )
     used = {**reading.used, truth.column: "truth"} if is_beside else reading.used
     return replace(reading, schemas=schemas, used=used)

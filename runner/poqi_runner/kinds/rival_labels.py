@@ -19,7 +19,8 @@ from poqi_runner.formats.registry import READ, ending_of, stem_of, table_in
 from poqi_runner.kinds.checks import chance_of
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.truth import Known, LabelNumbers, TrueLabels, TruthSearch, labels_in
-from poqi_runner.reading.files import how_to_name_labels, is_labels
+from poqi_runner.reading.files import how_to_name_labels
+from poqi_runner.reading.folders import is_labels
 from poqi_runner.reading.names import mentions_labels, splits_in
 
 _MOST_RIVALS = 100

@@ -8,7 +8,7 @@ from poqi_runner.formats.registry import stem_of
 from poqi_runner.formats.table import Table
 from poqi_runner.reading.files import GivenFiles
 from poqi_runner.reading.paths import captured_in_place, is_pattern
-from poqi_runner.reading.schema import Paths
+from poqi_runner.reading.schema import Paths, Schema
 
 
 def pattern_of(table: Table, name: str, files: GivenFiles, inner: str = "*") -> str:
@@ -51,3 +51,17 @@ def with_ignored(patterns: Paths, own: Sequence[Table], files: GivenFiles) -> tu
         if t.place in places and t.sheet and all(t is not one for one in own)
     ]
     return patterns, tuple(dict.fromkeys([*ignore, *sheets]))
+
+
+def without_needless_ignores(schema: Schema, files: GivenFiles) -> Schema:
+    """Drop from ``ignore`` the files and folders that the schema's ``files`` does not match."""
+    if not (schema.files and schema.ignore):
+        return schema
+    needless = {*(table.place for table in files.tables), *files.unused}
+    for place in [*needless]:
+        if captured_in_place(schema.files, place) is not None:
+            parts = place.split("/")  # Any end of its place excludes a file.
+            needless -= {"/".join(parts[level:]) for level in range(len(parts))}
+    for table in files.tables:  # A sheet or a column can be called like a folder.
+        needless -= {table.sheet, *table.skipped, *(column.name for column in table.columns)}
+    return schema._replace(ignore=tuple(one for one in schema.ignore if one not in needless))

@@ -2,15 +2,11 @@
 
 import os
 import re
-from collections import Counter
 from collections.abc import Hashable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
-from itertools import islice
 from pathlib import Path
 from shlex import quote
-from zipfile import BadZipFile, ZipFile
 
 from poqi_common.arguments import spell_either
 from poqi_common.output import protect
@@ -28,8 +24,10 @@ from poqi_runner.formats.registry import (
 )
 from poqi_runner.formats.table import Table, TableOptions
 from poqi_runner.reading.fields import default_names
+from poqi_runner.reading.file_advice import check_deeper, may_have_answers, warnings_about_folders
+from poqi_runner.reading.folders import are_parts, is_labels, tables_in, visible_in_order
 from poqi_runner.reading.models import names_file
-from poqi_runner.reading.names import TRUE_ROLES, role_by_name, words_of
+from poqi_runner.reading.names import role_by_name
 from poqi_runner.reading.own_results import (
     IS_RESULT,
     admit_results,
@@ -38,8 +36,7 @@ from poqi_runner.reading.own_results import (
 )
 from poqi_runner.reading.paths import captured_in_place, is_mentioned, is_pattern, use_of
 from poqi_runner.reading.request import ReadProgress, ReadRequest
-from poqi_runner.reading.schema import Schema, as_argument
-from poqi_runner.reading.spelling import series_of
+from poqi_runner.reading.schema import Schema
 
 _UNREADABLE = re.compile(
     r"\.(orc|avro|zip|tar|t?gz|bz2|xz|zst|7z|pkl|pickle|joblib|h5|hdf5|mat|xlsb|rds|rdata|arff|dta"
@@ -48,14 +45,8 @@ _UNREADABLE = re.compile(
 )
 """Pattern for the suffixes of data formats that PoQI cannot read, such as ``.h5``."""
 
-_MANY_FILES = 10
-"""Number of files in a model's folder from which they are its parts, whatever their names."""
-
 _SHOWN = 5
 """Number of unused files that a list names."""
-
-_SEARCHED = 10_000
-"""Maximum number of files among which tables are looked for in the folders further down."""
 
 
 @dataclass(eq=False)
@@ -194,27 +185,6 @@ def root_of(paths: Sequence[Path]) -> Path:
     return Path(os.path.commonpath([os.path.normpath(path.parent.absolute()) for path in paths]))
 
 
-def is_labels(path: Path) -> bool:
-    """Return whether a file name, such as ``labels.csv``, suggests true labels."""
-    stem = path.name.partition(".")[0]
-    is_called = role_by_name(stem) in TRUE_ROLES
-    is_called |= words_of(stem) in ("gold standard", "gold labels")
-    return is_called and ending_of(path) in READ and not _has_cached_answers(path)
-
-
-def _has_cached_answers(path: Path) -> bool:
-    """Return whether PoQI has written a file for a model, whose name can be anything."""
-    with suppress(OSError, BadZipFile), ZipFile(path) as archive:
-        return {"samples.npy", "hashes.npy", "note.npy"} <= {*archive.namelist()}
-    return False
-
-
-def in_natural_order(name: str) -> tuple[list[str | int], str]:
-    """Return a natural sort key, by which ``net_2`` comes before ``net_10``."""
-    parts = re.split(r"([0-9]+)", name)
-    return [int(part) if index % 2 else part for index, part in enumerate(parts)], name
-
-
 def options_for(schemas: Sequence[Schema]) -> TableOptions:
     """Return the options with which a table is read for some schemas: only what they need."""
     options = schemas[0].dialect
@@ -246,6 +216,7 @@ def files_in(given: Sequence[Path], request: ReadRequest, progress: ReadProgress
     found.unwanted = request.unwanted or ()
     true = found.find_named_truth(request)
     labels: list[Path] = []
+    inside: list[Path] = []
     without_results = partial(_without_results, true=true, request=request, found=found)
     if any(one.files for one in schemas):
         paths = without_results(_matching(given, schemas, found))
@@ -271,6 +242,7 @@ def files_in(given: Sequence[Path], request: ReadRequest, progress: ReadProgress
     found.warnings += admit_results(paths, request)
     _open(paths, request, found, progress)
     sample_counts = settle_first_rows(found.models, schemas[0].dialect, found.warnings)
+    found.warnings += warnings_about_folders(_skipped_folders(inside, found), found.tables)
     found.open_named_truth(request, sample_counts)
     for path in labels:
         if true is None:
@@ -278,6 +250,17 @@ def files_in(given: Sequence[Path], request: ReadRequest, progress: ReadProgress
         elif path.resolve() != true.resolve():
             found.overruled_labels.append(found.place_of(path))
     return found
+
+
+def _skipped_folders(inside: Sequence[Path], found: GivenFiles) -> list[Path]:
+    """Return the folders that are left out for the files beside them, and not by the user."""
+    if found.folders:
+        return []
+    return [
+        path
+        for path in inside
+        if path.is_dir() and not any(names_file(pattern, path.name) for pattern in found.unwanted)
+    ]
 
 
 def _without_results(
@@ -288,15 +271,15 @@ def _without_results(
     results = [
         path
         for path in models
-        for tables in [_tables_in(path) if path.is_dir() else [path]]
+        for tables in [tables_in(path) if path.is_dir() else [path]]
         if tables and all(is_unwanted_result(table, request) for table in tables)
     ]
     rest = (path for path in models if path not in results and not is_labels(path))
-    if not any(_tables_in(path) if path.is_dir() else ending_of(path) in READ for path in rest):
+    if not any(tables_in(path) if path.is_dir() else ending_of(path) in READ for path in rest):
         return [*paths]
     for path in results:
         if path.is_dir():
-            for table in _tables_in(path):
+            for table in tables_in(path):
                 found.leave_out(table, IS_RESULT)
         elif ending_of(path) in READ:
             found.leave_out(path, IS_RESULT)
@@ -345,12 +328,6 @@ def _report(progress: ReadProgress, done: float, parts: int, files: int, read: f
     progress(done + read / parts, files)
 
 
-def visible_in_order(paths: Sequence[Path]) -> list[Path]:
-    """Sort files, and drop hidden ones, Excel's ``~$m.xlsx`` and Spark's ``_SUCCESS``."""
-    kept = [path for path in paths if not path.name.startswith((".", "~$", "_SUCCESS"))]
-    return sorted(kept, key=lambda path: in_natural_order(str(path.parent / stem_of(path))))
-
-
 def _matching(given: Sequence[Path], schemas: Sequence[Schema], found: GivenFiles) -> list[Path]:
     """Return the files that the patterns of schemas match, and note the others in ``found``.
 
@@ -358,7 +335,7 @@ def _matching(given: Sequence[Path], schemas: Sequence[Schema], found: GivenFile
         NoFilesError: no file matches.
     """
     patterns = [pattern for one in schemas for pattern in one.files or ("*",)]
-    inside = [file for path in given for file in (_tables_in(path) if path.is_dir() else [path])]
+    inside = [file for path in given for file in (tables_in(path) if path.is_dir() else [path])]
     if found.in_folder:
         depths = {"**/*" if "**/" in one else "*/" * one.count("/") + "*" for one in patterns}
         inside = visible_in_order(
@@ -403,7 +380,7 @@ def _sorted_by_purpose(
     Raises:
         NoFilesError: no file can be a model.
     """
-    folders = [path for path in inside if path.is_dir() and _tables_in(path)]
+    folders = [path for path in inside if path.is_dir() and tables_in(path)]
     readable = [path for path in inside if ending_of(path) in READ and path not in folders]
     labels = [path for path in readable if is_labels(path)]
     chosen: dict[str, Path] = {}  # Read only one format of each model.
@@ -422,7 +399,7 @@ def _sorted_by_purpose(
         else:
             found.others.append(path.name)
     if not models:
-        _check_deeper(folder)
+        check_deeper(folder)
         raise NoFilesError(
             f"{folder} has no outputs"
             + (f" in a supported format, only {list_files(unread)}" if unread else "")
@@ -437,39 +414,6 @@ def _sorted_by_purpose(
     return models, labels
 
 
-def _check_deeper(folder: Path) -> None:
-    """Check that a folder without models does not have tables two or three folders down.
-
-    Raises:
-        NoFilesError: it has; the message has the pattern that matches most of them.
-    """
-    for depth in ("*/*/*", "*/*/*/*"):
-        found = (path.relative_to(folder) for path in islice(folder.glob(depth), _SEARCHED))
-        places = [
-            path.parts
-            for path in found
-            if ending_of(path) in READ and not any(part.startswith(".") for part in path.parts)
-        ]
-        patterns = Counter(
-            "/".join([*parts[:level], "{model}", *parts[level + 1 :]])
-            for parts in sorted(places)
-            for level in range(len(parts))
-        )
-        for pattern, count in patterns.most_common(1):
-            raise NoFilesError(
-                f"{folder} has tables only further down; name them in a schema, such as "
-                f"{as_argument(Schema(files=(pattern,)))}, which matches {count}"
-            )
-
-
-def _tables_in(folder: Path) -> list[Path]:
-    return [
-        path
-        for path in visible_in_order([*folder.iterdir()])
-        if ending_of(path) in READ and path.is_file() and not path.name.startswith("_")
-    ]
-
-
 def _parts(path: Path, request: ReadRequest, found: GivenFiles) -> list[Path]:
     """Return the files that make up one table: the tables in a folder, or ``path`` itself.
 
@@ -480,11 +424,12 @@ def _parts(path: Path, request: ReadRequest, found: GivenFiles) -> list[Path]:
     """
     if not path.is_dir():
         return [path]
-    files = _without_results(_tables_in(path), request, found)
+    files = _without_results(tables_in(path), request, found)
     if not files:
         raise DataError(f"cannot read {path}: it is a folder without tables")
-    if len({series_of(file.name) for file in files}) > 1 and len(files) < _MANY_FILES:
-        largest = max(files, key=lambda file: file.stat().st_size).name
+    if not are_parts(files):
+        likely = [*filter(may_have_answers, files)] or files
+        largest = max(likely, key=lambda file: file.stat().st_size).name
         raise DataError(
             f"{path} contains {' and '.join(one.name for one in files)}; name the files to read, "
             f"such as {quote(str(path.parent))}/*/{quote(largest)}"

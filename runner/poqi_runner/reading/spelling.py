@@ -3,6 +3,7 @@
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from itertools import takewhile
 from unicodedata import normalize
 
 from poqi_runner.formats.coded import without_zero_decimals
@@ -29,6 +30,12 @@ def words(name: str) -> list[str]:
 def series_of(name: str) -> str:
     """Return what names share that differ only in their numbers, such as ``m1`` and ``m12``."""
     return re.sub(r"\d+", "0", name)
+
+
+def common_start(texts: Sequence[str]) -> str:
+    """Return the longest text with which all texts begin."""
+    columns = takewhile(lambda marks: len({*marks}) == 1, zip(*texts, strict=False))
+    return "".join(marks[0] for marks in columns)
 
 
 def _clean(name: str) -> str:

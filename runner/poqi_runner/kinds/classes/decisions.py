@@ -17,6 +17,7 @@ from poqi_runner.kinds.encoding import Encoding
 from poqi_runner.kinds.truth import TrueLabels, TruthSearch, about_other_orders
 from poqi_runner.reading.align import column_beside
 from poqi_runner.reading.answers import ModelAnswers
+from poqi_runner.reading.file_patterns import without_needless_ignores
 from poqi_runner.reading.names import (
     ANSWERS,
     SCORES,
@@ -89,6 +90,7 @@ def _schema_for(field: str, search: TruthSearch, truth: TrueLabels | None) -> Sc
     schema = Schema(sample=guess.sample, model=guess.model, answer=(path_of(field),))
     if len(files.tables) > len(search.models):  # Some tables are parts of a model, or no model.
         schema = schema._replace(files=guess.files, sheet=guess.sheet, ignore=(*files.left_out,))
+        schema = without_needless_ignores(schema, files)
     said = search.request.parts[0]
     if truth is None or search.request.truth or said.truth or said.labels:
         return schema

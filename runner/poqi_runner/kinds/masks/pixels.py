@@ -24,7 +24,7 @@ from poqi_runner.errors import DataError
 from poqi_runner.kinds.classes.scores import axes_of_probabilities, with_classes_last
 from poqi_runner.reading.answers import MatchedAnswers
 from poqi_runner.reading.containers import as_cells
-from poqi_runner.reading.files import in_natural_order
+from poqi_runner.reading.folders import in_natural_order
 from poqi_runner.votes import NodeAnswers, labels_or_abstentions
 
 IGNORED = 255

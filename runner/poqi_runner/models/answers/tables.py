@@ -28,7 +28,8 @@ from poqi_runner.models.load import kind_of_digest
 from poqi_runner.models.names import alias_of, form_of
 from poqi_runner.provenance import Note
 from poqi_runner.reading.answers import usual
-from poqi_runner.reading.files import GivenFiles, in_natural_order
+from poqi_runner.reading.files import GivenFiles
+from poqi_runner.reading.folders import in_natural_order
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Schema
 
