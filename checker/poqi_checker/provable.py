@@ -8,7 +8,7 @@ from typing import Protocol
 
 from poqi_checker.reasons import CausedByRules
 from poqi_core.config import Config
-from poqi_core.readings import HARDENED, SYNCHRONOUS
+from poqi_core.readings import HARDENED, SYNCHRONOUS, Readings
 from poqi_core.runs.faults_and_networks import SILENCE, Fault
 
 MOST_NODES_OF_TERMINATION = 10
@@ -57,9 +57,10 @@ def obstacle_to_agreement(question: ProofSetting) -> str | None:
     """
     config = question.config
     # The reading ``outcome`` affects the label, but not agreement on evidence.
-    if replace(config.readings, outcome=HARDENED.outcome) not in (HARDENED, SYNCHRONOUS):
+    if differing := name_differing_readings(replace(config.readings, outcome=HARDENED.outcome)):
         return CausedByRules(
-            "the proof needs the readings of hardened or synchronous, with any outcome"
+            "the proof needs the readings of hardened or synchronous, with any outcome: "
+            f"{differing}"
         )
     if config.has_broadcast and question.network != "rounds":
         return "the proof of the broadcast needs --network rounds"
@@ -70,6 +71,16 @@ def obstacle_to_agreement(question: ProofSetting) -> str | None:
     if question.drawn:
         return "the cases are drawn at random"
     return None if _is_enough_that_quorums_meet(question) else _too_many_faults(question)
+
+
+def name_differing_readings(readings: Readings) -> str:
+    """Say where ``readings`` differ from the proved profile of their protocol; empty if nowhere."""
+    proved = SYNCHRONOUS if readings.agree_on == SYNCHRONOUS.agree_on else HARDENED
+    return ", ".join(
+        f"{name}={value} must be {proved.value(name)}"
+        for name, value in readings.items()
+        if value != proved.value(name)
+    )
 
 
 def _is_enough_that_quorums_meet(question: ProofSetting) -> bool:

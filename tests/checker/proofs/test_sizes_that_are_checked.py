@@ -10,6 +10,7 @@ import pytest
 from poqi_checker.poqi_protocol.conformance import check, votes
 from poqi_checker.poqi_protocol.conformance.kinds import MoveKind, Proved, StepKind, actions_of
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
+from poqi_checker.provable import name_differing_readings
 from poqi_core import Config
 from poqi_core.node.state import initial
 from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
@@ -131,8 +132,8 @@ OTHER_READINGS = "edited rules are certified only with the readings of hardened 
         (of_size(4), StepKind, UNDECIDED),
         (of_size(10), (), "this edited outcome is proved only at N=7"),
         (of_size(11), (), "edited rules are proved only up to N=10"),
-        (of_size(4, VOTE), (), OTHER_READINGS),
-        (of_size(4, PAPER), (), OTHER_READINGS),
+        (of_size(4, VOTE), (), f"{OTHER_READINGS}: outcome=vote must be plurality"),
+        (of_size(4, PAPER), (), f"{OTHER_READINGS}: {name_differing_readings(PAPER)}"),
     ],
 )
 def test_why_edited_rules_get_no_certificate(config, failing, gap, prover):

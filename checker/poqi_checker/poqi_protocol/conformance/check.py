@@ -52,6 +52,7 @@ from poqi_checker.poqi_protocol.results.cache import (
 )
 from poqi_checker.poqi_protocol.results.proof_lock import proof_lock
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
+from poqi_checker.provable import name_differing_readings
 from poqi_checker.symbolic.read_sets import ReadSet
 from poqi_common.parallel import in_order
 from poqi_core.config import Config
@@ -61,7 +62,6 @@ from poqi_core.messages.prediction import Batch
 from poqi_core.node.node_in_step import Node
 from poqi_core.node.state import NodeState, initial
 from poqi_core.protocols.outcome_from_evidence import SampleOutcome
-from poqi_core.readings import HARDENED, SYNCHRONOUS
 from poqi_core.step import step
 
 MOST_NODES = 10
@@ -198,8 +198,11 @@ def gap_in_certificate(config: Config, workers: int = 1) -> str | None:
 
 def _obstacle_to_certificate(config: Config) -> str | None:
     """Say why no proof can certify edited rules; None if one may."""
-    if config.readings not in (HARDENED, SYNCHRONOUS):
-        return "edited rules are certified only with the readings of hardened or synchronous"
+    if differing := name_differing_readings(config.readings):
+        return (
+            "edited rules are certified only with the readings of hardened or synchronous: "
+            f"{differing}"
+        )
     if (edit := find_unlisted_edit(config)) is not None:
         return (
             f"the edit of {edit} is not among those that can keep a certificate "
