@@ -17,11 +17,13 @@ from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from threading import Timer
 
 import poqi_core
 from poqi.checking.comparison import JsonReport
+from poqi.checking.new_deadlock import TerminationCheck
 from poqi.checking.question_warnings import ALREADY_WARNED, IN_COMPARISON
-from poqi.checking.requests import RuleComparisonRequest
+from poqi.checking.requests import QuestionRequest, RuleComparisonRequest, select_given
 from poqi_common.core_edits import find_differences, have_same_rules
 from poqi_common.errors import CommandError, Exit
 from poqi_common.progress import environment_of_part
@@ -29,6 +31,8 @@ from poqi_common.terminal import columns
 
 CORE = Path(poqi_core.__path__[0]).resolve()
 """Folder with the rules of the protocol."""
+
+_WORKER = Path(__file__).with_name("termination_worker.py")
 
 _PACKAGES = ("", "checker", "traces", "runner", "cluster")
 """Folders of the repository that contain Python packages."""
@@ -80,12 +84,48 @@ class ComparedRules:
                 return report
         raise CommandError("there is nothing to compare, as a check has failed; see above")
 
-    def _run_check(self, *options: str) -> subprocess.CompletedProcess[bytes]:
+    @contextmanager
+    def open_termination_check(self, max_memory: int | None) -> Iterator[TerminationCheck]:
+        """Yield a function that checks single cases with these rules, all in one process."""
+        worker = subprocess.Popen(
+            [sys.executable, "-P", str(_WORKER)],
+            bufsize=0,
+            env=self._build_environment(),
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+        )
+
+        def check(case: QuestionRequest, seconds: float) -> str:
+            assert worker.stdin is not None
+            assert worker.stdout is not None
+            arguments = select_given(case) | {"max_memory": max_memory}
+            # Unlike max_seconds, this limit also covers the start of the process.
+            limit = Timer(seconds, worker.kill)
+            limit.start()
+            try:
+                with suppress(BrokenPipeError):
+                    worker.stdin.write(f"{json.dumps(arguments)}\n".encode())
+                return worker.stdout.readline().decode().strip() or "undetermined"
+            finally:
+                limit.cancel()
+
+        with worker:
+            try:
+                yield check
+            finally:
+                worker.kill()
+
+    def _build_environment(self) -> dict[str, str]:
         path = [*map(str, self.core), *filter(None, sys.path)]
         environment = {**environment_of_part(), "PYTHONPATH": os.pathsep.join(path)}
         environment[IN_COMPARISON] = "1"
         if not self.warns:
             environment[ALREADY_WARNED] = "1"
+        return environment
+
+    def _run_check(self, *options: str) -> subprocess.CompletedProcess[bytes]:
+        environment = self._build_environment()
         if "--json" not in options:  # The text comes through a pipe, but is for this terminal.
             environment["COLUMNS"] = str(columns())
         # With -P, Python imports nothing from the working folder.

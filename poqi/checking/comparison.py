@@ -5,11 +5,12 @@ The unchanged rules may be those of an earlier release, whose answer lacks the n
 
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from itertools import chain, islice, zip_longest
 from typing import NamedTuple, NotRequired, TypeAlias, TypedDict
 
 from poqi.checking.follow_ups import JsonFollowUp, spell_follow_ups
+from poqi.checking.new_deadlock import DeadlockSearch
 from poqi.checking.scope_table import scope_table
 from poqi_checker.poqi_protocol.planner.notes import ObstacleNote, select_main_notes
 from poqi_common.terminal import columns, fitted, table
@@ -66,12 +67,21 @@ class Comparison:
     Attributes:
         notes: what the reader should know about the two sides.
         advice: the lines that follow a ``holds`` of the user's rules.
+        fault_free: what cases without a faulty node have shown, if they were tried.
     """
 
     before: JsonReport
     after: JsonReport
     notes: Sequence[str] = ()
     advice: Sequence[str] = ()
+    fault_free: DeadlockSearch | None = None
+
+    @property
+    def may_hide_deadlock(self) -> bool:
+        """True if a violation has ended, and termination is not known to hold now."""
+        turns = {(read_verdict(one.before), read_verdict(one.after)) for one in self.changes}
+        termination = _by_name(self.after).get("termination", {})
+        return ("violated", "holds") in turns and read_verdict(termination) != "holds"
 
     @property
     def has_one_property(self) -> bool:
@@ -107,6 +117,8 @@ class Comparison:
         if (four := self.after.get("four_properties")) is not None:
             before = self.before.get("four_properties")
             fields["four_properties"] = _fields(self._changes_of_the_four(), before, four)
+        if self.fault_free is not None:
+            fields["fault_free"] = asdict(self.fault_free)
         return fields
 
     def as_text(self, *, is_verbose: bool) -> str:
@@ -114,6 +126,8 @@ class Comparison:
         four = self.after.get("four_properties")
         reports = [self.after] if four is None else [four, self.after]
         lines = ["", f"{counted(len(self.changes), 'verdict')} changed"]
+        if self.fault_free is not None:
+            lines += self.fault_free.as_lines()
         lines += [f"note: {note}" for note in self.notes]
         if four is not None and (violated := _violated(four)):
             samples = counted(four["samples"], "sample")
