@@ -2,13 +2,14 @@
 
 Examples:
   poqi show out.itf.json
+  poqi show out.itf.json --node 2 --step 14
   poqi show --html out.html out.itf.json
   poqi show --svg out.svg --png out.png out.itf.json
 
 `poqi FILE` does the same as `poqi show FILE`.  You get a warning if this version of PoQI would act
 differently from the recorded nodes.
 
-Exit status: 0 shown, 2 the file is not a trace.
+Exit status: 0 shown, 2 the file is not a trace, or lacks that node or step.
 """
 
 import argparse
@@ -16,13 +17,15 @@ import json
 import sys
 from pathlib import Path
 
-from poqi.checking.recorded import RecordedRun, read_run
+from poqi.checking.recorded import RecordedPoqiRun, RecordedRun, read_run
+from poqi.checking.run_text import terminal_style
 from poqi_common.errors import CommandError, Exit
 from poqi_common.output import STANDARD_STREAM, check_all_writable, write_result
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_message, print_warnings
 from poqi_common.words import joined
 from poqi_core.version import format_fields
+from poqi_traces.text.selection import Selection
 
 _SUFFIXES = {"html": (".html", ".htm"), "svg": (".svg",), "png": (".png",)}
 """The usual ends of a file's name, for each kind of drawing."""
@@ -33,6 +36,12 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.usage = "%(prog)s [options] FILE"
     parser.add_argument(
         "file", metavar="FILE", nargs="?", help="trace file, or - for standard input"
+    )
+    parser.add_argument(
+        "--node", type=int, metavar="K", help="all steps of node K, or a liar's messages"
+    )
+    parser.add_argument(
+        "--step", type=int, metavar="S", help="the state after step S; 0 is the start"
     )
     parser.add_argument(
         "--html",
@@ -58,21 +67,52 @@ def run(arguments: argparse.Namespace) -> int:
     given: dict[str, Path | None] = {way: getattr(arguments, way) for way in ("html", "svg", "png")}
     drawings = {way: path for way, path in given.items() if path is not None}
     paths = [*drawings.values()]
+    selects = arguments.node is not None or arguments.step is not None
+    if selects and drawings:
+        options = joined([f"--{way}" for way in drawings])
+        raise CommandError(
+            f"--node and --step give text or JSON, not a picture; leave out {options}"
+        )
     check_all_writable(paths, prints=arguments.json)
     recorded = read_run(arguments.file, None)
+    selection = _select(recorded, arguments.node, arguments.step) if selects else None
     for way, path in drawings.items():
         with TaskProgress("drawing the run"):
             drawn = _drawn(way, recorded, everything=arguments.everything)
         write_result(path, drawn)
         print_warnings("show", _warnings_about_name(way, path))
     if arguments.json:
-        print(json.dumps({**format_fields(1, "schema"), **recorded.fields()}, indent=1))
+        fields = recorded.fields() | ({} if selection is None else selection.fields())
+        print(json.dumps({**format_fields(1, "schema"), **fields}, indent=1))
+    elif selection is not None:
+        print(selection.text(terminal_style()))
     elif paths:
         answer = f"{recorded.headline}; drawn in {joined([str(path) for path in paths])}"
         print_message(answer, sys.stderr if STANDARD_STREAM in paths else sys.stdout)
     else:
         print(recorded.text(everything=arguments.everything))
     return Exit.OK
+
+
+def _select(recorded: RecordedRun, node: int | None, step: int | None) -> Selection:
+    """Return the part of the run that ``--node`` and ``--step`` name.
+
+    Raises:
+        CommandError: the run is of a custom protocol, or lacks the node or the step.
+    """
+    if not isinstance(recorded, RecordedPoqiRun):
+        raise CommandError(
+            f"{recorded.name} is a run of a custom protocol, to which --node and --step do not "
+            "apply; --html OUT writes a page with every state"
+        )
+    last_node = recorded.trace.run.config.nodes - 1
+    for name, given, last in ("node", node, last_node), ("step", step, recorded.steps):
+        if given is not None and not 0 <= given <= last:
+            raise CommandError(
+                f"{recorded.name} has no {name} {given}; choose --{name} from 0 to {last}"
+            )
+    with TaskProgress("reading the run"):
+        return Selection(recorded.trace, node, step)
 
 
 def _warnings_about_name(way: str, path: Path) -> list[str]:

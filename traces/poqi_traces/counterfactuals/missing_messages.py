@@ -8,14 +8,15 @@ from collections.abc import Callable, Collection, Hashable, Iterator, Sequence
 from enum import Enum
 from typing import NamedTuple
 
-from poqi_core.messages.events import Received, RoundEnded
-from poqi_core.messages.message_types import Message, NodePrediction, SignedPrediction
+from poqi_core.messages.events import Received, RoundEnded, TimeOut
+from poqi_core.messages.message_types import Message, NodePrediction, PrePrepare, SignedPrediction
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Send
 from poqi_core.properties import Property
 from poqi_core.runs.possible_events import ExecutedStep, Execution
 from poqi_core.runs.run import Delivery, Run
 from poqi_core.step import step
+from poqi_traces.causes import causes
 from poqi_traces.counterfactuals.trials import Trials
 from poqi_traces.shrinking.guided_replay import kind_of
 
@@ -82,11 +83,13 @@ class MissingMessageTests:
                             found.setdefault((node, event), missing)
         return list(found.values())
 
-    def withheld_by(self, liars: Collection[int]) -> list[Missing]:
+    def withheld_by(
+        self, liars: Collection[int], broadcasts: Collection[Received] = ()
+    ) -> list[Missing]:
         """Return what ``liars`` sent to some nodes, though the protocol sends it to all."""
         first: dict[Received, int] = {}
         for _, event, in_round in self._run.deliveries:
-            if isinstance(event, Received) and event.sender in liars:
+            if isinstance(event, Received) and event.sender in liars and event not in broadcasts:
                 if not isinstance(event.message, NodePrediction | SignedPrediction):
                     first.setdefault(event, in_round)
         found = (
@@ -129,6 +132,40 @@ class MissingMessageTests:
         if run.has_rounds:
             absence = Absence.EARLY if due < in_round else Absence.OVERTAKEN
         return Missing(event.sender, node, event.message, absence, in_round, (first, first), due)
+
+    def is_overtaken(self, late: Missing) -> bool:
+        """Return whether a later message of an honest node arrived while ``late`` was of use."""
+        event = Received(late.sender, late.message)
+        sent = self._find_sending(late)
+        caused = causes(self._steps, self._run.network)
+        return any(
+            (caused[index].sending or 0) > sent and self._changes(event, late.receiver, index)
+            for index in self._own[late.receiver]
+        )
+
+    def _find_sending(self, missing: Missing) -> int:
+        """Return the first step, from 0, in which an honest node sends the message."""
+        return next(
+            index
+            for index in self._own[missing.sender]
+            for output in self._steps[index].outputs
+            if isinstance(output, Send) and output.message == missing.message
+        )
+
+    def timers_before_primary(self, late: Missing) -> list[int]:
+        """Return the steps that end the wait for a ``late`` proposal before it could be made.
+
+        In these, the timer for the proposal's view expires while its primary is in an earlier view.
+        """
+        if not isinstance(late.message, PrePrepare):
+            return []
+        view = late.message.view
+        return [
+            index
+            for index, (delivery, before, after, _, _) in enumerate(self._steps)
+            if delivery.event == TimeOut(view) and after != before
+            if self._state(late.sender, index).view < view
+        ]
 
     def _state(self, node: int, place: int) -> NodeState:
         run, earlier = self._run, [index for index in self._own[node] if index < place]

@@ -9,12 +9,14 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import islice
 
+from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import DecisionProof
 from poqi_core.properties import Property
 from poqi_core.protocols.running_timers import TIME_OUTS
 from poqi_core.runs.endless_runs import steps_of_loop
 from poqi_core.runs.possible_events import ExecutedStep, Execution
 from poqi_core.runs.run import Run
+from poqi_traces.broadcast_lies import find_broadcast_lies
 from poqi_traces.causes import steps_behind_violation
 from poqi_traces.counterfactuals.lies import Lie, LieTests
 from poqi_traces.counterfactuals.missing_messages import (
@@ -51,6 +53,10 @@ class Cause:
         partition: True if the partition is needed.
         awaited: in a deadlock, groups of lost messages that nodes could still use.  They need not
             be a cause, as the run may get stuck again after them.
+        broadcasts: the messages that liars have sent to all honest nodes, needed or not.
+        timers_before_primary: if a proposal is late, the steps, from 0, in which timers for its
+            view expired before its primary had entered that view.
+        is_in_order: True if no later message has overtaken the late ones in an evaluation.
     """
 
     is_tested: bool = False
@@ -64,6 +70,9 @@ class Cause:
     losses: bool = False
     partition: bool = False
     awaited: list[Sequence[Missing]] = field(default_factory=list)
+    broadcasts: Collection[Received] = ()
+    timers_before_primary: Sequence[int] = ()
+    is_in_order: bool = False
 
     @property
     def lying_steps(self) -> set[int]:
@@ -85,6 +94,7 @@ def cause_of(recorded: RecordedSteps) -> Cause:
         return cause
     if entry.of_lost is not None:  # The violation is the loss itself, and names the message.
         return Cause(is_tested=True, is_complete=True, losses=True)
+    cause.broadcasts = find_broadcast_lies(trace)
     is_short = len(steps_behind_violation(trace, recorded.steps)) <= SHORT
     with suppress(TrialLimitError):
         tests = _Tests(Trials(trace.run, entry), recorded.steps, entry, cause)
@@ -188,7 +198,7 @@ class _Tests:
         """Find a message that must be withheld or late, unless a named fault explains the run."""
         cause, run = self._cause, self._run
         if cause.faulty and run.fault.forges and not cause.lies:
-            withheld = self._missing.withheld_by(cause.faulty)
+            withheld = self._missing.withheld_by(cause.faulty, cause.broadcasts)
             cause.missing += islice(self._missing.needed(withheld), 1)
         # In rounds, the order within a round is not a fault; it is named only for want of one.
         is_explained = cause.lies or cause.missing or cause.losses or cause.partition
@@ -196,4 +206,15 @@ class _Tests:
             late = [one for one in self._missing.of_honest_nodes() if one.absence.is_delay]
             # The proof of one decision would prevent any other, whatever has led to it.
             late = [one for one in late if not isinstance(one.message, DecisionProof)]
-            cause.missing += islice(self._missing.needed(late), 1)
+            for group in islice(self._missing.needed(late), 1):
+                if not run.has_rounds:
+                    self._explain_lateness(group)
+                cause.missing.append(group)
+
+    def _explain_lateness(self, group: Sequence[Missing]) -> None:
+        """Find out whether the messages were sent too late, and not delayed on their way."""
+        cause, tests = self._cause, self._missing
+        if not any(map(tests.is_overtaken, group)):
+            cause.timers_before_primary = tests.timers_before_primary(group[0])
+            # Only in an evaluation is it certain that no timer or lie has passed them either.
+            cause.is_in_order = self._run.excerpt is not None

@@ -18,6 +18,7 @@ from poqi_core.history import EVERY_FACET, Record, extend_record
 from poqi_core.messages.events import Received
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
+from poqi_traces.broadcast_lies import find_broadcast_lies
 from poqi_traces.causes import causes
 from poqi_traces.drawings.presentation import with_attributes
 from poqi_traces.text.names import model_name
@@ -255,7 +256,8 @@ class SequenceDiagram:
                     yield f'<path class="forged" transform="{position}" d="M0-5L5 0L0 5L-5 0Z"/>\n'
                 elif sending in self._marks:
                     sending_y = self._marks[sending]
-                    yield svg_line("message", sender_x, sending_y, x, y, f"{sending} {number}")
+                    draw = svg_arc if sender_x == x else svg_line
+                    yield draw("message", sender_x, sending_y, x, y, f"{sending} {number}")
 
     def _dots(self) -> Iterator[str]:
         for number, y in self._marks.items():
@@ -276,6 +278,14 @@ def svg_text(style: str, x: int, y: int, words: str, anchor: str = "start") -> s
     """Draw one line of text, escaping XML special characters."""
     where = "" if anchor == "start" else f' text-anchor="{anchor}"'
     return f'<text class="{style}" x="{x}" y="{y}"{where}>{escape(words)}</text>\n'
+
+
+def svg_arc(style: str, x1: int, y1: int, x2: int, y2: int, steps: str = "") -> str:
+    """Draw a message to its own sender: like :func:`svg_line`, but bent away from the lane."""
+    data = f' data-steps="{steps}"' if steps else ""
+    bend = 40  # The distance from the lane to the control point, in pixels.
+    x, y = (x1 + bend, (y1 + y2) // 2) if x1 == x2 else ((x1 + x2) // 2, y1 - bend)
+    return f'<path class="{style}" fill="none" d="M{x1} {y1}Q{x} {y} {x2} {y2}"{data}/>\n'
 
 
 def svg_line(style: str, x1: int, y1: int, x2: int, y2: int, steps: str = "") -> str:
@@ -357,12 +367,19 @@ class Drawing(SequenceDiagram):
             f"promised: {meaning(trace)}",
         )
         every = causes(executed_steps, trace.run.network)
+        self.shown_steps = _select_shown(trace, self.steps, everything=everything)
         rows = [
-            _row(trace, step, executed, every[step.number - 1].sending)
-            for step, executed in zip(self.steps, executed_steps, strict=True)
-            if step.needed or everything
+            _row(trace, step, executed_steps[step.number - 1], every[step.number - 1].sending)
+            for step in self.shown_steps
         ]
         super().__init__(_lanes(trace.run), rows, len(self.steps), verdict, address=address)
+
+
+def _select_shown(trace: Trace, steps: Sequence[Step], *, everything: bool) -> list[Step]:
+    """Return all ``steps``, or the needed ones with each arrival of a needed broadcast lie."""
+    events = {step.number: trace.run.deliveries[step.number - 1].event for step in steps}
+    lies = find_broadcast_lies(trace) & {events[step.number] for step in steps if step.needed}
+    return [step for step in steps if everything or step.needed or events[step.number] in lies]
 
 
 def _lanes(run: Run) -> list[Lane]:

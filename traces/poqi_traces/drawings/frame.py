@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from poqi_traces.drawings.diagram import svg_file, svg_text
 from poqi_traces.text.names import class_name, model_names
-from poqi_traces.text.run import run_settings
+from poqi_traces.text.run import name_network, run_settings
 from poqi_traces.text.titles import title
 from poqi_traces.trace import Trace
 
@@ -82,7 +82,11 @@ class Frame:
     def document(self, shapes: Iterable[str], what_is_drawn: str) -> str:
         """Return the SVG document with the content ``shapes``."""
         heading, settings = title(self._trace), run_settings(self._trace)
-        facts = [settings["readings"], settings["nodes"], f"network {self._trace.run.network}"]
+        facts = [
+            settings["readings"],
+            settings["nodes"],
+            f"network {name_network(self._trace.run)}",
+        ]
         parts = [svg_text("title", MARGIN, 52, heading)]
         if (breach := self._trace.breach) is not None and breach.property not in heading.split():
             name = f"property {breach.property}"

@@ -21,6 +21,7 @@ from poqi_core.messages.message_types import (
     view_of,
 )
 from poqi_core.node.step_outputs import Conflicted, Decided, Output, Rejected
+from poqi_traces.broadcast_lies import find_broadcast_lies
 from poqi_traces.counterfactuals.missing_messages import Absence, Missing
 from poqi_traces.counterfactuals.needed_faults import Cause
 from poqi_traces.drawings.frame import Slide, numbers
@@ -57,6 +58,8 @@ class Overview:
         self._trace, self._story = trace, story
         run = trace.run
         self._needed = {run.deliveries[index][:2] for index in cause.lying_steps}
+        broadcasts = find_broadcast_lies(trace) & {event for _, event in self._needed}
+        self._needed |= {(node, lie) for lie in broadcasts for node in run.honest}
         self._missing = {lost[:3]: ("lie", lost) for group in cause.awaited for lost in group}
         for group in cause.missing:
             self._missing |= {missing[:3]: ("lie needed", missing) for missing in group}

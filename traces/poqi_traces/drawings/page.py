@@ -58,9 +58,7 @@ def html(trace: Trace, *, everything: bool = False) -> str:
         *_folded("What the words mean", _explained(" ".join([*cause, *views]))),
         *settings(trace),
     ]
-    told_steps = [
-        part for step in drawn.steps if step.needed or everything for part in _in_words(step)
-    ]
+    told_steps = [part for step in drawn.shown_steps for part in _in_words(step)]
     states = cards(trace, executed.steps)
     # The slide and the diagram have classes of the same names.
     style = re.sub(r"(^|, )(?=[.a-z])", r"\1.slide ", asset("slide.css"), flags=re.M)

@@ -15,10 +15,11 @@ from poqi_core.messages.events import Crash, Received, Sample
 from poqi_core.node.step_outputs import Conflicted, Decided, Rejected, Undecided
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
+from poqi_traces.broadcast_lies import find_broadcast_lies
 from poqi_traces.causes import causes
 from poqi_traces.counterfactuals.missing_messages import find_violating_loss
 from poqi_traces.counterfactuals.needed_faults import Cause, cause_of
-from poqi_traces.drawings.diagram import Drawing, svg_document, svg_line, svg_text
+from poqi_traces.drawings.diagram import Drawing, svg_arc, svg_document, svg_line, svg_text
 from poqi_traces.drawings.endless import endless_slide
 from poqi_traces.drawings.frame import CHARACTER, INKS, MARGIN, Frame, Slide, tag
 from poqi_traces.drawings.overview import Overview
@@ -114,10 +115,19 @@ def slide_of(
         return arrows.slide()
     table = Overview(trace, story, cause)
     is_crowded = trace.run.config.nodes >= _MANY_NODES and table.merges
+    if _splits_broadcast(trace, needed):
+        return table.slide(sentences)
     # Arrows cannot show that nothing happens, or that a message does not arrive.
     if is_crowded or arrows.frame.zoom > _MOST_ZOOM or stuck_nodes(trace) or cause.missing:
         return table.slide(sentences)
     return arrows.slide()
+
+
+def _splits_broadcast(trace: Trace, needed: Sequence[int]) -> bool:
+    """Return whether the arrows of these steps would bring a broadcast lie to some nodes only."""
+    drawn = {trace.run.deliveries[index][:2] for index in needed}
+    lies = find_broadcast_lies(trace) & {event for _, event in drawn}
+    return any((node, lie) not in drawn for lie in lies for node in trace.run.honest)
 
 
 def _marks(
@@ -255,7 +265,8 @@ class _Arrows:
             if mark.sender is not None:
                 ink, (x, y) = self._inks[mark.says], self._start(mark)
                 style = f"arrow {ink}" + " byzantine" * mark.is_byzantine + " lie" * mark.is_lie
-                yield svg_line(style, x, y, self._x(mark.column), self._y(mark.node))
+                draw = svg_arc if mark.sender == mark.node else svg_line
+                yield draw(style, x, y, self._x(mark.column), self._y(mark.node))
                 if mark.is_byzantine:
                     yield f'<path class="forged" d="M{x} {y - 7}l7 7l-7 7l-7-7Z"/>\n'
 

@@ -4,15 +4,16 @@ The word "so" stands only after faults that :func:`.cause_of` has taken away.
 """
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from poqi_common.words import briefly, joined
-from poqi_core.messages.events import Crash
+from poqi_core.messages.events import Crash, Received
 from poqi_core.messages.message_types import (
     LABEL_MESSAGES,
     Commit,
     Message,
     Prepare,
+    PrePrepare,
     Relay,
     SignedPrediction,
     ViewChange,
@@ -43,12 +44,14 @@ def cause_in_words(trace: Trace, cause: Cause, effect: str, *, is_brief: bool = 
         # A false answer is a lie too, and the trace lacks the real answers of faulty nodes.
         return f"No fault is needed {_if_predicted(run.faulty, cause.honest_run)}: {effect}."
     # Beside a lie, a late message is a detail: it gets a sentence of its own.
-    late = [_missing(run, group) for group in cause.missing if group[0].absence.is_delay]
+    late = [_late(run, cause, group) for group in cause.missing if group[0].absence.is_delay]
     faults = [*_of_nodes(run, cause, is_brief=is_brief), *_of_the_network(run, cause)]
     faults += [] if cause.liars else late
     sentences = [_first_sentence(run, cause, ", and ".join(faults), effect)]
     if cause.liars and late:
         need = "this order of messages" if run.has_rounds else "a delay"
+        if cause.timers_before_primary or cause.is_in_order:
+            need = "this order of steps"
         sentences.append(f"The run also needs {need}: {joined(late)}.")
     sentences += _awaited(run, cause)
     if cause.honest_run is not None and run.excerpt is not None:
@@ -136,19 +139,23 @@ def _of_nodes(run: Run, cause: Cause, *, is_brief: bool) -> Iterator[str]:
     withheld = [group for group in cause.missing if group[0].absence is Absence.WITHHELD]
     yield from (_missing(run, group) for group in withheld)
     named = {*cause.liars, *(one.sender for group in withheld for one in group)}
-    senders = {getattr(one.event, "sender", None) for one in run.deliveries}
     deeds: dict[str, list[int]] = {}
     for node in cause.faulty:
         if node not in named:
-            deeds.setdefault(_deed(run, node, has_sent=node in senders), []).append(node)
+            deeds.setdefault(_deed(run, node, cause.broadcasts), []).append(node)
     yield from (f"{node_names(nodes)} {deed}" for deed, nodes in deeds.items())
 
 
-def _deed(run: Run, node: int, *, has_sent: bool) -> str:
+def _deed(run: Run, node: int, broadcasts: Collection[Received]) -> str:
     if node in run.running:
         crashes = (one for one in run.deliveries if isinstance(one.event, Crash))
         return "crashed" if any(one.node == node for one in crashes) else "was crash-faulty"
-    return "withheld or mistimed messages" if has_sent else "sent nothing"
+    sent = {one.event for one in run.deliveries if getattr(one.event, "sender", None) == node}
+    if not sent:
+        return "sent nothing"
+    if sent.issubset(broadcasts):
+        return "omitted or mistimed broadcasts"
+    return "withheld or mistimed messages"
 
 
 def _lies(run: Run, cause: Cause) -> str:
@@ -156,7 +163,9 @@ def _lies(run: Run, cause: Cause) -> str:
     alike: dict[str, list[int]] = {}
     for node in cause.liars:
         if own := [lie for lie in cause.lies if lie.node == node]:
-            alike.setdefault(_proved(own[0]) or _claims(run, own), []).append(node)
+            alike.setdefault(_proved(own[0]) or _claims(run, own, cause.broadcasts), []).append(
+                node
+            )
     parts = []
     for deed, nodes in alike.items():
         each = "each " if len(nodes) > 1 else ""
@@ -183,7 +192,7 @@ def _in_short(message: Message) -> str:
     return message_label(message)[0] if isinstance(message, LABEL_MESSAGES) else ""
 
 
-def _claims(run: Run, lies: Sequence[Lie]) -> str:
+def _claims(run: Run, lies: Sequence[Lie], broadcasts: Collection[Received]) -> str:
     """Describe what a liar told which nodes."""
     told = {label for lie in lies for label in labels_that_count(lie.messages[0])}
     # A label that all predict is no lie.  What was taken away are the messages that carry it.
@@ -193,7 +202,9 @@ def _claims(run: Run, lies: Sequence[Lie]) -> str:
     for lie in lies:
         heard = labelled if lie.needs_label and not is_usual else unlabelled
         for index, message in zip(sorted(lie.steps), lie.messages, strict=True):
-            heard[run.deliveries[index].node].append(message)
+            node, event, _ = run.deliveries[index]
+            for receiver in run.honest if event in broadcasts else (node,):
+                heard[receiver].append(message)
     receivers: dict[tuple[str, ...], list[int]] = {}
     for receiver in sorted({*labelled, *unlabelled}):
         claims = *_claims_in(labelled[receiver]), *_kinds_in(unlabelled[receiver])
@@ -232,6 +243,21 @@ def _of_the_network(run: Run, cause: Cause) -> Iterator[str]:
     )
     if cause.losses and not is_named:
         yield "the network lost a message" + " or outlasted a timer" * run.config.has_timers
+
+
+def _late(run: Run, cause: Cause, group: Sequence[Missing]) -> str:
+    """Say why messages came too late for their receivers."""
+    receivers, message = node_names(sorted({late.receiver for late in group})), group[0].message
+    if cause.timers_before_primary and isinstance(message, PrePrepare):
+        nodes = sorted({run.deliveries[index].node for index in cause.timers_before_primary})
+        return (
+            f"the timer{'s' * (len(nodes) > 1)} of {node_names(nodes)} for view {message.view} "
+            f"expired before its primary, node {message.primary}, had entered that view, and its "
+            f"pre-prepare came too late for {receivers}"
+        )
+    if cause.is_in_order:
+        return f"{receivers} went on before {_messages(run, group)} arrived"
+    return _missing(run, group)
 
 
 def _missing(run: Run, group: Sequence[Missing]) -> str:

@@ -3,6 +3,7 @@
 from collections.abc import Collection, Sequence
 from itertools import combinations
 
+from poqi_core.messages.prediction import Label
 from poqi_core.runs.run import Run
 from poqi_traces.counterfactuals.conflicts import (
     Resolution,
@@ -23,11 +24,16 @@ _CAUSES = {
 
 
 def why_resolved_apart(
-    run: Run, sample: int, resolutions: Sequence[Resolution], involved: Collection[int]
+    run: Run,
+    sample: int,
+    resolutions: Sequence[Resolution],
+    involved: Collection[int],
+    to_all: Collection[tuple[int, Label]] = (),
 ) -> str:
     """Say why ``resolutions`` differ, if possible at two of the nodes ``involved``.
 
-    Without ``resolutions``, the sentence names no cause.
+    Without ``resolutions``, the sentence names no cause.  ``to_all`` has ``(liar, label)`` for each
+    proposal for the sample that a liar has broadcast.
     """
     alone = (
         f"Each node decides the conflict sample {sample} alone, from its own table of rewards and "
@@ -44,17 +50,20 @@ def why_resolved_apart(
         for one, other in combinations(ordered, 2)
         if one.label != other.label and one.proposals[proposer] != other.proposals[proposer]
     )
-    return f"{alone}: {_heard_apart(run, proposer, pair)}."
+    return f"{alone}: {_heard_apart(run, proposer, pair, to_all)}."
 
 
-def _heard_apart(run: Run, proposer: int, pair: Sequence[Resolution]) -> str:
+def _heard_apart(
+    run: Run, proposer: int, pair: Sequence[Resolution], to_all: Collection[tuple[int, Label]]
+) -> str:
     """Say what two nodes have heard of the label of ``proposer``."""
     heard = {own.node: own.proposals[proposer] for own in pair}
     known = {node: letter(label) for node, label in heard.items() if label is not None}
     if len(known) == 1:
         ((node, label),), (other,) = known.items(), heard.keys() - known.keys()
         return f"node {node} knew the label {label} of node {proposer}, but node {other} did not"
-    if proposer in run.running:  # One of its proposals was meant for another sample.
+    # An honest node has meant one proposal for another sample.  A broadcast has reached both nodes.
+    if proposer in run.running or any((proposer, label) in to_all for label in heard.values()):
         noted = " and ".join(f"node {node} noted {label}" for node, label in known.items())
         return f"as the label of node {proposer}, {noted}"
     told = " and ".join(f"{label} to node {node}" for node, label in known.items())

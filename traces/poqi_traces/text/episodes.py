@@ -41,6 +41,7 @@ from poqi_core.node.step_outputs import (
     Undecided,
 )
 from poqi_core.runs.possible_events import ExecutedStep
+from poqi_traces.broadcast_lies import find_broadcast_lies
 from poqi_traces.text.explanation import Miscount, miscounts, quorum_of
 from poqi_traces.text.steps import Step, message_in_short, name_in_words
 from poqi_traces.text.words import evidence_in_words, letter, node_names
@@ -64,7 +65,7 @@ class Episode:
         name: such as ``view 3``; empty if the sample is not divided.
         role: ``primary`` or ``leader``.
         leader: the node in this role; None if there is none.
-        lies: ``(liar, receiver, message)``, in the order of arrival.
+        lies: ``(liar, receiver, message)``, in the order of arrival; a broadcast has all receivers.
         received: node -> the messages that it received, also those of honest nodes.
         results: node -> what it concluded, such as a decision; the first to conclude comes first.
         sent: node -> the messages that it sent, oldest first.
@@ -103,7 +104,7 @@ def episodes(
     trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[Step]
 ) -> list[Episode]:
     """Group the steps that the violation needs into episodes, each after those that lead to it."""
-    config = trace.run.config
+    config, broadcasts = trace.run.config, find_broadcast_lies(trace)
     found: dict[tuple[int, int], Episode] = {}
 
     def episode_of(state: NodeState, about: object) -> Episode:
@@ -113,8 +114,14 @@ def episodes(
     for step, taken in zip(steps, executed, strict=True):
         if step.needed:
             node, event = step.node % config.nodes, taken.delivery.event
+            if event in broadcasts and taken.after == taken.before and trace.breach is not None:
+                continue  # The lie belongs to the view in which it has an effect.
             about = getattr(event, "message", event)
-            _add(episode_of(taken.before, about), step, taken, config)
+            episode = episode_of(taken.before, about)
+            _add(episode, taken, config)
+            if isinstance(event, Received) and step.byzantine is not None:
+                receivers = trace.run.honest if event in broadcasts else (node,)
+                episode.lies += [(step.byzantine, to, event.message) for to in receivers]
             for state, output in _place_outputs(config, taken):
                 if isinstance(output, Send):
                     episode_of(state, output.message).sent.setdefault(node, []).append(
@@ -168,7 +175,7 @@ def _episode_of(config: Config, state: NodeState, about: object) -> tuple[int, E
     return state.view, episode
 
 
-def _add(episode: Episode, step: Step, taken: ExecutedStep, config: Config) -> None:
+def _add(episode: Episode, taken: ExecutedStep, config: Config) -> None:
     node, event = taken.delivery.node % config.nodes, taken.delivery.event
     if not config.uses_evidence:
         episode.samples.setdefault(node, taken.before.sample)
@@ -176,8 +183,6 @@ def _add(episode: Episode, step: Step, taken: ExecutedStep, config: Config) -> N
         episode.quorums[node] = quorum.senders
     if isinstance(event, Received):
         episode.received.setdefault(node, []).append(event.message)
-        if step.byzantine is not None:
-            episode.lies.append((step.byzantine, node, event.message))
     elif isinstance(event, Crash):
         episode.crashed.append(node)
     for output in taken.outputs:

@@ -24,13 +24,14 @@ from poqi_core.config import Config
 from poqi_core.history import Entry
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_types import Commit, Message, PrePrepare
-from poqi_core.messages.prediction import label_of
+from poqi_core.messages.prediction import Label, label_of
 from poqi_core.node.counted_messages import senders
 from poqi_core.node.rule_names import Clause
 from poqi_core.node.state import NodeState, awaited_sample, finished
 from poqi_core.node.step_outputs import AppliedRule, Decided, DecisionRule, Rejected, Send
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
+from poqi_traces.broadcast_lies import find_broadcast_lies
 from poqi_traces.causes import causes
 from poqi_traces.counterfactuals.conflicts import find_resolutions
 from poqi_traces.counterfactuals.needed_rules import RuleTests
@@ -271,8 +272,18 @@ def _conflicts_apart(trace: Trace, steps: Sequence[ExecutedStep], tests: RuleTes
         if sample == other.sample and one.label != other.label and _can_violate(trace, sample):
             honest = (step for step in tests.whole_run if step.delivery.node in trace.run.honest)
             every = [own for own in find_resolutions(honest) if own.sample == sample]
-            return why_resolved_apart(trace.run, sample, every, trace.violation.nodes)
+            to_all = _broadcast_proposals(trace, steps, sample)
+            return why_resolved_apart(trace.run, sample, every, trace.violation.nodes, to_all)
     return ""
+
+
+def _broadcast_proposals(
+    trace: Trace, steps: Sequence[ExecutedStep], sample: int
+) -> set[tuple[int, Label]]:
+    """Return ``(liar, label)`` for the broadcast proposals that nodes got during ``sample``."""
+    events = {step.delivery.event for step in steps if step.before.sample == sample}
+    lies = find_broadcast_lies(trace) & events
+    return {(lie.sender, lie.message.label) for lie in lies if isinstance(lie.message, PrePrepare)}
 
 
 def _samples_mixed(found: Sequence[Miscount], involved: Sequence[int]) -> str:

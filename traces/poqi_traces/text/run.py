@@ -6,7 +6,7 @@ decided A``.  A long run also has a sentence for each view (:mod:`.episodes`).
 
 import re
 import textwrap
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
 from poqi_common.words import briefly, counted
@@ -146,9 +146,15 @@ def _faulty(trace: Trace) -> str:
     return nodes if fault.forges else f"{nodes}; fault {fault.name}: {fault.meaning}"
 
 
+def name_network(run: Run) -> str:
+    """Return the name of the network; an excerpt does not store that of its evaluation."""
+    is_of_replay = run.excerpt is not None and not run.has_rounds
+    return run.network + " (only the network of the replay)" * is_of_replay
+
+
 def _network(run: Run) -> str:
     if run.network != "lossy":
-        return run.network
+        return name_network(run)
     partition = "" if run.partition is None else f", partition {run.partition.text()}"
     return f"lossy (at most {counted(run.losses, 'message')} lost{partition})"
 
@@ -218,10 +224,11 @@ ANSI = Style(faulty="\x1b[31m", fact="\x1b[1m", faint="\x1b[2m", reset="\x1b[0m"
 
 def describe_steps(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> tuple[Step, ...]:
     """Describe every step of ``trace`` in its own names, given the steps of its replay."""
-    return tuple(step.named(trace.run) for step in _in_letters(trace, executed_steps))
+    return tuple(step.named(trace.run) for step in steps_in_letters(trace, executed_steps))
 
 
-def _in_letters(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> tuple[Step, ...]:
+def steps_in_letters(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> tuple[Step, ...]:
+    """Describe every step of ``trace`` with letters for labels, given the steps of its replay."""
     needed = steps_behind_violation(trace, executed_steps)
     return tuple(
         describe_step(trace.run, index, executed, needed=index in needed)
@@ -235,7 +242,7 @@ def story(trace: Trace) -> tuple[Step, ...]:
     The text follows the recorded behaviour, even if this version of PoQI would act differently.
     """
     executed = recorded_steps(trace)
-    return _in_letters(executed.trace, executed.steps)
+    return steps_in_letters(executed.trace, executed.steps)
 
 
 def show(trace: Trace, *, everything: bool = False, style: Style = PLAIN) -> str:
@@ -251,7 +258,7 @@ def show(trace: Trace, *, everything: bool = False, style: Style = PLAIN) -> str
     outcome, why, views = opening(trace, executed.steps, steps, cause_of(executed))
     blocks = [
         list(_header(trace, outcome, why, views, executed.caveat, style)),
-        list(_steps(shown, len(steps), trace.run, style)),
+        list(step_lines(shown, len(steps), trace.run, style)),
         list(_omitted(len(steps) - len(shown))),
         list(_ending(trace, style)),
         list(_violation(trace, style)),
@@ -281,7 +288,14 @@ def _header(
             yield from style.wrapped(first, " " * _KEY, value)
 
 
-def _steps(shown: list[Step], total: int, run: Run, style: Style) -> Iterator[str]:
+def step_lines(
+    shown: Sequence[Step],
+    total: int,
+    run: Run,
+    style: Style,
+    cite: Callable[[Step], Sequence[str] | None] = lambda step: None,
+) -> Iterator[str]:
+    """Yield the lines for some of a run's ``total`` steps; ``cite`` gives places in the paper."""
     wide = len(str(total))
     inner = " " * (wide + 6)
     last_round: int | None = None
@@ -299,6 +313,10 @@ def _steps(shown: list[Step], total: int, run: Run, style: Style) -> Iterator[st
         for sent in step.sent:
             for line in style.wrapped(f"{inner}sends ", f"{inner}      ", sent):
                 yield style.painted(style.faint, line)
+        # No line may break within a citation.
+        places = "; ".join(place.replace(" ", "~") for place in cite(step) or ())
+        for line in style.wrapped(f"{inner}rules ", f"{inner}      ", places):
+            yield style.painted(style.faint, line.replace("~", " "))
 
 
 def _omitted(omitted: int) -> Iterator[str]:

@@ -279,7 +279,7 @@ def describe_step(run: Run, index: int, executed: ExecutedStep, *, needed: bool)
     from_faulty = isinstance(event, Received) and event.sender not in run.honest
     changed = list(changes(run.config, executed.before, executed.after, executed.outputs))
     sent = [
-        f"{message_in_words(output.message, node)} -> {_recipients(output, run.config.nodes)}"
+        f"{message_in_words(output.message, node)} -> {_recipients(output, node, run.config.nodes)}"
         for output in executed.outputs
         if isinstance(output, Send)
     ]
@@ -301,8 +301,11 @@ def _spelled_once(phrases: Sequence[str]) -> Iterator[str]:
     return (re.sub(r"evidence \[[^]]*\]", shortened, phrase) for phrase in phrases)
 
 
-def _recipients(send: Send, nodes: int) -> str:
-    return "all" if len(send.recipients) == nodes - 1 > 1 else node_names(send.recipients)
+def _recipients(send: Send, sender: int, nodes: int) -> str:
+    others = [node for node in send.recipients if node != sender]
+    if len(others) == nodes - 1 > 1:
+        return "all, itself included" if sender in send.recipients else "all"
+    return node_names(send.recipients)
 
 
 def changes(

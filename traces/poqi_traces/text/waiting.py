@@ -17,15 +17,20 @@ from poqi_core.messages.message_types import (
 )
 from poqi_core.node.counted_messages import Tally
 from poqi_core.node.reasons_to_ignore import Reason
-from poqi_core.node.state import NodeState, has_begun
+from poqi_core.node.state import NodeState, awaited_sample, finished, has_begun
 from poqi_core.node.step_outputs import IgnoredEvent
 from poqi_core.step import step
 from poqi_traces.text.steps import name_in_words
 
+NOTHING = "nothing"
+"""What a finished or crashed node waits for."""
+
 
 def waits_for(config: Config, state: NodeState) -> str:
-    """Say what an undecided node lacks for its next step, such as ``prepares (has 2 of 3)``."""
-    if state.prediction is None:
+    """Say what a node lacks for its next step, such as ``prepares (has 2 of 3)``."""
+    if finished(config, state) or (state.decided and config.is_last(state.sample)):
+        return NOTHING
+    if awaited_sample(state) is not None:
         return "its input"
     if config.has_broadcast:
         return "the end of the round"
