@@ -7,7 +7,18 @@ from math import ceil, floor, isnan
 
 def counted(number: int, noun: str) -> str:
     """Return a number with its noun, such as "1 model" or "1,200 classes"."""
-    return f"{number:,} {noun}{'' if number == 1 else 'es' if noun.endswith(('s', 'x')) else 's'}"
+    return f"{number:,} {inflected(number, noun, _plural_of(noun))}"
+
+
+def inflected(number: int, singular: str, plural: str) -> str:
+    """Return the form that agrees with a count, such as "is" for 1 and "are" for any other."""
+    return singular if number == 1 else plural
+
+
+def _plural_of(noun: str) -> str:
+    if re.search("[^aeiou]y$", noun):
+        return f"{noun[:-1]}ies"
+    return f"{noun}es" if noun.endswith(("s", "x", "tch")) else f"{noun}s"
 
 
 def joined(items: Sequence[str]) -> str:
