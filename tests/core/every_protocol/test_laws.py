@@ -19,7 +19,9 @@ from poqi_core.messages.events import Event, Received
 from poqi_core.messages.message_types import (
     EVIDENCE_MESSAGES,
     LABEL_MESSAGES,
+    Commit,
     Prepare,
+    ViewChange,
     author,
     view_of,
 )
@@ -104,7 +106,9 @@ def assert_lawful(
     for output in outputs:
         if isinstance(output, Send):
             assert output.recipients
-            assert before.node not in output.recipients
+            if before.node in output.recipients:
+                assert config.readings.own_vote == "returned"
+                assert isinstance(output.message, Commit | ViewChange)
             assert all(one < other for one, other in pairwise(output.recipients))
             assert set(output.recipients) <= set(range(config.nodes))
             passed_on = isinstance(output.message, Prepare)

@@ -50,7 +50,7 @@ def fitting(readings: Readings) -> Readings:
     For example, ``timeout=ballot`` requires ``agree_on=evidence``.
     """
     if readings.agree_on != "label":
-        readings = replace(readings, other_view="ignore", reward="add")
+        readings = replace(readings, other_view="ignore", reward="add", own_vote="sent")
     if readings.agree_on == "evidence":
         timeout = "ballot" if readings.timeout == "vote" else readings.timeout
         return replace(readings, timeout=timeout)

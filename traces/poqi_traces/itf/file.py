@@ -76,6 +76,7 @@ _LATER_READINGS = {
     "name_sample": "no",
     "other_view": "ignore",
     "reward": "add",
+    "own_vote": "sent",
 }
 """Reading name -> default, for readings unknown to release 0.2.0.  Files omit these defaults so
 that 0.2.0 can replay the run.  So a file that lacks one means the default, whatever its profile."""
