@@ -112,12 +112,21 @@ Ignore(t, reason) == [t EXCEPT !.remark = reason]
 Emit(t, fact) == [t EXCEPT !.facts = Append(@, fact)]
 
 (***************************************************************************)
-(* Send a message to all recipients but the node itself.  Other nodes can  *)
-(* quote its signed statements from then on.                               *)
+(* With own_vote = "returned", a node also sends itself its commits and    *)
+(* its votes against a primary.  It counts them when they arrive.          *)
+(***************************************************************************)
+ReturnsToSender(message) ==
+  own_vote = "returned" /\ message.type \in {"Commit", "ViewChange"}
+
+(***************************************************************************)
+(* Send a message to the recipients; to the node itself only if it returns *)
+(* to its sender.  Other nodes can quote its signed statements from then   *)
+(* on.                                                                     *)
 (***************************************************************************)
 Send(t, message, recipients) ==
   LET n      == t.state.node
-      to     == recipients \ {n}
+      to     == IF ReturnsToSender(message) THEN recipients
+                                            ELSE recipients \ {n}
       signed == {statement \in Statements(message) :
                    /\ statement.node = n
                    /\ \/ statement = message

@@ -95,7 +95,7 @@ CommitIfQuorum(t, label, final) ==
             /\ <<label, final>> \notin log.prepared
          \/ IsPrimary(t) /\ primary_commit_counts = "no"
         THEN t
-      ELSE IF CountsCommits(s, s.view)
+      ELSE IF CountsCommits(s, s.view) /\ own_vote = "sent"
         THEN CountCommit(sent, s.node, final)
         ELSE sent
 
@@ -243,6 +243,8 @@ OnCommit(t, m) ==
         THEN Ignore(t, Misplacement(t, m.view))
       ELSE IF m.node = Primary(m.view) /\ primary_commit_counts = "no"
         THEN Ignore(t, "NOT_A_VALIDATOR")
+      ELSE IF m.node = s.node /\ m.final \notin s.log.committed
+        THEN Ignore(t, "UNEXPECTED")
       ELSE IF \/ m.node \in agents
               \/ Cardinality(agents) >= QuorumSize
               \/ m.final \in s.log.decided

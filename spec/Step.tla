@@ -31,7 +31,7 @@ TimerTypes == CASE HasBallots   -> {"BallotTimeOut", "BallotCollectionClosed"}
 (* passed on in another node's name.                                       *)
 (***************************************************************************)
 Receive(t, sender, m) ==
-  IF sender = t.state.node
+  IF sender = t.state.node /\ ~ ReturnsToSender(m)
     THEN Ignore(t, "DUPLICATE")
   ELSE IF ~ IsKnown(m)
     THEN Ignore(t, "NOT_BINDING")

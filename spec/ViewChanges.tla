@@ -41,11 +41,12 @@ MulticastVote(t) ==
              THEN Node
              ELSE Node \ {ViewPrimary(t)})
 
+CountVote(t, voter) ==
+  RejectIfOutvoted([t EXCEPT !.state.log.objectors = @ \cup {voter}])
+
 VoteAgainstPrimary(t) ==
-  RejectIfOutvoted(
-    [MulticastVote(t) EXCEPT
-       !.state.log.objected  = TRUE,
-       !.state.log.objectors = @ \cup {t.state.node}])
+  LET voted == [MulticastVote(t) EXCEPT !.state.log.objected = TRUE]
+  IN  IF own_vote = "sent" THEN CountVote(voted, t.state.node) ELSE voted
 
 (***************************************************************************)
 (* OTHER_VIEW, III.1, "or if v_j # v_p": with other_view = "vote", the     *)
@@ -105,10 +106,11 @@ OnViewChange(t, m) ==
            THEN Ignore(t, "NOT_A_VALIDATOR")
          ELSE IF IsPrimary(t) /\ primary_hears_view_change = "no"
            THEN Ignore(t, "NOT_FOR_THIS_NODE")
+         ELSE IF m.node = t.state.node /\ ~ t.state.log.objected
+           THEN Ignore(t, "UNEXPECTED")
          ELSE IF m.node \in t.state.log.objectors
            THEN Ignore(t, "DUPLICATE")
-           ELSE RejectIfOutvoted(
-                  [t EXCEPT !.state.log.objectors = @ \cup {m.node}])
+           ELSE CountVote(t, m.node)
 
 (***************************************************************************)
 (* TIME_OUT, II on PBFT: a validator has waited too long and votes against *)
