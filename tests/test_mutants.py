@@ -178,6 +178,14 @@ MUTANTS = (
         "-n 2 -f 0 --predictions AA,AA,AA --reading quorum=majority --reading other_view=vote",
     ),
     Mutant(
+        "a node's own commit never returns to it",
+        "node/message_validity.py",
+        "def returns_to_sender",
+        "Commit | ViewChange",
+        "ViewChange",
+        "-n 3 -f 1 --predictions AAA --network rounds --reading own_vote=returned",
+    ),
+    Mutant(
         "2f identical messages are a quorum",
         "protocols/rules.py",
         "def quorum",

@@ -100,7 +100,6 @@ _READINGS = {
     "agree_on": ("label", "there are no views to compose"),
     "stop_after_decision": ("yes", "a node stays in the view in which it has decided"),
     "other_view": ("ignore", "the proposal of one view causes votes in other views"),
-    "own_vote": ("sent", "a node sends messages to itself"),
 }
 """The readings that the ``composed`` engine requires.
 

@@ -38,6 +38,7 @@ OF_THE_REPAIRS = "it belongs to the repaired protocols"
 EXCLUDED = {
     "quorum": "its values coincide for four nodes",
     "conflict_after": "the runs are made for N rejected views; other counts are open",
+    "own_vote": "the runs are made for nodes that count their own votes at once",
     **dict.fromkeys(("timeout=ballot", "agree_on", "support", "lock", "outcome"), OF_THE_REPAIRS),
 }
 """A reading, or one of its values -> why it is not varied."""

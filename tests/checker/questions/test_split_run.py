@@ -28,6 +28,7 @@ RULES = {
     "obey": replace(PAPER, decide="obey"),
     "experiments": EXPERIMENTS,
     "as printed": replace(PAPER, other_view="vote", reward="set"),
+    "own votes return": replace(PAPER, own_vote="returned"),
 }
 under_all_rules = pytest.mark.parametrize("rules", RULES.values(), ids=RULES)
 

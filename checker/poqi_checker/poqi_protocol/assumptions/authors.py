@@ -43,4 +43,4 @@ def ignores_impostors(config: Config) -> bool:
             walk.state, _ = step(walk.config, state, event)
         return True
 
-    return config.uses_evidence or passes_on_random_walks(config, trial)
+    return config.uses_evidence or config.nodes == 1 or passes_on_random_walks(config, trial)

@@ -52,6 +52,7 @@ from poqi_core.messages.message_types import (
 )
 from poqi_core.messages.prediction import Label
 from poqi_core.misbehaviour import without_reward
+from poqi_core.node.message_validity import returns_to_sender
 from poqi_core.node.state import awaited_sample, finished, initial
 from poqi_core.node.step_outputs import AppliedRule, Decided, IgnoredEvent, Output, Send
 from poqi_core.step import step
@@ -171,6 +172,8 @@ class WalkInViews(Walk):
             return
         kind, primary, senders = self._kind(), self.config.primary(view), self.peers
         sample = self.config.named(self.state.sample)
+        if returns_to_sender(self.config, message_of(kind, self.node, primary, view, sample)):
+            senders = [*senders, self.node]
         if is_from_primary(kind.form) and primary in senders and random.random() < 0.9:
             senders = [primary]
         for sender in self._some(senders):

@@ -101,7 +101,8 @@ class ExpandedRun:
         instance, primary = self._instance, self._instance.config.primary(self._view)
         sample = instance.config.named(self.execution.states[node].sample)
         for sender in chain(instance.byzantine, instance.honest):
-            if sender == node or sender in counted or (sender == primary) != event.from_primary:
+            fits = (sender == node, sender == primary) == (event.is_own, event.from_primary)
+            if not fits or sender in counted:
                 continue
             if sender not in instance.honest:
                 if all(label < instance.labels for label in event.content.labels):
@@ -169,7 +170,10 @@ def record_of(instance: Instance, stages: Iterable[Stage], node: int) -> Record:
                 # No other node is run, so it does not matter which one sends the message.
                 others = (peer for peer in range(config.nodes) if peer not in (node, primary))
                 senders = peers.setdefault(planned.content, others)
-                sender = primary if planned.from_primary else next(senders)
+                if planned.is_own:
+                    sender = node
+                else:
+                    sender = primary if planned.from_primary else next(senders)
                 sample = config.named(state.sample)
                 message = message_of(planned.content, sender, primary, view, sample)
                 event: Event = Received(sender, message)

@@ -93,6 +93,8 @@ class _CopyInView0:
         translated, content = self._translated(event)
         if after == before:
             return not self._handle(translated)
+        if isinstance(event, Received) and event.sender == before.node:
+            content = None  # The engine counts a node's own message before those that wait.
         if content is not None and only_counts(before, after, outputs):
             self._waiting.setdefault(content, []).append(translated)
             return True

@@ -52,7 +52,7 @@ class Guard(NamedTuple):
     """The precondition of a transition: the messages that must already have been sent.
 
     Attributes:
-        content: the content of the messages; None if the transition needs no message.
+        content: the content of the messages; None if the transition needs none from a peer.
         from_primary: True if the primary must be one of the senders.
         others: the minimum number of senders, excluding the primary and the receiver.
     """
@@ -96,10 +96,14 @@ class Leave(NamedTuple):
 
 
 class MessageArrival(NamedTuple):
-    """The arrival of a message, from the primary if ``from_primary``, else from any validator."""
+    """The arrival of a message, from the primary if ``from_primary``, else from any validator.
+
+    If ``is_own`` is True, the sender is the receiver itself (``own_vote=returned``).
+    """
 
     content: MessageContent
     from_primary: bool
+    is_own: bool = False
 
 
 ViewEvent: TypeAlias = MessageArrival | Sample | TimeOut | CollectionClosed
@@ -132,12 +136,14 @@ class RoleEdge:
 class NodeInView:
     """The state of a node in a view, together with the messages that the node has sent.
 
-    ``leave`` says how the node has left the view; None if it is still there.
+    ``leave`` says how the node has left the view; None if it is still there.  ``sent`` has the
+    messages for its peers, and ``sent_to_itself`` those that can come back to the node.
     """
 
     state: NodeState
     sent: frozenset[Sent]
     leave: Leave | None = None
+    sent_to_itself: frozenset[MessageContent] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -174,6 +180,7 @@ class Role:
                     sent._replace(content=sent.content.relabelled(own)) for sent in node.sent
                 ),
                 _relabel_leave(node.leave, own),
+                frozenset(content.relabelled(own) for content in node.sent_to_itself),
             )
             for node in self.states
         )
@@ -308,18 +315,21 @@ class _Tabulation:
     def _after(self, node: NodeInView, reaction: _Reaction | None) -> NodeInView:
         """Return the state of ``node`` after ``reaction``, including the newly sent messages."""
         assert reaction is not None
-        sent = set(node.sent)
+        sent, to_itself = set(node.sent), set(node.sent_to_itself)
         for output in reaction.outputs:
             if not isinstance(output, Send) or not isinstance(output.message, LABEL_MESSAGES):
                 continue
             if view_of(output.message) == 0:
                 content = content_of(output.message)
                 assert content is not None
-                if _PRIMARY in output.recipients:
+                if self._node in output.recipients:
+                    to_itself.add(content)
+                peers = set(output.recipients) - {self._node}
+                if _PRIMARY in peers:
                     sent.add(Sent(content, True))
-                if set(output.recipients) - {_PRIMARY}:
+                if peers - {_PRIMARY}:
                     sent.add(Sent(content, False))
-        return NodeInView(reaction.state, frozenset(sent))
+        return NodeInView(reaction.state, frozenset(sent), sent_to_itself=frozenset(to_itself))
 
     def _edges_from(self, node: NodeInView) -> Iterator[RoleEdge]:
         for timer in (Sample(0, 0), TimeOut(0), CollectionClosed(0)):
@@ -328,6 +338,21 @@ class _Tabulation:
                 yield self._edge(node, Guard(None), (timer,), reaction)
         for content in self._contents:
             yield from self._edges_on_messages(node, content)
+            if content in node.sent_to_itself:
+                yield from self._edges_on_own_message(node, content)
+
+    def _edges_on_own_message(
+        self, node: NodeInView, content: MessageContent
+    ) -> Iterator[RoleEdge]:
+        """Yield the transition in which a message returns to its sender, if that has an effect.
+
+        Like a timer, it needs nothing from a peer, so it has no guard.
+        """
+        message = message_of(content, self._node, _PRIMARY, 0, self._config.named(0))
+        reaction = self._deliver(node.state, Received(self._node, message))
+        if reaction is not None:
+            arrival = MessageArrival(content, self._node == _PRIMARY, is_own=True)
+            yield self._edge(node, Guard(None), (arrival,), reaction)
 
     def _edge(
         self, node: NodeInView, guard: Guard, events: tuple[ViewEvent, ...], reaction: _Reaction

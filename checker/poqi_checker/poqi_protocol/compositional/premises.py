@@ -218,9 +218,11 @@ class _Check:
                 walked = self._transition(
                     inside[here], self._events(start, label, path, edge.events)
                 )
+                source, target = role.states[here], role.states[edge.target]
+                to_itself = source.sent_to_itself | _sent_to_itself(start, walked)
                 _require(
-                    role.states[here].sent | self._sent(start, walked)
-                    == role.states[edge.target].sent,
+                    source.sent | self._sent(start, walked) == target.sent
+                    and to_itself == target.sent_to_itself,
                     "what a node sends depends on its number, its view, its label or its past",
                 )
                 if edge.leave is not None:
@@ -279,7 +281,7 @@ class _Check:
             )
             reached = validators.intersection(send.recipients)
             _require(reached in (set(), validators), "a message goes to some validators only")
-            if primary in send.recipients:
+            if primary in send.recipients and primary != node:
                 sent.add(Sent(content, to_primary=True))
             if reached:
                 sent.add(Sent(content, to_primary=False))
@@ -329,11 +331,14 @@ class _Check:
     def _bursts(self, state: NodeState, view: int) -> Iterator[list[Event]]:
         """Yield, for each content, that message of ``view`` from all peers.
 
-        The primary comes first in one list, and last in another.
+        The primary comes first in one list, and last in another.  If the node can get its own
+        messages, a third list has only its own.
         """
         primary = self._config.primary(view)
         peers = [peer for peer in range(self._config.nodes) if peer not in (state.node, primary)]
         orders = [peers] if state.node == primary else [[primary, *peers], [*peers, primary]]
+        if self._config.own_votes_return:
+            orders.append([state.node])
         about = primary, view, self._config.named(state.sample)
         for content, senders in product(self._contents, orders):
             yield [Received(one, message_of(content, one, *about)) for one in senders]
@@ -409,6 +414,11 @@ class _Check:
 
 def _content_in(burst: Sequence[Event]) -> MessageContent | Event | None:
     return content_of(burst[0].message) if isinstance(burst[0], Received) else burst[0]
+
+
+def _sent_to_itself(start: NodeState, walked: _Walked) -> set[MessageContent | None]:
+    sends = (one for one in walked.results if isinstance(one, Send))
+    return {content_of(send.message) for send in sends if start.node in send.recipients}
 
 
 def _sends_of(view: int, walked: _Walked) -> list[Send]:

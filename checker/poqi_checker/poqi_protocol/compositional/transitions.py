@@ -351,8 +351,9 @@ def concrete_events(
     senders: dict[MessageArrival, Iterator[int]] = {}
     for event in events:
         match event:
-            case MessageArrival(content, from_primary):
-                free = senders.setdefault(event, iter([primary] if from_primary else others))
+            case MessageArrival(content, from_primary, is_own):
+                peers = [primary] if from_primary else others
+                free = senders.setdefault(event, iter([state.node] if is_own else peers))
                 sender = next(free, None)
                 if sender is None:
                     return

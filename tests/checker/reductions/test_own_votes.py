@@ -1,0 +1,118 @@
+"""With ``own_vote=returned``, each search finds what a plain search finds."""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from itertools import islice
+
+import pytest
+
+from poqi_checker.answer import answer
+from poqi_checker.budget import Limits
+from poqi_checker.instance import parse_patterns
+from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
+from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.question import Question, properties_named
+from poqi_core import PAPER, Config, Received
+from poqi_core.protocols import published
+from poqi_core.runs.faults_and_networks import FAULTS
+from tests.checker.helpers.edited_functions import edit
+from tests.checker.helpers.random_questions import questions_about_faults
+from tests.checker.helpers.random_questions_for_views import (
+    composable_questions,
+    composable_questions_of_two_samples,
+)
+from tests.checker.reductions.test_composed_engine_against_full_search import (
+    assert_same_verdicts,
+    assert_shown,
+    unreduced,
+)
+from tests.checker.reductions.test_lock_step_search import compare_with_a_plain_search
+from tests.soaking import in_soak, scaled
+
+RETURNED = replace(PAPER, own_vote="returned")
+
+
+def with_returns(questions: Iterable[Question]) -> Iterator[Question]:
+    for question in questions:
+        if not question.config.uses_evidence:
+            yield replace(question, readings=replace(question.readings, own_vote="returned"))
+
+
+@pytest.mark.slow
+def test_composed_views_have_the_verdicts_of_a_full_search() -> None:
+    number, nodes, states = scaled(ci=(10, 3, 300), soak=(150, 4, 2_000))
+    flats = unreduced(with_returns(composable_questions(200, nodes)), states)
+    violated = [assert_same_verdicts(flat) for flat in islice(flats, number)]
+    assert any("unanimity" in names for names in violated)
+    assert any("unanimity" not in names for names in violated)
+
+
+@pytest.mark.slow
+def test_composed_views_have_the_records_of_two_samples() -> None:
+    number, states = scaled(ci=(5, 400), soak=(50, 3_000))
+    decisions = set()
+    questions = with_returns(composable_questions_of_two_samples(0))
+    for flat in islice(unreduced(questions, states), number):
+        assert_shown(flat.instance, flat.records, range(len(flat.instance.honest)))
+        assert_same_verdicts(flat)
+        decisions |= {len(record.history) for records in flat.records for record in records}
+    assert 2 in decisions
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("lossy", [False, True], ids=["rounds", "lossy"])
+@pytest.mark.parametrize("fault", FAULTS)
+def test_rounds_have_the_shortest_runs_of_a_plain_search(fault: str, lossy: bool) -> None:
+    questions = with_returns(questions_about_faults(0, (FAULTS[fault],), lossy=lossy))
+    number, states = scaled(ci=(3, 300), soak=(30, 1_500))
+    compare_with_a_plain_search(questions, number, states, {"termination"})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("engine", ["auto", "reduced", *in_soak("fast")])
+def test_each_engine_finds_a_violation_that_needs_own_votes(engine: str) -> None:
+    # The second decision needs the liar's commit and the node's own.
+    question = Question(
+        3,
+        1,
+        replace(RETURNED, quorum="majority"),
+        predictions=parse_patterns("?AB"),
+        views=1,
+        adversary_labels=2,
+        properties=properties_named(["agreement"]),
+    )
+    (found,), (plain,) = (
+        answer(replace(question, engine=one), Limits(shortest_work=10**9)).results
+        for one in (engine, "full")
+    )
+    assert found.steps == plain.steps
+    arrivals = (one for one in found.run.deliveries if isinstance(one.event, Received))
+    assert any(one.event.sender == one.node for one in arrivals)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("function", "old", "new"),
+    [
+        ("_count_commit", "if has_quorum and", "if has_quorum and sender == node.id and"),
+        ("on_view_change", "not node.log.objected", "(node.state.view or not node.log.objected)"),
+        ("_vote_against_primary", "None if hears", "(node.id if view > 1 else None) if hears"),
+    ],
+    ids=["the own commit must be last", "later views ignore the vote", "it does not return there"],
+)
+def test_views_are_not_composed_if_an_edit_treats_own_votes_apart(
+    function: str, old: str, new: str, monkeypatch
+) -> None:
+    config = Config(4, 1, RETURNED, 1)
+    notice_edits()
+    assert obstacle_in_rules(config) is None
+    edit(monkeypatch, published, function, old, new)
+    notice_edits()
+    assert obstacle_in_rules(config) is not None
+
+
+@pytest.mark.parametrize("network", ["asynchronous", "rounds", "lossy"])
+def test_a_single_node_decides_unless_its_own_commit_is_lost(network: str) -> None:
+    asked = properties_named(["termination"])
+    question = Question(1, 0, RETURNED, network, losses=int(network == "lossy"), properties=asked)
+    assert answer(question).verdict.value == ("violated" if network == "lossy" else "holds")
