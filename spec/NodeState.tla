@@ -125,8 +125,7 @@ ReturnsToSender(message) ==
 (***************************************************************************)
 Send(t, message, recipients) ==
   LET n      == t.state.node
-      to     == IF ReturnsToSender(message) THEN recipients
-                                            ELSE recipients \ {n}
+      to     == recipients \ (IF ReturnsToSender(message) THEN {} ELSE {n})
       signed == {statement \in Statements(message) :
                    /\ statement.node = n
                    /\ \/ statement = message
