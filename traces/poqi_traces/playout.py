@@ -6,6 +6,9 @@ expires only if no message is left.
 
 That schedule lets recorded events overtake one that waits, and so it can spoil an attack that needs
 their order.  With another :class:`Timing`, steps are also added between the recorded events.
+
+With ``own_vote=returned``, nodes send themselves messages.  If the recorded nodes sent none, an
+asynchronous network delivers each at once, which is closest to the record.
 """
 
 from collections import deque
@@ -73,6 +76,8 @@ class Playout(GuidedReplay):
         self._undelivered = _find_undelivered(recorded) if plan.losses else set()
         self._queue: deque[Delivery] = deque()
         self._forced: list[Delivery] = []
+        self._returns_at_once = not plan.has_rounds and not any(map(_list_returns, recorded))
+        self._returning: deque[Delivery] = deque()
         super().__init__(plan, start, lambda: None)
         if start.clock is not None:
             self._round = start.clock.time
@@ -98,6 +103,15 @@ class Playout(GuidedReplay):
         self._translator.note_messages(executed)
         if self._timing is Timing.ON_DEMAND:
             self._helping_messages += filter(self._is_helping, _list_arrivals(executed))
+        if self._returns_at_once:
+            self._returning += _list_returns(executed)
+
+    def _steps(self) -> Iterator[Delivery]:
+        for step in super()._steps():
+            yield step
+            while self._returning:
+                if self._can_take(own := self._returning.popleft()):
+                    yield own._replace(round=self._round)
 
     def steps_before(self, planned: Delivery) -> Iterator[Delivery]:
         """Yield the steps that the timing adds before ``planned``."""
@@ -254,6 +268,11 @@ def _list_arrivals(step: ExecutedStep) -> list[Delivery]:
         if isinstance(output, Send)
         for node in output.recipients
     ]
+
+
+def _list_returns(step: ExecutedStep) -> list[Delivery]:
+    """Return the arrival of each message that a node sends to itself in ``step``."""
+    return [arrival for arrival in _list_arrivals(step) if arrival.node == step.delivery.node]
 
 
 def _find_undelivered(steps: Sequence[ExecutedStep]) -> set[object]:
