@@ -19,6 +19,7 @@ from poqi_cluster.network.signatures import has_signed
 from poqi_cluster.network.wire import hashed
 from poqi_cluster.storage.documents import FORMAT, check_format
 from poqi_common.output import MARK
+from poqi_common.words import counted
 from poqi_core.version import __version__
 
 TIES = hashed(b"ties")
@@ -213,7 +214,8 @@ def signers(cluster: ClusterDescription, certificate: Certificate) -> tuple[int,
             )
     if len(signatures) <= cluster.faults:
         raise CertificateError(
-            f"it has {len(signatures)} of the {cluster.faults + 1} signatures that it needs"
+            f"it has {len(signatures)} of the {counted(cluster.faults + 1, 'signature')} that it "
+            "needs"
         )
     return tuple(sorted(signatures))
 

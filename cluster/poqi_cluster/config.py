@@ -31,6 +31,7 @@ from poqi_cluster.storage.documents import (
 )
 from poqi_common.fileio import write_file
 from poqi_common.toml import toml_lines
+from poqi_common.words import counted
 from poqi_core import HARDENED, Config
 from poqi_core.protocols.rules import most_faults
 
@@ -71,7 +72,9 @@ def check_faults(nodes: int, faults: int) -> None:
         ClusterError: there are too few nodes.
     """
     if faults > most_faults(nodes):
-        raise ClusterError(f"at most {most_faults(nodes)} of {nodes} nodes may lie, not {faults}")
+        raise ClusterError(
+            f"at most {most_faults(nodes)} of {counted(nodes, 'node')} may lie, not {faults}"
+        )
 
 
 def host_and_port(address: str) -> tuple[str, int]:
@@ -135,7 +138,7 @@ def check_key(key: bytes) -> None:
         ValueError: the key is damaged.
     """
     if len(key) != _KEY:
-        raise ValueError(f"its key is damaged: it has {len(key)} bytes, not {_KEY}")
+        raise ValueError(f"its key is damaged: it has {counted(len(key), 'byte')}, not {_KEY}")
 
 
 class ClusterDescription(Struct, frozen=True, rename={"identity": "id", "members": "nodes"}):

@@ -15,6 +15,7 @@ from poqi_cluster.admin.folders import how_to_start
 from poqi_cluster.admin.nodes import add
 from poqi_common.errors import Exit
 from poqi_common.terminal import print_message
+from poqi_common.words import counted
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -43,5 +44,5 @@ def run(arguments: argparse.Namespace) -> int:
     if start := how_to_start(new.folder):
         print_message(start)
         if new.cluster.config.nodes_needed == new.number and not new.todo:
-            print_message(f"until it runs, all {new.number} other nodes must run")
+            print_message(f"until it runs, all {counted(new.number, 'other node')} must run")
     return Exit.OK

@@ -38,7 +38,7 @@ from poqi_common.output import (
 )
 from poqi_common.progress import StepProgress
 from poqi_common.terminal import print_message, printable
-from poqi_common.words import joined
+from poqi_common.words import counted, inflected, joined
 from poqi_core.ledger import Head
 from poqi_core.version import format_fields
 from poqi_traces.text.words import node_names
@@ -159,13 +159,16 @@ def _lines(found: Audit, reader: HistoryReader, since: Head[bytes] | None) -> It
     if reader.checkpoint is not None:
         _, size, root = reader.head
         signers = node_names(reader.checkpoint.signers(reader.cluster))
-        yield f"head: {size:,} entries with the root {base64(root)}, signed by {signers}"
+        yield f"head: {counted(size, 'entry')} with the root {base64(root)}, signed by {signers}"
     if since is not None:
-        extends = f"the history extends the earlier head of {since.size:,} entries"
+        extends = f"the history extends the earlier head of {counted(since.size, 'entry')}"
         yield found.violation or found.doubt or extends
     yield f"entries: {found.checked:,} checked, {found.unchecked:,} not checked"
     if found.first_new:
-        yield f"the first {found.first_new:,} entries were not reread; only a full audit does that"
+        yield (
+            f"the first {counted(found.first_new, 'entry')} "
+            f"{inflected(found.first_new, 'was', 'were')} not reread; only a full audit does that"
+        )
     yield from reader.left_out()
     if found.until and not found.is_current:
         yield f"checked up to {iso_time(found.until)}; later decisions may be missing"
@@ -197,7 +200,10 @@ def _verdict(found: Audit) -> str:
 
 def _checked(node: ReplicaAudit) -> str:
     replica = node.replica
-    told = f"{node.size:,} entries; {node.labels:,} labels follow from their votes"
+    told = (
+        f"{counted(node.size, 'entry')}; {counted(node.labels, 'label')} "
+        f"{inflected(node.labels, 'follows', 'follow')} from their votes"
+    )
     if replica.extent.first_body:
         told += f"; votes before entry {replica.extent.first_body:,} are pruned"
     if replica.file is not None and str(replica.file) != replica.name:

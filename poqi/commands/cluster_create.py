@@ -119,7 +119,9 @@ def run(arguments: argparse.Namespace) -> int:
     )
     if decimals is not None:
         most = number_text(LARGEST_NUMBER, decimals)
-        print_message(f"answers are numbers with {decimals} decimals, from -{most} to {most}")
+        print_message(
+            f"answers are numbers with {counted(decimals, 'decimal')}, from -{most} to {most}"
+        )
     if not cluster.faults:
         print_message("to tolerate a node that lies, create at least 4")
     if files:

@@ -196,7 +196,9 @@ def _export(reader: HistoryReader, folder: Path) -> int:
         raise CommandError(f"{folder} exists, and is not an export of this history; name a new one")
     with StepProgress(None, "entries") as progress:
         export_tiles(reader, folder, progress.of)
-    print_message(f"{folder} has the history up to its checkpoint of {reader.head.size:,} entries")
+    print_message(
+        f"{folder} has the history up to its checkpoint of {counted(reader.head.size, 'entry')}"
+    )
     return Exit.OK
 
 
@@ -267,5 +269,7 @@ def _write(listed: Iterable[Listed], cluster: ClusterDescription, out: Path) -> 
         raise
     except OSError as error:
         raise CommandError(f"cannot write {out}: {error.strerror}", Exit.FAILED) from None
-    print_answer(f"{out}: the votes of {counted(len(models), 'model')} on {inputs:,} inputs", out)
+    print_answer(
+        f"{out}: the votes of {counted(len(models), 'model')} on {counted(inputs, 'input')}", out
+    )
     return inputs

@@ -34,7 +34,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 
 def _history_line(history: HistoryStatus) -> str:
-    told = f"history: {history.entries:,} entries, {history.signed:,} under a signed head"
+    told = f"history: {counted(history.entries, 'entry')}, {history.signed:,} under a signed head"
     told += f"; votes are kept from entry {history.first_body:,} on" if history.first_body else ""
     if history.days > 0:
         told += f"; {history.bytes / 1e6:,.1f} MB; {Retention(history.days, history.gigabytes)}"

@@ -27,6 +27,7 @@ from poqi_checker.poqi_protocol.proofs.theorems import SCOPE, THEOREMS
 from poqi_common.errors import CommandError, Exit
 from poqi_common.progress import StepProgress
 from poqi_common.terminal import fitted
+from poqi_common.words import counted
 from poqi_core.version import format_fields
 
 Proof: TypeAlias = tuple[Theorem, list[LemmaResult]]
@@ -78,7 +79,9 @@ def run(arguments: argparse.Namespace) -> int:
         print(_as_json(proofs, verdict))
     else:
         proved = sum(_verdict(answers) is ProofVerdict.PROVED for _, answers in proofs)
-        print(f"{proved} of {len(proofs)} theorems proved (z3 {z3.get_version_string()})")
+        print(
+            f"{proved} of {counted(len(proofs), 'theorem')} proved (z3 {z3.get_version_string()})"
+        )
         print(fitted(SCOPE))
     return Exit.of_verdict(verdict.value)
 

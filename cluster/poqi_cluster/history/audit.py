@@ -34,6 +34,7 @@ from poqi_cluster.history.replica import Replica
 from poqi_cluster.history.store import Extent, stored_bytes
 from poqi_cluster.history.tree import SHA256, TILE, completed_by, read_leaf, with_leaves
 from poqi_cluster.network.wire import HistoryEntry, StateFrame
+from poqi_common.words import counted, inflected
 from poqi_core import ledger
 from poqi_core.ledger import Head, Ledger, Tree
 
@@ -101,7 +102,7 @@ class ReplicaAudit:
             if extent.checkpoint:
                 self._check_checkpoint(extent.checkpoint)
             if extent.size < size:
-                self.doubt = f"it has only {extent.size:,} of the {size:,} entries so far"
+                self.doubt = f"it has only {extent.size:,} of the {counted(size, 'entry')} so far"
             elif self.place is not None and self.place < decided:
                 self.doubt = f"it lacks the decisions from {self.place} on; {name} is at {decided}"
             elif not self._first_new and (damage := replica.damage()):  # That reads the whole file.
@@ -210,7 +211,10 @@ class ReplicaAudit:
             raise ValueError(f"one of the entries up to {size - 1:,}, or their hash, was changed")
         for head in heads:
             if head.size == size and head.root != self._tree.root(SHA256):
-                raise ValueError(f"its first {size:,} entries are not those that nodes have signed")
+                raise ValueError(
+                    f"its first {counted(size, 'entry')} {inflected(size, 'is', 'are')} not those "
+                    "that nodes have signed"
+                )
             self._has_head |= head.size == size and head == self._reader.head
 
     def end(self, pruned: int) -> None:
@@ -393,7 +397,10 @@ def _same_origin(reader: HistoryReader, since: Head[bytes]) -> tuple[str, str]:
     head = reader.head
     earlier, later = (since, head) if since.size <= head.size else (head, since)
     if all(replica.extent.size < since.size for replica in reader.readable()):
-        return f"the earlier head has {since.size:,} entries, and no node has as many now", ""
+        return (
+            f"the earlier head has {counted(since.size, 'entry')}, and no node has as many now",
+            "",
+        )
 
     def prove(replica: Replica) -> Tree[bytes]:
         tree = replica.tree(earlier.size)
@@ -402,7 +409,10 @@ def _same_origin(reader: HistoryReader, since: Head[bytes]) -> tuple[str, str]:
         return tree
 
     if (tree := reader.first_proof(prove)) is not None:
-        changed = f"the first {earlier.size:,} entries were changed since the earlier head"
+        changed = (
+            f"the first {counted(earlier.size, 'entry')} {inflected(earlier.size, 'was', 'were')} "
+            "changed since the earlier head"
+        )
         return "" if tree.root(SHA256) == earlier.root else changed, ""
     if later is since:
         return "no node has the entries of the earlier head", ""

@@ -25,6 +25,7 @@ from poqi_cluster.network.wire import (
     HeadFrame,
     HeadSignatureFrame,
 )
+from poqi_common.words import counted
 from poqi_traces.text.words import node_names
 
 HistoryFrame: TypeAlias = (
@@ -108,7 +109,7 @@ class HistoryKeeper:
         sizes = (head.size for head in self._heads.shown.values())
         if self._has_gap and max(sizes, default=0) <= size:
             return (
-                f"its history ends after {size:,} entries, and no other node has the "
+                f"its history ends after {counted(size, 'entry')}, and no other node has the "
                 "next; start a node that has it, or begin another: poqi cluster history --start"
             )
         return "" if self.is_sound else "it records nothing until it has fetched what it lacks"

@@ -31,6 +31,7 @@ from poqi_cluster.history.store import HISTORY_FILE, HISTORY_FILES, Extent, earl
 from poqi_cluster.history.tree import SHA256, TILE, read_leaf, with_leaves
 from poqi_cluster.membership.epochs import read_epochs, with_known_history
 from poqi_cluster.network.wire import HistoryEntry
+from poqi_common.words import counted, inflected
 from poqi_core.ledger import Head, Span
 
 _GRACE = 1.0
@@ -201,8 +202,8 @@ class HistoryReader:
         self.readable()
         if self.checkpoint is None:
             raise UnreachableError(
-                f"no node has a head that {self.cluster.faults + 1} members have signed; start "
-                "more nodes"
+                f"no node has a head that {counted(self.cluster.faults + 1, 'member')} "
+                f"{inflected(self.cluster.faults + 1, 'has', 'have')} signed; start more nodes"
             )
         return self.checkpoint.head
 

@@ -26,6 +26,7 @@ from poqi_cluster.history.queries import (
 from poqi_cluster.history.store import Extent, HistoryFile, LimitsPeriod, Page
 from poqi_cluster.history.tree import SHA256
 from poqi_cluster.network.wire import HistoryEntry
+from poqi_common.words import counted
 from poqi_core import ledger
 from poqi_core.ledger import Head, Span, Tree, spans
 
@@ -132,7 +133,7 @@ class Replica:
         """
         peaks = self.hashes(list(spans(0, size)))
         if len(peaks) != size.bit_count() or not all(peaks):
-            raise ValueError(f"it lacks the hashes of its first {size:,} entries")
+            raise ValueError(f"it lacks the hashes of its first {counted(size, 'entry')}")
         return Tree(size, peaks)
 
     def proves(self, tree: Tree[bytes], head: Head[bytes]) -> bool:

@@ -58,8 +58,8 @@ def labels_from_numbers(answer: object, inputs: int, decimals: int) -> tuple[Lab
     given = np.asarray(without_tensors(answer))
     if given.shape not in ((inputs,), (inputs, 1)):
         raise ValueError(
-            f"the model gave an array of shape {given.shape} for {inputs} inputs; this cluster "
-            "needs one number for each input"
+            f"the model gave an array of shape {given.shape} for {counted(inputs, 'input')}; this "
+            "cluster needs one number for each input"
         )
     said = given.ravel().tolist()
     for one in said:
@@ -80,8 +80,8 @@ def _warn_of_lost_digits(numbers: Numbers, steps: Numbers, decimals: int) -> Non
     lost = numbers[(steps == 0) & (numbers != 0)]
     if len(lost) and not np.nan_to_num(steps).any():
         warnings.warn(
-            f"the model gives {lost[0]:g}, which is 0 with {decimals} decimals; create the cluster "
-            "with more --decimals",
+            f"the model gives {lost[0]:g}, which is 0 with {counted(decimals, 'decimal')}; create "
+            "the cluster with more --decimals",
             stacklevel=1,
         )
 
@@ -95,8 +95,8 @@ def _reason_without_label(without: Sequence[float], decimals: int) -> str:
     if too_large < 0:
         limit = f"smallest possible number is {number_text(LARGEST_LABEL + 1, decimals)}"
     return (
-        f"it gave {too_large:g}, but with {decimals} decimals the {limit}; create the cluster with "
-        "fewer --decimals"
+        f"it gave {too_large:g}, but with {counted(decimals, 'decimal')} the {limit}; create the "
+        "cluster with fewer --decimals"
     )
 
 
@@ -143,7 +143,7 @@ def read_answer(answer: object, inputs: int, classes: Sequence[str] = ()) -> Mod
     shape = model.array.shape
     if len(shape) != 1 + (model.role == "scores") or shape[0] != inputs or 0 in shape:
         raise ValueError(
-            f"the model gave an array of shape {shape} for {inputs} inputs; it must be "
+            f"the model gave an array of shape {shape} for {counted(inputs, 'input')}; it must be "
             "(inputs, classes), or a label for each input"
         )
     if isinstance(model.values, Coded):
@@ -153,8 +153,8 @@ def read_answer(answer: object, inputs: int, classes: Sequence[str] = ()) -> Mod
         if not model.classes:
             if classes and shape[1] != len(classes):
                 warnings.warn(
-                    f"the model gives {shape[1]} scores, but cluster.toml has {len(classes)} "
-                    "classes: its labels may mean other classes",
+                    f"the model gives {counted(shape[1], 'score')}, but cluster.toml has "
+                    f"{len(classes)} classes: its labels may mean other classes",
                     stacklevel=1,
                 )
             return ModelAnswer(

@@ -30,7 +30,7 @@ from poqi_cluster.models.labels import Labels as Labels
 from poqi_cluster.models.labels import ModelAnswer, labels_from_numbers, read_answer
 from poqi_cluster.models.process import FunctionProcess, ProcessEndedError
 from poqi_cluster.monitoring.log import LOG
-from poqi_common.words import listed
+from poqi_common.words import counted, listed
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.models.load import load_model
 from poqi_runner.models.model import (
@@ -218,7 +218,7 @@ def _classifier(
         if not problem and ABSTAINS in labels and np.asarray(answer).dtype.kind == "f":
             problem = (
                 "it gave NaN, infinity or the same score for all classes for "
-                f"{labels.count(ABSTAINS)} of {len(labels)} inputs"
+                f"{labels.count(ABSTAINS)} of {counted(len(labels), 'input')}"
             )
         if own:
             if unknown := [one for one in labels if one != ABSTAINS == own[one]]:

@@ -84,6 +84,7 @@ from poqi_cluster.node.replies import AfterDecision, ClientAnswers, OldClients
 from poqi_cluster.node.requests import BusyError, KeptForOthers, RequestPool
 from poqi_cluster.node.slow_leaders import LeaderTurns
 from poqi_cluster.node.timeouts import DelayedActions, Timeouts
+from poqi_common.words import counted
 from poqi_core.node.state import NodeState
 
 _STALLED_AFTER = 20.0
@@ -610,7 +611,9 @@ class ClusterNode:
         """The reason why the model had no labels for the latest batch; None if it works."""
         after, queue = self._after_decision, self._requests.model_queue
         if after.is_always_late:
-            return queue.problem or f"it was too late for the latest {after.missed:,} batches"
+            return (
+                queue.problem or f"it was too late for the latest {counted(after.missed, 'batch')}"
+            )
         if after.has_voted or queue.has_recovered:
             return None
         return queue.last_failure or "it did not answer in time"
@@ -621,7 +624,10 @@ class ClusterNode:
         unlabelled, own = self._after_decision.unlabelled, self._requests.model_queue.problem
         if not unlabelled.are_many or self._requests.model_queue.has_recovered:
             return None
-        told = f"too few models gave a label for any of the latest {unlabelled.inputs:,} inputs"
+        told = (
+            "too few models gave a label for any of the latest "
+            f"{counted(unlabelled.inputs, 'input')}"
+        )
         return f"{told}; this node's model: {own}" if own else told
 
     @property

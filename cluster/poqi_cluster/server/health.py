@@ -14,6 +14,7 @@ from poqi_cluster.monitoring.metrics import NodeStatus
 from poqi_cluster.network.transport import Unreached
 from poqi_cluster.node.loop import ClusterNode
 from poqi_cluster.storage.journal import JOURNAL
+from poqi_common.words import counted
 from poqi_traces.text.words import node_names
 
 CHECK_EVERY = 2.0
@@ -126,7 +127,7 @@ def problems_of(node: ClusterNode) -> dict[str, str]:
     if slow := node.slow_leaders:
         found[_LEADER] = ".  ".join(_delay_in_words(peer, slow[peer]) for peer in sorted(slow))
     if node.lag.is_catching_up:
-        found[_LAG] = f"catching up: {node.lag.samples:,} samples behind the other nodes"
+        found[_LAG] = f"catching up: {counted(node.lag.samples, 'sample')} behind the other nodes"
     if node.has_lost_journal:
         found[_JOURNAL] = (
             f"{node.folder.path / JOURNAL} was deleted or overwritten; the node still votes, but "
@@ -265,7 +266,10 @@ class ProblemDetector:
             return
         outvoted = status.counts.outvoted - self._outvoted
         self._labels, self._outvoted = status.counts.labels, status.counts.outvoted
-        told = f"the other nodes have outvoted its model on {outvoted} of the last {labels} labels"
+        told = (
+            f"the other nodes have outvoted its model on {outvoted} of the last "
+            f"{counted(labels, 'label')}"
+        )
         if 2 * outvoted <= labels:
             if self.problems.pop(_OUTVOTED, None):
                 yield told

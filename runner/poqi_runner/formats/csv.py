@@ -20,6 +20,7 @@ from zipfile import ZipFile
 
 import numpy as np
 
+from poqi_common.words import counted, inflected
 from poqi_runner.arrays import GrowingArray
 from poqi_runner.errors import DataError, naming_errors, setting
 from poqi_runner.formats.cells import (
@@ -220,8 +221,8 @@ class _Body:
         """Check the length of the row number ``index``, and return its numbers."""
         if len(row) != self._width and (len(row) < self._width or any(row[self._width :])):
             raise DataError(
-                f"{self._path} has {len(row)} cells in row {index}, but there are {self._width} "
-                "columns"
+                f"{self._path} has {counted(len(row), 'cell')} in row {index}, but there "
+                f"{inflected(self._width, 'is', 'are')} {counted(self._width, 'column')}"
             )
         if self._decimal == ".":  # Otherwise float() would misread 3.412, which means 3412.
             if (values := to_numbers_quickly([row[n] for n in self._numeric])) is not None:

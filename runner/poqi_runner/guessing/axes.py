@@ -87,7 +87,7 @@ def fields_as_samples(found: Found, reading: LoadedAnswers, table: Table) -> Obj
         return None
     return Objection(
         f"the {len(fields):,} fields of {table.path}, such as {fields[0]}, are read as the classes "
-        f"of {table.rows:,} samples; if each is a sample, use "
+        f"of {counted(table.rows, 'sample')}; if each is a sample, use "
         f"{as_argument(Schema(scores=('{sample}',)))}"
     )
 
@@ -119,8 +119,9 @@ def longer_field(found: Found, reading: LoadedAnswers, table: Table) -> Objectio
     if lengths.get(longest, 0) <= table.rows:
         return None
     return Objection(
-        f"the square matrix {matrices[0]} in {table.path} is read as {table.rows:,} samples, but "
-        f"{longest} has {lengths[longest]:,} entries; if these are the answers, give a schema"
+        f"the square matrix {matrices[0]} in {table.path} is read as "
+        f"{counted(table.rows, 'sample')}, but {longest} has {lengths[longest]:,} entries; if "
+        "these are the answers, give a schema"
     )
 
 

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 
 import numpy as np
 
+from poqi_common.words import counted
 from poqi_runner.formats.cells import as_text, to_numbers
 from poqi_runner.formats.coded import texts_of
 from poqi_runner.formats.table import Table, some_rows, thinned
@@ -59,7 +60,7 @@ def unlike_the_others(models: Mapping[str, ModelAnswers]) -> dict[str, str]:
     for name, one in scores.items():
         is_other = one.classes and {*one.classes}.isdisjoint(classes or one.classes)
         if one.rows != samples and (one.array.shape[1] != width or is_other):
-            found[name] = f"it has {one.rows} rows, and other files have {samples}"
+            found[name] = f"it has {counted(one.rows, 'row')}, and other files have {samples}"
     kept = {name: one.array for name, one in scores.items() if name not in found}
     if len(kept) > 3 and len({one.shape for one in kept.values()}) == 1:
         rows = np.stack([*map(some_rows, kept.values())])

@@ -7,6 +7,7 @@ from typing import cast
 
 import numpy as np
 
+from poqi_common.words import counted
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.cells import POSSIBLE_LABELS
 from poqi_runner.formats.coded import Coded, texts_of
@@ -357,7 +358,7 @@ def _fail_those_with_several(groups: Sequence[_Group], files: GivenFiles) -> Non
             for table in group.tables:
                 if not (are_scores and table.is_file) and (count := len(_tried(group, table))) > 1:
                     files.failed[table.place] = DataError(
-                        f"{table.path} has {count} models, but the others have one each"
+                        f"{table.path} has {counted(count, 'model')}, but the others have one each"
                     )
             group.tables = [one for one in group.tables if one.place not in files.failed]
 

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from poqi_common.words import counted
 from poqi_runner.formats.coded import Coded, texts_of
 from poqi_runner.guessing.layout import Objection, Rival, paths_of
 from poqi_runner.guessing.statistics import agreement_of_models, argmax_of, scores_of
@@ -63,7 +64,8 @@ def other_keys(found: Found, samples: int) -> Iterator[Objection]:
         elif may_split and any(pair.rows for pair in moved.values()):
             doubt = (
                 f"{chosen} differs between the models in rows that may be the same sample by "
-                f"{name}, so there would be {samples:,} samples in place of {models[0].rows:,}"
+                f"{name}, so there would be {counted(samples, 'sample')} in place of "
+                f"{models[0].rows:,}"
             )
             if any(pair.is_better for pair in moved.values()):
                 yield Objection(doubt, rivals)

@@ -10,6 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 from poqi_common.arguments import spell_argument, spell_either
+from poqi_common.words import counted, inflected
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.errors import DataError, RequestError, setting
 from poqi_runner.formats.cells import as_text
@@ -248,8 +249,8 @@ def _warnings_about_fields(
         yield no_vote_for(silent)
     if not selected.is_guess and schema.role in ("answer", "number"):
         yield from (
-            f"{name} in {table.path} has no vote, as it has {len(cells):,} cells, and the others "
-            f"{table.rows:,}; if it is not a model, add {setting('ignore', name)}"
+            f"{name} in {table.path} has no vote, as it has {counted(len(cells), 'cell')}, and the "
+            f"others {table.rows:,}; if it is not a model, add {setting('ignore', name)}"
             for table in selected.files.tables
             for name, cells in table.other_arrays.items()
             if cells.ndim == 1 and name not in selected.used and not is_ignored(schema, name)
@@ -377,7 +378,10 @@ def _with_names(axis: SampleAxis, request: ReadRequest, unread: int) -> SampleAx
     if not names or axis.names:
         return axis
     if len(names) != total:
-        raise DataError(f"there are {total} samples, but {len(names)} names for them")
+        raise DataError(
+            f"there {inflected(total, 'is', 'are')} {counted(total, 'sample')}, but "
+            f"{counted(len(names), 'name')} for them"
+        )
     return axis._replace(names=tuple(names))
 
 
@@ -430,8 +434,8 @@ def _names_in_file(path: Path, options: TableOptions, samples: int) -> list[str]
         names = max(([*dict.fromkeys(as_text(column.cells))] for column in table.columns), key=len)
     if len(names) != samples:
         raise DataError(
-            f"{path} has names of {len(names)} samples, but there are {samples}; give a file with "
-            "a name for each, in the order of the outputs"
+            f"{path} has names of {counted(len(names), 'sample')}, but the outputs have {samples}; "
+            "give a file with a name for each, in the order of the outputs"
         )
     return names
 
@@ -442,6 +446,6 @@ def _first(reading: LoadedAnswers, count: int) -> LoadedAnswers:
         reading = reading.of_samples(np.arange(count))
     truth = reading.truth and reading.truth.first(count)
     if truth is not None and reading.has_classes and (truth.values == ABSTAINS).all():
-        warning = f"{truth.path.name} has no true label for any of the {count:,} samples"
+        warning = f"{truth.path.name} has no true label for the {counted(count, 'sample')}"
         return replace(reading, truth=None).with_warning(warning)
     return replace(reading, truth=truth)

@@ -15,6 +15,7 @@ from typing import NamedTuple, TypeAlias
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.words import counted
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError, setting
@@ -490,8 +491,8 @@ def _choose_labels(
     is_by_name = best.order not in ("", BY_ROW) or any(map(names_samples, table.scalars))
     if not is_by_name and (lacking := np.flatnonzero(found[best] < 0)).size:
         raise DataError(
-            f"{table.path} has no label for {len(lacking)} samples, the first in row {lacking[0]}; "
-            "name the samples in all files, or leave these samples out"
+            f"{table.path} has no label for {counted(len(lacking), 'sample')}, the first in row "
+            f"{lacking[0]}; name the samples in all files, or leave these samples out"
         )
     cells = candidates[best.column]
     never_predicted = _labels_never_predicted(cells, known)
@@ -704,8 +705,8 @@ def _about_unmarked_gaps(path: Path, cells: AnyArray, known: Known) -> DataError
         return None
     first = lacking.index(True)
     return DataError(
-        f"{path} has no label for {sum(lacking)} samples, the first in row {first}; if they have "
-        f"none, say so with {setting('missing', texts[first])}"
+        f"{path} has no label for {counted(sum(lacking), 'sample')}, the first in row {first}; if "
+        f"they have none, say so with {setting('missing', texts[first])}"
     )
 
 

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from poqi_common.words import counted, inflected
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.cells import as_text
@@ -122,7 +123,10 @@ def match_given_rows(
         # Unnamed integers may number former rows, and then the advice would mix up the labels.
         may_be_names = keys is not None and (keys.name or not keys.are_integers)
         advice = f"; {MATCH_BY_INDEX}" if may_be_names else ""
-        raise DataError(f"there are {outputs.total} samples, but {len(texts)} labels{advice}")
+        raise DataError(
+            f"there {inflected(outputs.total, 'is', 'are')} {counted(outputs.total, 'sample')}, "
+            f"but {counted(len(texts), 'label')}{advice}"
+        )
     if "" in texts:
         raise DataError(f"the true label of sample {texts.index('')} is missing")
     return "", np.arange(outputs.total)
@@ -278,8 +282,8 @@ def _partial_orders(table: Table, outputs: OutputSamples) -> Iterator[tuple[str,
         strangers = [name for name in theirs if name not in names]
         if strangers and outputs.axis.size == outputs.total:
             outputs.files.warnings.append(
-                f"{table.path.name} has {len(strangers):,} samples that the outputs lack, such as "
-                f"{strangers[0]!r}, and lacks {samples - len(names):,} of theirs"
+                f"{table.path.name} has {counted(len(strangers), 'sample')} that the outputs lack, "
+                f"such as {strangers[0]!r}, and lacks {samples - len(names):,} of theirs"
             )
         rows = {names[name]: row for row, name in enumerate(theirs) if name in names}
         yield f" by {one.name}", np.array([rows.get(name, -1) for name in ours])
@@ -308,8 +312,8 @@ def _unknown_order_error(table: Table, outputs: OutputSamples, classes: int) -> 
             if table.rows == [*outputs.used.values()].count("scores"):
                 advice += f", or if each field is a sample, use {setting('scores', '{sample}')}"
         return DataError(
-            f"{table.path} has {table.rows} labels and the outputs have {outputs.total} samples of "
-            f"{classes} classes; {advice}"
+            f"{table.path} has {counted(table.rows, 'label')} and the outputs have "
+            f"{counted(outputs.total, 'sample')} of {counted(classes, 'class')}; {advice}"
         )
     theirs = {name for one in table.scalars.values() for name in as_text(one.cells)}
     ours = outputs.axis.names

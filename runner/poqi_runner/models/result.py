@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 
+from poqi_common.words import counted
 from poqi_runner.arrays import AnyArray
 from poqi_runner.models.answers.true_labels import in_terms_of_answers
 from poqi_runner.models.inputs.input_set import InputSet
@@ -54,8 +55,9 @@ class AskedModels:
 
     def __repr__(self) -> str:
         return "\n".join(
-            f"{name}: {len(self.inputs) - self.unanswered[name]:,} of {len(self.inputs):,} inputs "
-            f"answered, {self.cached.get(name, 0):,} from the cache, in {file}"
+            f"{name}: {len(self.inputs) - self.unanswered[name]:,} of "
+            f"{counted(len(self.inputs), 'input')} answered, {self.cached.get(name, 0):,} from the "
+            f"cache, in {file}"
             + (f"\n  {self.preparation[name]}" if name in self.preparation else "")
             + (f"\n  first prompt: {self.prompts[name]!r}" if name in self.prompts else "")
             for name, file in self.files.items()

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from poqi_common.words import counted, inflected
 from poqi_core.protocols.rules import most_faults
 from poqi_runner.errors import setting
 from poqi_runner.formats.coded import (
@@ -99,8 +100,8 @@ def align(
 def _fault_of_size(model: ModelAnswers, size: int, complaints: Complaints) -> None:
     complaints.fault(
         model,
-        f"has {model.rows:,} samples, and other models have {size:,}; all must answer for the same "
-        "samples, with a blank where one has no answer",
+        f"has {counted(model.rows, 'sample')}, and other models have {size:,}; all must answer for "
+        "the same samples, with a blank where one has no answer",
     )
 
 
@@ -154,8 +155,9 @@ def _respelled(
     if 2 * len(alike) > min(len(own), len(known)):
         complaints.warn(
             f"{alike[0]!r} and {stems[file_stem(alike[0])]!r} count as different samples, and so "
-            f"do {len(alike) - 1:,} more such pairs; if they are the same, spell them alike, or "
-            f"choose their common part with {setting('extract')}"
+            f"{inflected(len(alike) - 1, 'does', 'do')} "
+            f"{counted(len(alike) - 1, 'more such pair')}; if they are the same, spell them alike, "
+            f"or choose their common part with {setting('extract')}"
         )
     return own
 
@@ -310,8 +312,9 @@ def _without_strays(
             who = f"{one.name} or a few more" if few > 1 else one.name
             complaints.warn(
                 f"only {who} has the sample "
-                f"{text_of(names[own[is_alone][0]])!r}, and {is_alone.sum():,} such samples in "
-                "all; they are left out"
+                f"{text_of(names[own[is_alone][0]])!r}, and "
+                f"{counted(is_alone.sum(), 'such sample')} in all; "
+                f"{inflected(is_alone.sum(), 'it is', 'they are')} left out"
             )
         else:
             is_alone[:] = False

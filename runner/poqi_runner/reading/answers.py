@@ -12,6 +12,7 @@ from typing import NamedTuple, TypeVar
 
 import numpy as np
 
+from poqi_common.words import counted, inflected
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import Coded
@@ -169,7 +170,8 @@ class Complaints:
     def warnings(self) -> tuple[str, ...]:
         """All that has been noted."""
         more = len(self._about_models) - _MOST_WARNINGS
-        rest = [f"there are {more:,} more warnings about single models"] if more > 0 else []
+        counts = f"there {inflected(more, 'is', 'are')} {counted(more, 'more warning')}"
+        rest = [f"{counts} about single models"] if more > 0 else []
         return tuple(dict.fromkeys([*self._about_models[:_MOST_WARNINGS], *rest, *self._general]))
 
 
@@ -217,4 +219,7 @@ def check_names(samples: Sequence[Hashable], number: int) -> None:
         DataError: there are too many or too few names.
     """
     if samples and len(samples) != number:
-        raise DataError(f"there are {number} samples, but {len(samples)} names for them")
+        raise DataError(
+            f"there {inflected(number, 'is', 'are')} {counted(number, 'sample')}, but "
+            f"{counted(len(samples), 'name')} for them"
+        )

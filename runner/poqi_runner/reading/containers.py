@@ -11,6 +11,7 @@ from typing import cast
 
 import numpy as np
 
+from poqi_common.words import counted
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import Coded, text_of
@@ -118,8 +119,8 @@ def by_model(given: object) -> tuple[dict[str, object], bool]:
         ):
             raise DataError(
                 f"the first axis must list the models, and this array would mean {len(models)} "
-                f"models and {samples} samples; swap the axes with numpy.swapaxes(array, 0, 1), "
-                "or name the models in a dict"
+                f"models and {counted(samples, 'sample')}; swap the axes with "
+                "numpy.swapaxes(array, 0, 1), or name the models in a dict"
             )
     like = next((in_order_of_axes(one) for one in models.values() if is_labelled(one)), None)
     turned = {

@@ -12,7 +12,7 @@ from typing import NamedTuple, cast
 
 import numpy as np
 
-from poqi_common.words import first_of
+from poqi_common.words import counted, first_of
 from poqi_runner.arrays import AnyArray, rows_in_order, side_by_side, zeros
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.cells import as_numbers, is_missing, is_number_or_missing, not_a_number
@@ -277,7 +277,7 @@ class _Reader:
             columns = [*map(with_one_cell_in_a_row, columns)]
         parts = [self._extracted(column, key) for column in columns]
         if any(part.codes.shape != (rows,) for part in parts):
-            raise DataError(f"{self._table.path} does not have one {key} for each of {rows} rows")
+            raise DataError(f"{self._table.path} does not have one {key} for each row")
         parts = parts or [one.coded for one in self._table.columns if one.name == column_of(key)]
         if key != "model" and key in self._place:
             parts.insert(0, Coded.constant(self._place[key], rows))
@@ -337,8 +337,8 @@ class _Reader:
         for row, (own, called) in enumerate(zip(votes, names, strict=False)):
             if len(own) != len(called):
                 raise DataError(
-                    f"{self._table.path} has {len(own)} answers in row {row}, but {len(called)} "
-                    f"models, if {mark!r} separates both"
+                    f"{self._table.path} has {counted(len(own), 'answer')} in row {row}, but "
+                    f"{counted(len(called), 'model')}, if {mark!r} separates both"
                 )
         rows = np.repeat(np.arange(len(votes)), [*map(len, votes)])
         found = replace(
@@ -467,8 +467,8 @@ class _Reader:
         classes = Coded(classes.values, classes.codes.reshape(count, -1))
         if classes.codes.shape != found.array.shape:
             raise DataError(
-                f"{self._table.path} has {found.array.shape[1]} scores in a row, but "
-                f"{classes.codes.shape[1]} classes for them"
+                f"{self._table.path} has {counted(found.array.shape[1], 'score')} in a row, but "
+                f"{counted(classes.codes.shape[1], 'class')} for them"
             )
         found = replace(found, labels=classes)
         if "class" in self._place and found.samples is None:

@@ -8,6 +8,7 @@ from typing import NamedTuple, TypeAlias
 
 import numpy as np
 
+from poqi_common.words import counted
 from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.formats.header import is_unnamed, name_by_index
@@ -401,7 +402,9 @@ def _lists_as_columns(
     rows = len(next(iter(found.values())))
     odd = next((name for name, cells in found.items() if len(cells) != rows), None)
     if odd is not None and (schema.sample or schema.model):
-        raise DataError(f"{table.path} has {len(found[odd])} cells in {odd}, and {rows} elsewhere")
+        raise DataError(
+            f"{table.path} has {counted(len(found[odd]), 'cell')} in {odd}, and {rows} elsewhere"
+        )
     beside = [one for one in table.columns if one.shape[0] == rows and one.name not in found]
     return (*(column_of_objects(name, cells) for name, cells in found.items()), *beside)
 

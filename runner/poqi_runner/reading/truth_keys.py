@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from poqi_common.words import counted
+from poqi_common.words import counted, inflected
 from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import Indices, text_of
 from poqi_runner.formats.table import cleaned
@@ -202,8 +202,9 @@ def _check_strangers(
     if not sample_of or (strangers and lacking and _are_row_numbers(names)):
         raise DataError(
             f"a dict of true labels is matched by its keys, here {[*keys[:3]]}, but the "
-            f"{len(names):,} samples are called {names[0]!r} to {names[-1]!r}; use these names, or "
-            "give a list of the labels in the order of the samples"
+            f"{counted(len(names), 'sample')} {inflected(len(names), 'is', 'are')} called "
+            f"{names[0]!r} to {names[-1]!r}; use these names, or give a list of the labels in the "
+            "order of the samples"
         )
     if strangers and lacking:
         warnings.append(

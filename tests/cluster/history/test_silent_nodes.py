@@ -85,7 +85,7 @@ def test_frozen_nodes_are_not_waited_for(tmp_path, capsys, frozen):
         assert " sample 0 " in await run("history", folder, "--since", "2000-01-01")
         told = await run("audit", folder, "--wait", 2 * PATIENCE, status=3)
         assert told.count("it does not answer, while other nodes do") == len(frozen)
-        assert told.count("1 labels follow") == 4 - len(frozen)
+        assert told.count("1 label follows") == 4 - len(frozen)
 
     ports = []
     try:

@@ -69,7 +69,7 @@ def test_what_is_not_decided_in_time_is_undetermined(capsys, monkeypatch) -> Non
     monkeypatch.setattr(prove, "THEOREMS", (replace(CONFORMANCE_THEOREM, lemmas=(unknown,)),))
     text = shown(capsys, *options, status=3)
     assert "! 6 nodes: undetermined, the time ran out" in text
-    assert "0 of 1 theorems proved" in text
+    assert "0 of 1 theorem proved" in text
 
 
 @pytest.mark.slow  # Runs a proof.

@@ -273,7 +273,7 @@ def test_an_empty_column_is_no_label(tmp_path: Path, capsys: pytest.CaptureFixtu
     ("text", "complaint"),
     [
         ("cat,dog\n0.1,0.9\n0.3,O.7\n", "has 'O.7' in row 1 of the column 'dog'"),
-        ("cat,dog\n0.1,0.9\n0.3\n", "has 1 cells in row 1, but there are 2 columns"),
+        ("cat,dog\n0.1,0.9\n0.3\n", "has 1 cell in row 1, but there are 2 columns"),
         ("cat,dog\n0.1,0.9\n0.3,\n", "has NaN or infinity in 1 of its rows, first in row 1"),
         ("cat,cat\n0.1,0.9\n", "has several columns with the same name; rename all but one"),
         ("cat,dog\n", "has no rows"),

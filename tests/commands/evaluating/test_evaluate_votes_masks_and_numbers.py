@@ -232,7 +232,7 @@ def test_pictures_differ_in_size_and_true_masks_are_matched_by_name(
     for _ in range(2):
         assert main([*command, "--save-labels", "agreed.npz"]) == 0
     shown = capsys.readouterr()
-    assert "1 of 2 images have no true mask" in shown.err
+    assert "1 of 2 images has no true mask" in shown.err
     assert "of the 19 pixels with a true class\nagreed  100.00" in shown.out
     with np.load("agreed.npz") as agreed:
         assert agreed["tall/labels"].tolist() == wide.T.tolist()

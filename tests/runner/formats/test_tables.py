@@ -140,7 +140,7 @@ def test_a_join_of_two_tables_has_its_key_twice(tmp_path: Path) -> None:
 
 
 def test_a_last_row_that_is_too_short_is_named(tmp_path: Path) -> None:
-    with pytest.raises(ValueError, match="1 cells in row 2"):
+    with pytest.raises(ValueError, match="1 cell in row 2"):
         vote_on(written(tmp_path, "cat,dog", "0.9,0.1", "0.3,0.7", "0.4"))
 
 

@@ -83,7 +83,7 @@ def test_votes_can_be_listed_in_a_cell_beside_their_models(tmp_path: Path) -> No
     assert result.cast.tolist() == [3, 3]
     table = pd.DataFrame(records.values())
     assert poqi.agree(table, answer="said", split=",").answers.tolist() == ["a", "b"]
-    with pytest.raises(ValueError, match="3 answers in row 0, but 1 models"):
+    with pytest.raises(ValueError, match="3 answers in row 0, but 1 model,"):
         poqi.agree(table.assign(by="ann"), answer="said", model="by", split=",")
 
 

@@ -53,7 +53,7 @@ def test_only_a_network_may_drop_the_axis_of_a_batch_of_one(said, traits, shape)
     model = LoadedModel(lambda rows: np.array(said), **traits)
     answers, failures = asked(model, positions=[0], loop=LOOP)
     assert (answers[0].scores.shape if answers else None) == shape
-    assert ("for 1 inputs" in failures.get(0, "")) == (shape is None)
+    assert ("for 1 input;" in failures.get(0, "")) == (shape is None)
 
 
 def test_a_network_can_give_a_label_for_each_of_several_inputs():

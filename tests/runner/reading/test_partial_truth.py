@@ -69,7 +69,7 @@ def test_reports_say_how_many_samples_count(capsys: pytest.CaptureFixture[str]) 
     assert main(["evaluate", *FILES]) == 0
     assert "accuracy is measured on the 12 samples with a true label" in capsys.readouterr().out
     assert main(["evaluate", *FILES, "--samples", "2"]) == 0
-    assert "no true label for any of the 2 samples" in capsys.readouterr().err
+    assert "no true label for the 2 samples" in capsys.readouterr().err
     assert main(["robustness", *FILES, "--json"]) == 0
     said = capsys.readouterr()
     assert json.loads(said.out)["samples"] == 12

@@ -17,6 +17,7 @@ from poqi_checker.actors.properties.safety import Kind
 from poqi_checker.actors.runs.result import Findings, results_if_complete
 from poqi_checker.actors.search.explore import ProtocolRuns
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by, check_budget
+from poqi_common.words import counted
 
 if TYPE_CHECKING:
     from poqi_checker.actors.proof.prover import Prover
@@ -75,8 +76,8 @@ class Proof(RacingMethod, Generic[Kind]):
 
     def _findings(self, prover: "Prover[Kind]") -> Findings:
         note = (
-            f"what holds was proved by ruling out {prover.groups:,} groups of runs; the states and "
-            "transitions are those of single processes"
+            f"what holds was proved by ruling out {counted(prover.groups, 'group')} of runs; the "
+            "states and transitions are those of single processes"
         )
         if prover.logs:
             names = ", ".join(sorted({name for _, name in prover.logs}))

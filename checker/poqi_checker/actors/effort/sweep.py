@@ -27,6 +27,7 @@ from poqi_checker.actors.runs.result import Findings, merged, results_if_complet
 from poqi_checker.actors.search.explore import ProtocolRuns, SearchStore
 from poqi_checker.actors.steps.growth import growing_lies
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
+from poqi_common.words import counted
 
 TOO_MANY_LIES = "liars can put together more messages than were tried"
 """Reason for an undetermined verdict."""
@@ -138,7 +139,7 @@ class Sweep(RacingMethod, Generic[Kind]):
     def _has_lies(self, runs: ProtocolRuns[Kind], ends: float) -> bool:
         """Go on making the lies of a choice, and return whether they are complete."""
         work = self._budget.work
-        work.activity = f"making lies from {len(self.lies):,} messages"
+        work.activity = f"making lies from {counted(len(self.lies), 'message')}"
         with suppress(ExhaustedError), bounded_by(self._budget):
             if all(work.done <= ends for _ in self.lies.making(runs.faults.lying)):
                 told = self.lies.told_by(runs.faults.lying)

@@ -6,6 +6,7 @@ from typing import NamedTuple, cast
 
 from poqi_checker.actors.processes.process import Process
 from poqi_checker.system import ModelError
+from poqi_common.words import counted
 
 
 class Faults(NamedTuple):
@@ -39,8 +40,9 @@ def check_faults(
         raise ModelError("mid_step_crashes=True has no effect without crashes; add crashes=1")
     if not 0 <= crashes + liars <= processes or min(crashes, liars) < 0:
         raise ModelError(
-            f"crashes={crashes} and liars={liars} are not possible with {processes} processes; "
-            f"each must be at least 0, and their sum at most {processes}"
+            f"crashes={crashes} and liars={liars} are not possible with "
+            f"{counted(processes, 'process')}; each must be at least 0, and their sum at most "
+            f"{processes}"
         )
 
 

@@ -27,6 +27,7 @@ from poqi_checker.actors.runs.run import repeat_while_learning, tell
 from poqi_checker.actors.search.explore import ProtocolRuns
 from poqi_checker.actors.steps.step import HandlerSystem
 from poqi_checker.budget import Budget
+from poqi_common.words import counted
 
 _FIRST_STATES, _MORE_STATES = 400, 8
 """The size of an automaton at which another liar may get a turn, and the factor for the next."""
@@ -87,7 +88,7 @@ class Prover(Generic[Kind]):
     @property
     def activity(self) -> str:
         """The size of the proof so far, for the progress line."""
-        return f"proof with {self.states:,} local states and {self.groups:,} groups"
+        return f"proof with {self.states:,} local states and {counted(self.groups, 'group')}"
 
     def work(self) -> Iterator[None]:
         """Yield after each small piece of work; at the end, what is not violated holds.

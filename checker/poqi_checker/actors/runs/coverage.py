@@ -71,7 +71,7 @@ class Coverage:
         parts, least = list[str](), self._least_depth
         if self.choices > 1:
             named = f" ({'; '.join(settled)})" if 0 < len(self.settled) < self.choices else ""
-            parts.append(f"{len(self.settled)} of {self.choices} cases{named}")
+            parts.append(f"{len(self.settled)} of {counted(self.choices, 'case')}{named}")
         elif self.settled:
             parts.append("the whole search")
         if least is not None:

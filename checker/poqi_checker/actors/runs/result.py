@@ -12,7 +12,7 @@ from poqi_checker.actors.runs.coverage import Coverage
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.system import Event, Exploration
 from poqi_checker.verdict import Verdict, in_one_line
-from poqi_common.words import joined
+from poqi_common.words import counted, joined
 from poqi_traces.custom.trace import ToldRun
 
 BEYOND = "some run leaves the bounds; what happens beyond was not explored"
@@ -232,7 +232,7 @@ class Findings:
             lines.append(f"{result.name}: {result.verdict_as_text}")
             if result.run is not None:
                 lines.append(str(result.run))
-        counts = f"{self.states:,} states, {self.transitions:,} transitions"
+        counts = f"{counted(self.states, 'state')}, {counted(self.transitions, 'transition')}"
         stopped = "" if self.exhausted is None else f"; ran out of {self.exhausted.value}"
         notes = [f"note: {note}" for note in self.notes]
         return "\n".join([*lines, *notes, *self.coverage_as_text, counts + stopped])

@@ -7,6 +7,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.words import counted
 from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import occurrences, text_of
 from poqi_runner.kinds.boxes.tables import as_corners
@@ -188,7 +189,9 @@ def _parts_of(
     except (ValueError, TypeError, OverflowError):
         raise ValueError(f"has boxes or scores that are not numbers; {_EXPECTED}") from None
     if edges.size != 4 * len(labels) or (edges.size and edges.shape[-1] != 4):
-        raise ValueError(f"has boxes of shape {edges.shape} for {len(labels)} labels; {_EXPECTED}")
+        raise ValueError(
+            f"has boxes of shape {edges.shape} for {counted(len(labels), 'label')}; {_EXPECTED}"
+        )
     if scores is not None and scores.shape != (len(labels),):
         raise ValueError("needs a score from 0 to 1 for each of its boxes")
     if len(labels) > MOST_BOXES:

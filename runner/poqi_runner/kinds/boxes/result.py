@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.fitted_tables import fitted_table
-from poqi_common.words import counted
+from poqi_common.words import counted, inflected
 from poqi_runner.agreement.export import Results, save
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.kinds.boxes.detections import Detected
@@ -107,8 +107,9 @@ class AgreedBoxes:
                 rows.append([str(name), edges, str(label), votes])
         boxes, pictures = len(rows) - 1, len(self.answers)
         summary = (
-            f"{len(self.vote.predictions)} nodes agree on {counted(boxes, 'box')} in "
-            f"{counted(pictures, 'image')}."
+            f"{counted(len(self.vote.predictions), 'node')} "
+            f"{inflected(len(self.vote.predictions), 'agrees', 'agree')} on "
+            f"{counted(boxes, 'box')} in {counted(pictures, 'image')}."
         )
         summary += "".join(f" Warning: {caveat}." for caveat in self.vote.caveats)
         return [

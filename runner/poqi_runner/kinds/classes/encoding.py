@@ -9,6 +9,7 @@ from typing import NamedTuple, cast
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.words import counted, inflected
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.arrays import check_size, rows_in_order, zeros
 from poqi_runner.errors import AmbiguousKindError, DataError, OneNumberError, setting
@@ -132,8 +133,8 @@ def _with_classes_found(models: Sequence[ModelAnswers], job: Encoding) -> list[M
     lists = {key: [*map(class_in, values)] for key, values in lists.items()}
     if unclear:
         job.complaints.warn(
-            f"{len(unclear):,} texts name none of the classes, such as {min(unclear)[:60]!r}; they "
-            "count as no answer"
+            f"{counted(len(unclear), 'text')} {inflected(len(unclear), 'names', 'name')} none of "
+            f"the classes, such as {min(unclear)[:60]!r}; such a text counts as no answer"
         )
     return [
         replace(model, values=Coded(lists[id(model.values[0])], cast("Coded", model.values).codes))
@@ -271,8 +272,8 @@ def _as_voters(
         ):
             job.complaints.fault(
                 model,
-                f"has numbers for {width} classes, but other models answer with names; list them "
-                f"in the order of the scores with {setting('classes')}",
+                f"has numbers for {counted(width, 'class')}, but other models answer with names; "
+                f"list them in the order of the scores with {setting('classes')}",
             )
         else:
             best = _best(model, kinds[model.name], None, job)

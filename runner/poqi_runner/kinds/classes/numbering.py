@@ -13,6 +13,7 @@ from typing import NamedTuple, TypeAlias, cast
 
 import numpy as np
 
+from poqi_common.words import counted
 from poqi_core.messages.message_limits import LARGEST_LABEL
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.protocols.rules import most_faults
@@ -546,8 +547,8 @@ def _drop_other_names(
 
 def _other_width(own: int, others: int) -> str:
     return (
-        f"has scores for {own} classes, and other models for {others}; name the columns, such as "
-        "with pandas.DataFrame(scores, columns=model.classes_)"
+        f"has scores for {counted(own, 'class')}, and other models for {others}; name the columns, "
+        "such as with pandas.DataFrame(scores, columns=model.classes_)"
     )
 
 

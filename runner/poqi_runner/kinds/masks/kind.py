@@ -7,6 +7,7 @@ from typing import cast
 
 import numpy as np
 
+from poqi_common.words import counted
 from poqi_runner.agreement.export import Results, results_of
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.agreement.vote import vote_on
@@ -128,8 +129,10 @@ def compare(reading: LoadedAnswers, rules: Rules) -> TruthComparison[Agreement |
     pixels = result.vote if isinstance(result, AgreedMasks) else result
     if pixels.truth is None:
         return TruthComparison(result, paragraphs=list_paragraphs(pixels))
-    known = np.count_nonzero(pixels.truth >= 0)
-    scope = f" of the {known:,} pixels with a true class" if known < pixels.truth.size else ""
+    known = int(np.count_nonzero(pixels.truth >= 0))
+    scope = (
+        f" of the {counted(known, 'pixel')} with a true class" if known < pixels.truth.size else ""
+    )
     return TruthComparison(result, accuracies(pixels, scope), paragraphs=list_paragraphs(pixels))
 
 

@@ -17,6 +17,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.result_files import is_result
+from poqi_common.words import counted, inflected
 from poqi_core.messages.message_limits import LARGEST_LABEL
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.arrays import AnyArray
@@ -157,7 +158,7 @@ def read_masks(matched: MatchedAnswers, classes: Sequence[Hashable] = ()) -> Mas
         for part, masks in zip(split_pixels(row, shapes), pictures, strict=True):
             part[...] = masks.pop(name, ABSTAINS)
     warnings = tuple(
-        f"{name} abstains in {len(own):,} of {len(shapes):,} images: {own[0]}"
+        f"{name} abstains in {len(own):,} of {counted(len(shapes), 'image')}: {own[0]}"
         for name, own in faults.items()
         if own
     )
@@ -244,7 +245,11 @@ def true_masks(files: Mapping[str, Path], read: MaskAnswers) -> tuple[AnyArray, 
                     f"{files[name]} has the shape {mask.shape}, and the models' masks {part.shape}"
                 )
             part[...] = mask
-    note = f"{len(missing):,} of {len(names):,} images have no true mask, and are not compared"
+    note = (
+        f"{len(missing):,} of {counted(len(names), 'image')} "
+        f"{inflected(len(missing), 'has', 'have')} no true mask, and "
+        f"{inflected(len(missing), 'is', 'are')} not compared"
+    )
     return truth, [f"{note}, such as {name}" for name in missing[:1]]
 
 

@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 
 from poqi_common.fitted_tables import table_of_first_models
 from poqi_common.output import AGREED_NUMBERS
-from poqi_common.words import counted
+from poqi_common.words import counted, inflected
 from poqi_runner.agreement.export import PAGES, Columns, Results, keys_beside, save
 from poqi_runner.agreement.vote import describe_edited_vote
 from poqi_runner.errors import setting
@@ -162,7 +162,7 @@ class AgreedNumbers:
             fewer = np.count_nonzero(self.liars_withstood[~np.isnan(self.answers)] < self.faults)
             safety.append(
                 "The nodes are a crowd, so f follows from each sample's answers; it is lower for "
-                f"{fewer:,} numbers."
+                f"{counted(int(fewer), 'number')}."
             )
         if alone := np.count_nonzero(~np.isnan(self.answers) & (self._answered == 1)):
             safety.append(f"With the answer of only one node: {alone:,}.")
@@ -171,7 +171,8 @@ class AgreedNumbers:
             if gate.min_support <= gate.faults_among(self._answered).max():
                 safety.append(f"With {setting('faults', 0)}, any answer counts, also a liar's.")
         summary = (
-            f"{len(self.predictions)} nodes agree on {decided:,} of {self.answers.size:,} "
-            f"numbers, by their median. {' '.join(safety)}"
+            f"{counted(len(self.predictions), 'node')} "
+            f"{inflected(len(self.predictions), 'agrees', 'agree')} on {decided:,} of "
+            f"{counted(self.answers.size, 'number')}, by their median. {' '.join(safety)}"
         )
         return [summary, table_of_first_models(rows, 3, len(self.predictions))]

@@ -7,6 +7,7 @@ from typing import cast
 
 import numpy as np
 
+from poqi_common.words import counted, inflected
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.protocols.rules import most_faults
 from poqi_runner.arrays import AnyArray
@@ -39,7 +40,11 @@ def tag_votes(
         if isinstance(model.values, Coded):
             votes[model.name] = _marks_of_sets(model.values, columns, len(tags))
         elif not model.classes and model.array.shape[-1] != width:
-            complaints.fault(model, f"has {model.array.shape[-1]} tags, but there are {width}")
+            complaints.fault(
+                model,
+                f"has {counted(model.array.shape[-1], 'tag')}, but there "
+                f"{inflected(width, 'is', 'are')} {width}",
+            )
         elif (marks := _marks(model, are_logits, complaints)).size:
             votes[model.name] = _in_order(marks, model, columns, complaints)
     return votes, tags

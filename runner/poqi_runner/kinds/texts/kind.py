@@ -11,6 +11,7 @@ from typing import NamedTuple, TypeAlias, cast
 
 import numpy as np
 
+from poqi_common.words import counted, inflected
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import text_of
@@ -200,7 +201,10 @@ def _option_lists(options: Options, questions: Sequence[Hashable]) -> list[tuple
     if all(isinstance(option, str) for option in options):
         return [tuple(cast("Sequence[str]", options))] * len(questions)
     if len(options) != len(questions):
-        raise ValueError(f"there are {len(questions)} questions, but options for {len(options)}")
+        raise ValueError(
+            f"there {inflected(len(questions), 'is', 'are')} "
+            f"{counted(len(questions), 'question')}, but options for {len(options)}"
+        )
     return [*map(tuple, options)]
 
 

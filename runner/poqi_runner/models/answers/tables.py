@@ -10,6 +10,7 @@ from typing import NamedTuple, cast
 
 import numpy as np
 
+from poqi_common.words import inflected
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 from poqi_runner.formats.cells import as_text
@@ -282,7 +283,8 @@ def _match_inputs(
         arrays["samples"] = np.array(samples)
         if others := len(row_of.keys() - {*inputs.values()}):
             warnings.append(
-                f"{name}: {others:,} of its answers are about other inputs, and do not count"
+                f"{name}: {others:,} of its answers {inflected(others, 'is', 'are')} about other "
+                f"inputs, and {inflected(others, 'does', 'do')} not count"
             )
     return left_out
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from time import perf_counter
 from typing import NamedTuple, cast
 
+from poqi_common.words import counted
 from poqi_runner.arrays import AnyArray
 from poqi_runner.models.asking.checks import Outlook, outlook_of
 from poqi_runner.models.asking.input_warnings import list_usual_parts, warn_of_left_out
@@ -189,7 +190,8 @@ class AnsweringModel(ABC):
             reason = " ".join(missing[first].split())[:400] or self._why_abstaining(first)
             example = f", such as {inputs.names[first]}: {reason}" if reason else ""
             warnings.append(
-                f"{name} has no answer for {len(missing):,} of {len(inputs):,} inputs{example}"
+                f"{name} has no answer for {len(missing):,} of "
+                f"{counted(len(inputs), 'input')}{example}"
             )
         saved = cast("list[str]", self._file.about.get("warnings", []))
         warnings += [f"{name}: {warning}" for warning in saved]

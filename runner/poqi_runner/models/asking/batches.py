@@ -8,6 +8,7 @@ from typing import cast
 
 import numpy as np
 
+from poqi_common.words import counted
 from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.models.asking.batch_size import BatchSize
@@ -260,7 +261,7 @@ def _said_in(answer: object, count: int, model: LoadedModel) -> list[Said]:
         raise ValueError(f"the model {found.problem}")
     if shape[0] != count or 0 in shape or (are_votes and shape[1:]):
         raise ValueError(
-            f"the model gave an array of shape {shape} for {count} inputs; it must be "
+            f"the model gave an array of shape {shape} for {counted(count, 'input')}; it must be "
             "(inputs, classes), or a label for each input"
         )
     if isinstance(found.values, Coded):
@@ -270,7 +271,9 @@ def _said_in(answer: object, count: int, model: LoadedModel) -> list[Said]:
         ]
         return [values[code] for code in found.array.tolist()]
     if classes and shape[1:] != (len(classes),):
-        raise ValueError(f"the model has {len(classes)} classes, but gave the shape {shape}")
+        raise ValueError(
+            f"the model has {counted(len(classes), 'class')}, but gave the shape {shape}"
+        )
     # A copy, since a model can fill the same array again.
     rows = rows_of(found.array.copy(), classes or tuple(map(text_of, found.classes)))
     return rows if found.complete else [*map(best_of, rows)]

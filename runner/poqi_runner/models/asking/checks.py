@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import redirect_stdout, suppress
 from typing import NamedTuple
 
-from poqi_common.words import listed, without_passwords
+from poqi_common.words import counted, listed, without_passwords
 from poqi_runner.errors import DataError, setting
 from poqi_runner.models.cache.reads import Dependencies
 from poqi_runner.models.data_sets.collation import only_input
@@ -222,7 +222,7 @@ def check_classes(
             labels, classes
         ):
             raise DataError(
-                f"the true label {highest} fits none of the {len(classes)} classes: "
+                f"the true label {highest} fits none of the {counted(len(classes), 'class')}: "
                 f"{listed(classes)}"
             )
     # Other numbers, and truth values, can stand for any classes.

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from poqi_common.words import counted
 from poqi_runner.errors import DataError, setting
 from poqi_runner.models.data_sets.collation import is_array, plain, plain_with_singles
 from poqi_runner.models.estimators.estimator import class_text
@@ -155,7 +156,7 @@ def why_no_classes_of(labels: Sequence[str], classes: int) -> str:
     if len({*known}) == len(known) > classes:
         return (
             f"the data set has another label for each of its {len(labels):,} inputs, but there are "
-            f"only {classes:,} classes"
+            f"only {counted(classes, 'class')}"
         )
     return ""
 

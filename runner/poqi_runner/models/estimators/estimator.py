@@ -9,7 +9,7 @@ from warnings import catch_warnings, filterwarnings
 
 import numpy as np
 
-from poqi_common.words import listed
+from poqi_common.words import counted, listed
 from poqi_runner.arrays import AnyArray
 from poqi_runner.models.estimators.categories import lists_values
 from poqi_runner.models.model import (
@@ -186,7 +186,9 @@ class _Estimator:
                 scores = np.asarray(self._highest(form())) if self._highest else None
                 said = self._predict(form()) if scores is None else self._known[scores.argmax(1)]
                 if len(cast("Sized", said)) != count:  # To go through a frame gives its names.
-                    raise ValueError(f"the model gave not one answer for each of {count} inputs")
+                    raise ValueError(
+                        f"the model gave not one answer for each of {counted(count, 'input')}"
+                    )
             except Exception as error:
                 errors.append(error)
                 continue

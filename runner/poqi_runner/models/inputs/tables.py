@@ -6,7 +6,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from poqi_common.words import listed
+from poqi_common.words import counted, listed
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.arrow import SOURCES
 from poqi_runner.formats.cells import as_text, is_missing, markers_among
@@ -139,7 +139,9 @@ def inputs_of_arrays(path: Path, columns: InputColumns) -> InputSet:
     keys = {name: as_text(arrays[name].ravel()) for name in (truth, columns.sample) if name}
     for name, cells in keys.items():
         if len(cells) != len(found):
-            raise DataError(f"{path} has {len(found):,} inputs, but {len(cells):,} in {name}")
+            raise DataError(
+                f"{path} has {counted(len(found), 'input')}, but {len(cells):,} in {name}"
+            )
     meaning = f"the array {names[0]}" + (f"; true labels: {truth}" if truth else "")
     samples = distinct_names(keys[columns.sample], path) if columns.sample else found.names
     read = InputSet(found.cells, samples, keys.get(truth or "", ()), meaning, given=found.given)
