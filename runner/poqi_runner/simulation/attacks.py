@@ -15,16 +15,18 @@ A faulty node runs one copy of the protocol's own code, :mod:`poqi_core`, for ea
 copy sends only to its receiver.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
 from functools import cached_property
-from typing import ClassVar, NamedTuple
+from inspect import signature
+from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from poqi_core.messages.prediction import ABSTAINS, Label
+from poqi_runner.simulation.roles import Roles
 
 
 class AttackView(NamedTuple):
@@ -41,7 +43,18 @@ class AttackView(NamedTuple):
     that the others accept, or with votes for the label that wins a plurality."""
 
 
-@dataclass(frozen=True)
+def _with_keyword_crashed(init: Callable[..., None]) -> Callable[..., None]:
+    """Let the ``__init__`` that ``dataclass`` has written for an attack take ``crashed``."""
+
+    def init_with_keyword(self: object, *values: object, **keywords: object) -> None:
+        if "crashed" in keywords:
+            keywords["_down_in_run"] = keywords.pop("crashed")
+        init(self, *values, **keywords)
+
+    return init_with_keyword
+
+
+@dataclass(frozen=True, init=False)
 class Attack:
     """Base class of attacks; by default, faulty nodes send their networks' real outputs.
 
@@ -54,18 +67,52 @@ class Attack:
         amplitude: the sum of each output vector that a liar sends; 1 looks like probabilities.  The
             paper's averaging does not check this sum, so a larger sum gives the liar more weight.
             Majority votes and the protocol use only labels, and are unaffected.
-        crashed: the nodes that are down, whose outputs do not count; none in an experiment.
     """
 
     faulty: tuple[int, ...]
     seed: int = 0
     amplitude: float = 1.0
-    crashed: tuple[int, ...] = field(default=(), kw_only=True, repr=False)
+    # A field `crashed` would overwrite what a user's attack has under that name.
+    _down_in_run: tuple[int, ...] = field(default=(), kw_only=True, repr=False)
 
     deceives: ClassVar[bool] = False
     """True if faulty nodes can send outputs that differ from their networks' real ones."""
     depends_on_rewards: ClassVar[bool] = False
     """True if the outputs that faulty nodes send depend on the rewards of the nodes."""
+
+    def __init__(
+        self,
+        faulty: tuple[int, ...],
+        seed: int = 0,
+        amplitude: float = 1.0,
+        *,
+        crashed: tuple[int, ...] | None = None,
+        _down_in_run: tuple[int, ...] = (),  # dataclasses.replace passes each field.
+    ) -> None:
+        down = _down_in_run if crashed is None else crashed
+        fields = {"faulty": faulty, "seed": seed, "amplitude": amplitude, "_down_in_run": down}
+        for name, value in fields.items():
+            object.__setattr__(self, name, value)
+
+    if not TYPE_CHECKING:  # A type checker would lose the signature.
+
+        def __new__(cls, *values, **keywords):
+            """Keep the keyword ``crashed`` in a subclass that is a dataclass itself."""
+            # Such a class gets its __init__ only after __init_subclass__ has run.
+            accepted = signature(cls.__init__).parameters
+            if "crashed" in keywords.keys() - accepted.keys() and "_down_in_run" in accepted:
+                cls.__init__ = _with_keyword_crashed(cls.__init__)
+            return super().__new__(cls)
+
+        __new__.__wrapped__ = __init__  # For help() and inspect.signature
+
+    @cached_property
+    def crashed(self) -> tuple[int, ...]:
+        """The nodes that are down, as the keyword ``crashed`` gave them; none in an experiment.
+
+        PoQI never reads this member, so a subclass can use the name for something else.
+        """
+        return self._down_in_run
 
     def __init_subclass__(cls) -> None:
         # A simulation never asks an attack that does not deceive, so this must not be forgotten.
@@ -90,6 +137,11 @@ class Attack:
         return np.random.Generator(
             np.random.PCG64(np.random.SeedSequence(self.seed, spawn_key=key))
         )
+
+
+def roles_in(attack: Attack, nodes: int) -> Roles:
+    """Return who lies and who is down during an attack on so many ``nodes``."""
+    return Roles(nodes, attack.faulty, attack._down_in_run)
 
 
 NOBODY = Attack(())
@@ -137,8 +189,7 @@ class _VoteAwareAttack(Attack):
         return self.generator()
 
     def _honest(self, view: AttackView) -> list[int]:
-        others = {*self.faulty, *self.crashed}
-        return [node for node in range(len(view.labels)) if node not in others]
+        return roles_in(self, len(view.labels)).honest
 
     def _honest_labels(self, view: AttackView) -> HonestLabels:
         """Find the two most frequent labels among the honest nodes.

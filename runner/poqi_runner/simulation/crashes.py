@@ -13,11 +13,6 @@ _TIMEOUTS_IN_VAIN = 4
 """How often timers expire in a sample that no ballot can decide; enough to change the leader."""
 
 
-def list_running(nodes: int, crashed: Collection[int]) -> list[int]:
-    """Return the numbers of the nodes that have not crashed."""
-    return [node for node in range(nodes) if node not in crashed]
-
-
 def count_needed_nodes(config: Config) -> int:
     """Return how many nodes must run for any sample to end, by the shipped rules."""
     if config.has_broadcast:

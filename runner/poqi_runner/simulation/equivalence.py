@@ -11,6 +11,7 @@ from typing import NamedTuple, TypeAlias
 
 from poqi_core import Config, Label
 from poqi_runner.simulation.network import MessageExchange, SendingOrder, SentCounts
+from poqi_runner.simulation.roles import Roles
 
 LiePattern: TypeAlias = tuple[tuple[int, ...], ...]
 """Pattern of lies: which nodes hear the same label from a liar.
@@ -46,24 +47,17 @@ class SimilarSamples:
             every sample must be simulated.
     """
 
-    def __init__(
-        self,
-        config: Config,
-        faulty: Sequence[int],
-        network: SendingOrder,
-        crashed: Sequence[int] = (),
-    ) -> None:
+    def __init__(self, config: Config, roles: Roles, network: SendingOrder) -> None:
         """Create an empty cache.
 
         On a cache miss, the pattern of lies is simulated on a separate set of nodes.  These nodes
         communicate over ``network``, which must contain no messages yet.
         """
-        self._config, self._faulty = config, faulty
-        self._crashed = crashed
-        self._not_honest = {*faulty, *crashed}
+        self._config = config
+        self._roles = roles
         # Reuse requires a protocol that agrees on evidence, and a deterministic delivery order.
         self.can_be_used = config.uses_evidence and network.repeats
-        self._exchange = MessageExchange(config, faulty, network, crashed)
+        self._exchange = MessageExchange(config, roles, network)
         self._known: dict[tuple[int, LiePattern], tuple[SentCounts, Mapping[int, int]] | None] = {}
 
     def result_for(self, sample: int, claimed: Mapping[int, Sequence[Label]]) -> KnownResult | None:
@@ -95,15 +89,15 @@ class SimilarSamples:
         The result is None if edited rules let a liar lead twice before any honest node does.
         """
         if not self._config.has_ballots:
-            return {*self._faulty}
+            return {*self._roles.liars}
         # Only faulty leaders before the first honest one matter.  For any other node, only the
         # prediction that it sends to that honest leader counts.
         leaders: set[int] = set()
-        while (leader := self._config.leader(sample, len(leaders))) in self._not_honest:
+        while (leader := self._config.leader(sample, len(leaders))) in self._roles.faulty:
             if leader in leaders:
                 return None
             leaders.add(leader)
-        return leaders.difference(self._crashed)
+        return leaders.difference(self._roles.crashed)
 
     def _simulate_pattern(
         self, leader: int, pattern: LiePattern
@@ -120,11 +114,12 @@ class SimilarSamples:
         exchange.sent.clear()
         given_up = len(exchange.interventions)
         # The liars send the numbers of receivers as labels, so the evidence names receivers.
-        exchange.simulate_sample(leader, [0] * nodes, dict(zip(self._faulty, pattern, strict=True)))
+        claimed = dict(zip(self._roles.liars, pattern, strict=True))
+        exchange.simulate_sample(leader, [0] * nodes, claimed)
         evidence = exchange.evidence()
         if (
             evidence is None
-            or len(evidence) < nodes - len(self._crashed)
+            or len(evidence) < len(self._roles.running)
             or exchange.common_view() is None
             or len(exchange.interventions) > given_up
         ):

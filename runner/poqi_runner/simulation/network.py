@@ -26,8 +26,9 @@ from poqi_core import Config, Label, NodeState, initial
 from poqi_core.messages.events import Event, NextSample
 from poqi_core.protocols.running_timers import collection_timer, round_end, time_out
 from poqi_runner.simulation.books import Books, RewardChanges
-from poqi_runner.simulation.crashes import has_crashed_primary, list_running, most_timeouts
+from poqi_runner.simulation.crashes import has_crashed_primary, most_timeouts
 from poqi_runner.simulation.evidence import SignedLabels, read_signed_labels
+from poqi_runner.simulation.roles import Roles
 from poqi_runner.simulation.step_cache import BookEntry, CachedState, Renumbering, StepCache
 
 MOST_CACHED = 200_000
@@ -119,12 +120,12 @@ class NodeCopy(NamedTuple):
     receiver: int | None
 
 
-def initial_copies(config: Config, faulty: Sequence[int], crashed: Sequence[int]) -> list[NodeCopy]:
+def initial_copies(config: Config, roles: Roles) -> list[NodeCopy]:
     """Return the honest nodes and the copies of the faulty ones, as they wait for sample 0."""
     return [
         NodeCopy(initial(config, node), receiver)
-        for node in list_running(config.nodes, crashed)
-        for receiver in (range(config.nodes) if node in faulty else (None,))
+        for node in roles.running
+        for receiver in (range(config.nodes) if node in roles.liars else (None,))
         if receiver != node
     ]
 
@@ -176,24 +177,18 @@ class MessageExchange:
         latest_views: :func:`count_views` for the first honest node and the latest sample.
     """
 
-    def __init__(
-        self,
-        config: Config,
-        faulty: Sequence[int],
-        network: SendingOrder,
-        crashed: Sequence[int] = (),
-    ) -> None:
+    def __init__(self, config: Config, roles: Roles, network: SendingOrder) -> None:
         """Create nodes that wait for sample 0; ``network`` must be empty."""
         self.config = config
         self._network = network
-        self._crashed = crashed
-        self._most_timeouts = most_timeouts(config, crashed)
+        self._crashed = roles.crashed
+        self._most_timeouts = most_timeouts(config, roles.crashed)
         self._numbers = Renumbering()
         self._steps = StepCache(config)
         self._known_samples: dict[tuple[object, ...], SampleResult] = {}
         self._all = [
             RunningNode(self._steps.waiting_state(state.node, 0, 0), receiver)
-            for state, receiver in initial_copies(config, faulty, crashed)
+            for state, receiver in initial_copies(config, roles)
         ]
         self._nodes = [
             [node for node in self._all if node.node == number] for number in range(config.nodes)

@@ -34,7 +34,7 @@ from poqi_core.node.state import awaited_sample
 from poqi_core.node.step_outputs import Decided, DecisionRule
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
 from poqi_runner.arrays import row_slices
-from poqi_runner.simulation.attacks import ATTACKS, Attack, AttackView
+from poqi_runner.simulation.attacks import ATTACKS, Attack, AttackView, roles_in
 from poqi_runner.simulation.books import Disputes
 from poqi_runner.simulation.equivalence import SimilarSamples
 from poqi_runner.simulation.evidence import EvidenceLog
@@ -234,8 +234,10 @@ class Simulation:
     Attributes:
         predictions: the label of each node's own network, or -1 if all its outputs are equal or
             the node is crashed; int64, shape (nodes, samples).
-        signed: the label that honest nodes accept as each node's prediction, even if it is a lie;
-            int64, shape (nodes, samples).
+        signed: for skipped samples, the label that honest nodes accept as each node's prediction,
+            even if it is a lie; int64, shape (nodes, samples).  For the other samples, only an
+            :class:`.EvidenceLog` has the lies.
+        roles: who lies, is down, or is honest.
         is_cached: False once the run does without the caches.
         network: the order in which messages arrive.
     """
@@ -258,8 +260,9 @@ class Simulation:
         # Without a known last sample, nodes treat all samples alike, which the caches rely on.
         self.config = replace(config, samples=None)
         self._vectors = vectors
+        self.roles = roles_in(attack, config.nodes)
         self.predictions = votes_in_protocol(config, vectors)
-        self.predictions[[*attack.crashed]] = ABSTAINS
+        self.predictions[[*self.roles.crashed]] = ABSTAINS
         self.signed = self.predictions.copy() if attack.faulty else self.predictions
         self.attack = attack
         self.is_cached = True
@@ -273,8 +276,8 @@ class Simulation:
         self._reward_history: list[RewardPoint] = []
         self._choice = SampleChoice()
         self._is_check_due = False
-        self._exchange = MessageExchange(self.config, attack.faulty, network, attack.crashed)
-        self._similar_samples = SimilarSamples(self.config, attack.faulty, network, attack.crashed)
+        self._exchange = MessageExchange(self.config, self.roles, network)
+        self._similar_samples = SimilarSamples(self.config, self.roles, network)
         self._sent: SentCounts = Counter()
         """Counts of the messages that the nodes would have sent for the skipped samples."""
         self._first_skipped = 0
@@ -317,7 +320,7 @@ class Simulation:
         self.is_cached = False
         self.attack, network = self._at_the_start
         self.signed[:] = self.predictions
-        plain = PlainExchange(self.config, self._initial_copies(), network)
+        plain = PlainExchange(self.config, initial_copies(self.config, self.roles), network)
 
         def decide(sample: int, claimed: Mapping[int, Sequence[Label]]) -> None:
             plain.simulate_sample(sample, self.predictions[:, sample].tolist(), claimed)
@@ -358,10 +361,7 @@ class Simulation:
                 return end, None
         self.is_cached = False
         self.attack, self.network = self._at_the_start
-        return 0, self._initial_copies()
-
-    def _initial_copies(self) -> list[NodeCopy]:
-        return initial_copies(self.config, self.attack.faulty, self.attack.crashed)
+        return 0, initial_copies(self.config, self.roles)
 
     def draw_claims(
         self, sample: int, rewards: Callable[[], Sequence[Fraction]]
@@ -583,7 +583,7 @@ class Simulation:
         evidence = tuple(
             SignedPrediction(node, begin, Batch(0, tuple(labels)))
             for node, labels in signed
-            if node not in self.attack.crashed
+            if node not in self.roles.crashed
         )
         rewards = tuple(self._exchange.books[0].rewards)
         outcome = compute_outcome(self.config, view, rewards, begin, evidence)

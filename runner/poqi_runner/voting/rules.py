@@ -10,6 +10,7 @@ from poqi_core.protocols.rules import most_faults
 from poqi_core.readings import Readings, profile_named
 from poqi_runner.errors import setting
 from poqi_runner.simulation.attacks import ATTACKS
+from poqi_runner.simulation.roles import Roles
 from poqi_runner.voting.crowd import is_crowd
 from poqi_runner.voting.decisions import Gate
 from poqi_runner.voting.known import KnownLabels
@@ -81,6 +82,10 @@ class Rules(NamedTuple):
     def exchanges_messages(self) -> bool:
         """True if messages must be simulated: for an attack, crashes, or the published protocol."""
         return self.attack is not None or bool(self.crashed) or self.readings.agree_on == "label"
+
+    def roles(self, nodes: int) -> Roles:
+        """Return who lies, is down, or is honest among so many nodes."""
+        return Roles(nodes, self.faulty, self.crashed)
 
     def assumed_faults(self, nodes: int) -> int:
         """Return the f that the user chose, or else the largest that the profile is made for."""
@@ -156,7 +161,7 @@ class Rules(NamedTuple):
                 f"node {min(both)} is in both {spell_argument('faulty_nodes')} and "
                 f"{spell_argument('crashed_nodes')}, but a crashed node cannot lie; name it once"
             )
-        if len({*self.faulty, *self.crashed}) == nodes:
+        if not self.roles(nodes).honest:
             raise RulesError(
                 f"all {nodes} nodes are faulty, so none is left to decide; leave one honest"
             )
@@ -176,10 +181,20 @@ class Rules(NamedTuple):
     def warnings(self, nodes: int) -> Iterator[str]:
         """Yield a warning if more models lie or crash than the protocol tolerates."""
         faults = self.assumed_faults(nodes)
-        faulty = len(self.faulty) + len(self.crashed)
+        faulty = len(self.roles(nodes).faulty)
         if faulty > faults:
             yield (
                 f"{faulty} of {nodes} models are faulty, but the protocol tolerates only "
-                f"{faults}: honest ones may decide wrong or different labels, or none; add honest "
-                "models"
+                f"{faults}: honest ones may decide wrong or different labels, or none; "
+                + self._advise_on_faults(nodes, faulty)
             )
+
+    def _advise_on_faults(self, nodes: int, faulty: int) -> str:
+        """Say how the protocol can tolerate so many ``faulty`` nodes, which exceed its f."""
+        needs_only_majority = self.readings.agree_on == "broadcast" or self.profile == "experiments"
+        largest = (nodes - 1) // 2 if needs_only_majority else most_faults(nodes)
+        if faulty <= largest:
+            return f"use {spell_argument('faults', faulty)}"
+        if self.assumed_faults(nodes) < largest:
+            return f"add honest models, as these allow at most {spell_argument('faults', largest)}"
+        return "add honest models"

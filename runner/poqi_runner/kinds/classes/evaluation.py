@@ -14,7 +14,7 @@ from poqi_runner.agreement.vote import simulate, vote_on
 from poqi_runner.arrays import row_slices
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.simulation.attacks import ATTACKS
-from poqi_runner.simulation.crashes import list_running
+from poqi_runner.simulation.roles import Roles
 from poqi_runner.simulation.sample_log import SampleLog
 from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.accuracy import METHODS, accuracy_of, accuracy_of_models
@@ -60,7 +60,7 @@ def evaluate_by_counting(reading: LoadedAnswers, rules: Rules) -> Agreement:
     began, answers = perf_counter(), reading.answers
     agreement = vote_on(answers, rules)
     seconds = perf_counter() - began
-    wanted, of_models = _standards(reading)
+    wanted, of_models = _standards(reading, rules.roles(len(reading.sources)))
     decided = label_by_counting(reading, agreement, of_models)
     accuracy = accuracy_of(decided, wanted, [*agreement.histories], of_models, seconds)
     return replace(agreement, accuracy=accuracy)
@@ -87,7 +87,7 @@ def evaluate_by_simulation(
         ValueError: the rules do not fit the models, or the scores would need too much memory.
     """
     rules.check(len(reading.sources))
-    wanted, of_models = _standards(reading, rules.crashed)
+    wanted, of_models = _standards(reading, rules.roles(len(reading.sources)))
     agreement, decided, seconds = label_by_simulation(reading, rules, of_models, progress)
     accuracy = accuracy_of(decided, wanted, [*agreement.histories], of_models, seconds)
     return replace(agreement, accuracy=accuracy)
@@ -110,10 +110,10 @@ def label_by_simulation(
     nodes, scores = len(reading.sources), reading.scores()
     rules.check(nodes)
     are_votes = reading.answers.scores is None
-    running = list_running(nodes, rules.crashed)
+    roles = rules.roles(nodes)
+    running, honest = roles.running, roles.honest
     baselines = Baselines(np.nan_to_num(of_models[running]), rules.config(nodes).faults, are_votes)
-    honest = [node for node in running if node not in rules.faulty]
-    rows_of_liars = [running.index(node) for node in rules.faulty]
+    rows_of_liars = [running.index(node) for node in roles.liars]
     deceives = rules.attack and ATTACKS[rules.attack].deceives
     decided = np.empty((len(METHODS), len(honest), reading.samples), dtype=np.int64)
     aggregating = 0.0
@@ -140,7 +140,7 @@ def label_by_simulation(
     return SimulatedLabels(agreement, scores.classes_at(decided), seconds)
 
 
-def _standards(reading: LoadedAnswers, crashed: tuple[int, ...] = ()) -> tuple[Integers, Floats]:
+def _standards(reading: LoadedAnswers, roles: Roles) -> tuple[Integers, Floats]:
     """Return the true labels or else the majority's, and each model's accuracy."""
     votes = reading.answers.votes
     truth = reading.truth
@@ -149,9 +149,9 @@ def _standards(reading: LoadedAnswers, crashed: tuple[int, ...] = ()) -> tuple[I
     if reading.answers.unsent is None:
         return wanted, measure(votes)
     # Gaps count by how full a table is, so the crashed models are measured apart.
-    of_models, running = np.empty(votes.shape[0]), list_running(votes.shape[0], crashed)
-    of_models[running] = measure(reading.answers.labels[running])
-    of_models[[*crashed]] = measure(reading.answers.unsent)
+    of_models = np.empty(roles.nodes)
+    of_models[roles.running] = measure(reading.answers.labels[roles.running])
+    of_models[[*roles.crashed]] = measure(reading.answers.unsent)
     return wanted, of_models
 
 
