@@ -50,8 +50,8 @@ def _introduce_robustness(evaluator: Evaluator, vote: VoteFindings) -> str:
     dropped = [spell_argument(name) for name in is_given if is_given[name]]
     without = f", but without {joined(dropped)}" if dropped else ""
     late = describe_late_votes(faults)
-    if rules.crashed and faults:  # Nodes wait for N-f votes, of which a crashed node sends none.
-        late += " if no node is crashed"
+    if rules.crashed and faults:  # Crashed nodes take the place of late ones.
+        late = f"nodes wait for only {nodes - faults} of {nodes} votes"
     return f"Between machines, {late}. For the guarantee there{without}"
 
 

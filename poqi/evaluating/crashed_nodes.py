@@ -9,6 +9,7 @@ from poqi_common.errors import CommandError
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.kinds.checks import agreeing_by_chance
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.voting.crowd import is_crowd_beside
 from poqi_runner.voting.rules import Rules
 
 
@@ -37,7 +38,7 @@ def check_that_nodes_can_crash(reading: LoadedAnswers, rules: Rules, *, has_know
         why = f"these answers are {reading.kind}"
     elif has_known or rules.weights is not None:
         why = f"with {spell_argument('known' if has_known else 'weights')} votes are only counted"
-    elif rules.faults is None and reading.is_crowd:
+    elif rules.faults is None and _is_crowd(reading, rules):
         why = f"the votes of a crowd are only counted, unless you give {spell_argument('faults')}"
     else:
         return
@@ -46,6 +47,10 @@ def check_that_nodes_can_crash(reading: LoadedAnswers, rules: Rules, *, has_know
         f"{spell_argument('crashed_nodes')} needs simulated messages about classes, but {why}; to "
         f"vote without these models, use {exclude} instead"
     )
+
+
+def _is_crowd(reading: LoadedAnswers, rules: Rules) -> bool:
+    return reading.answers.may_be_crowd and is_crowd_beside(reading.answers.votes, rules.crashed)
 
 
 def withhold_votes(reading: LoadedAnswers, rules: Rules) -> LoadedAnswers:

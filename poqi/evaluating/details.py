@@ -5,11 +5,12 @@ from collections.abc import Callable, Mapping
 from poqi.evaluating.fields import messages_by_kind, rewards_by_node
 from poqi_common.fitted_tables import fitted_table
 from poqi_common.terminal import fitted
-from poqi_common.words import first_of
 from poqi_runner.voting.baselines import WEIGHTS
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.rules import Rules
-from poqi_runner.voting.table import MODELS_SHOWN, table_of_differences
+from poqi_runner.voting.table import name_with_role, table_of_differences
+
+_MOST_REWARDS = 100
 
 
 def list_details(vote: VoteFindings, rules: Rules, seconds: float) -> dict[str, Callable[[], str]]:
@@ -45,10 +46,18 @@ def _format_versions(versions: Mapping[str, str]) -> str:
 
 
 def _describe_rewards(vote: VoteFindings) -> str:
-    rewards, *others = dict.fromkeys(rewards_by_node(vote).values())
-    remark = " (other nodes have recorded other rewards)" if others else ""
-    figures = [f"{reward:.6g}" for reward in rewards]
-    return fitted(f"rewards: {first_of(figures, 5 * MODELS_SHOWN)}{remark}")
+    by_node = rewards_by_node(vote)
+    first = min(by_node)
+    title = "rewards: the same at every honest node"
+    if len({*by_node.values()}) > 1:
+        title = f"rewards: as node {first} counts them (other nodes have recorded other rewards)"
+    rows = [
+        (f"{node:>2}  {name_with_role(vote, node)}", f"{reward:.6g}")
+        for node, reward in enumerate(by_node[first][:_MOST_REWARDS])
+    ]
+    if more := len(vote.node_names) - len(rows):
+        rows.append((f"    and {more:,} more", ""))
+    return f"{fitted(title)}\n{fitted_table(rows)}"
 
 
 def _describe_messages(vote: VoteFindings, rules: Rules) -> str:

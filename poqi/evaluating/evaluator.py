@@ -114,7 +114,12 @@ def load_evaluator(
     is_simulated = request.profile in ("paper", "literal") or bool(request.faulty_nodes)
     needs_table = is_simulated and request.source.kind != "masks"
     try:
-        reading = load_answers(request.source, needs_table=needs_table, faults=request.faults)
+        reading = load_answers(
+            request.source,
+            needs_table=needs_table,
+            faults=request.faults,
+            crashed=request.crashed_nodes,
+        )
         if has_page:
             request = with_profile_of_page(request, reading, warn)
         rules = build_rules(request, reading)

@@ -14,10 +14,11 @@ from poqi_runner.guessing import guess
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.report.verdicts import name_of_sample
 from poqi_runner.simulation.verdicts import RunVerdicts, judge_run
+from poqi_runner.voting.accuracy import Accuracy
 from poqi_runner.voting.baselines import WEIGHTS
 from poqi_runner.voting.capture import DecidingBloc, advice
 from poqi_runner.voting.decisions import count_decisions
-from poqi_runner.voting.findings import VoteFindings, comparison_with_majority, voter_records
+from poqi_runner.voting.findings import VoteFindings, has_truth, voter_records
 from poqi_runner.voting.known import KnownSamples
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.table import overruled_majorities
@@ -64,7 +65,6 @@ def as_json(
     """
     assert vote.accuracy is not None
     truth = reading.truth
-    comparison = comparison_with_majority(vote)
     known = {} if vote.known is None else {"known": _about_known(vote.known)}
     return {
         **format_fields(4, "schema"),
@@ -76,7 +76,7 @@ def as_json(
         "layouts": reading.layouts,
         "other_files": reading.other_files,
         "accuracy": list_accuracies(vote),
-        "against_majority": comparison and comparison._asdict(),
+        "against_majority": _against_majority(vote.accuracy) if has_truth(vote) else None,
         "differing": vote.accuracy.differing,
         **_decisions(vote),
         **_rewards(vote),
@@ -99,6 +99,11 @@ def as_json(
         **known,
         **({"edited_rules": vote.edited_rules} if vote.edited_rules else {}),
     }
+
+
+def _against_majority(accuracy: Accuracy) -> dict[str, object]:
+    assert accuracy.against_majority is not None
+    return {**accuracy.against_majority._asdict(), "better": accuracy.better_method}
 
 
 def _about_known(known: KnownSamples) -> dict[str, object]:

@@ -21,6 +21,7 @@ def load_answers(
     needs_table: bool = False,
     faults: int | None = None,
     keeps_probabilities: bool = False,
+    crashed: tuple[str, ...] = (),
 ) -> LoadedAnswers:
     """Read the answers of the models, and the true ones if there are any.
 
@@ -30,7 +31,10 @@ def load_answers(
         DataError: a file is missing or damaged, or does not fit the others.
     """
     request = source.build_read_request()._replace(
-        needs_table=needs_table, faults=faults, keeps_probabilities=keeps_probabilities
+        needs_table=needs_table,
+        faults=faults,
+        keeps_probabilities=keeps_probabilities,
+        crashed=crashed,
     )
     paths = (shipped_outputs(source.data_set or SHIPPED[0]),) if source.is_bundled else source.paths
     if not paths:

@@ -17,6 +17,7 @@ from poqi_common.core_edits import describe_edits
 from poqi_common.fitted_tables import fitted_table
 from poqi_common.terminal import columns, fitted, printable, table
 from poqi_common.words import counted, first_of, joined, percent, without_passwords
+from poqi_core import Config
 from poqi_runner.kinds.comparison import TruthComparison
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.models.result import AskedModels
@@ -29,7 +30,8 @@ from poqi_runner.report.vote import vote_report
 from poqi_runner.simulation.verdicts import RunVerdicts, judge_run
 from poqi_runner.voting.accuracy import Accuracy
 from poqi_runner.voting.decisions import count_decisions
-from poqi_runner.voting.findings import VoteFindings, comparison_with_majority, voter_records
+from poqi_runner.voting.findings import VoteFindings, describe_paired_test, voter_records
+from poqi_runner.voting.liars import describe_ranks, describe_spent_faults, note_own_figures
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.table import (
     MODELS_SHOWN,
@@ -148,7 +150,7 @@ def _about_classes(
     assert vote.accuracy is not None
     verdicts = judge_run(vote.run)
     yield "\n".join([*_accuracy_of_models(vote), *_suggest_truth(evaluator)])
-    yield _paragraph(_count_outcomes(vote))
+    yield _paragraph([*_count_outcomes(vote), *describe_ranks(vote)])
     yield _paragraph(suggest_robustness(evaluator, vote, robustness))
     yield details
     yield _paragraph(_suspicions(vote))
@@ -211,15 +213,25 @@ def _what_was_run(vote: VoteFindings, rules: Rules, reading: LoadedAnswers) -> I
         return
     config = rules.config(nodes)
     yield f"{size}, network {rules.network}, seed {rules.seed}"
-    yield (
-        f"quorum {config.quorum} of {nodes} nodes ({config.readings.quorum}), for f = "
-        f"{config.faults} faults; profile {rules.protocol}"
-    )
+    yield from _describe_thresholds(config, rules.protocol)
     if rules.faulty:
         who = ", ".join(f"{node} {reading.names[node]}" for node in rules.faulty)
         yield f"faulty: {who}; attack {rules.attack}, amplitude {rules.amplitude:g}"
     if rules.crashed:
         yield "crashed: " + ", ".join(f"{node} {reading.names[node]}" for node in rules.crashed)
+
+
+def _describe_thresholds(config: Config, protocol: str) -> Iterator[str]:
+    """Yield how many nodes or votes a decision needs."""
+    setting = f"for f = {counted(config.faults, 'fault')}; profile {protocol}"
+    if not config.has_broadcast:
+        formula = config.readings.quorum
+        yield f"quorum {config.quorum} of {config.nodes} nodes ({formula}), {setting}"
+        return
+    needed = config.support(config.nodes)
+    yield f"an answer needs {counted(needed, 'vote')}, {setting}"
+    if 0 < config.support(config.nodes - 1) < needed:
+        yield "it needs one vote fewer for each node that is down or equivocates"
 
 
 def _what_was_read(
@@ -280,6 +292,7 @@ def _accuracy_of_models(vote: VoteFindings) -> Iterator[str]:
     )
     if coverage:
         yield _ON_ANSWERED
+    yield from map(fitted, note_own_figures(vote))
 
 
 def _accuracy_of_methods(accuracy: Accuracy, protocol: str) -> Iterator[str]:
@@ -339,8 +352,7 @@ def _accuracy_of_vote(vote: VoteFindings, accuracy: Accuracy, protocol: str) -> 
 
 
 def _compare_with_majority(vote: VoteFindings) -> Iterator[str]:
-    if comparison := comparison_with_majority(vote):
-        yield fitted(comparison.sentence())
+    return map(fitted, describe_paired_test(vote))
 
 
 def _row(name: str, share: float, answers: str, mark: str = "") -> list[str]:
@@ -386,6 +398,8 @@ def _count_outcomes(vote: VoteFindings) -> Iterator[str]:
             "undecided, but the verdicts judge what the nodes did with it."
         )
     yield from about_overruled_majorities(vote)
+    if vote.evidence is not None:
+        yield from describe_spent_faults(vote)
 
 
 def _suggest_explanations(
@@ -420,4 +434,5 @@ def _suspicions(agreement: VoteFindings) -> list[str]:
     if outsider := outsider_of(agreement):
         model, clause = outsider
         sentences.append(f"{agreement.node_names[model]}{clause}.")
+        sentences += note_own_figures(agreement, [model])
     return sentences

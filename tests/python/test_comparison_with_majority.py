@@ -8,6 +8,7 @@ import pytest
 
 import poqi
 from poqi.main import main
+from poqi_runner.voting.accuracy import METHODS, accuracy_of
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*equals the true labels")
 
@@ -21,17 +22,32 @@ def votes_that_poqi_loses(count):
 @pytest.mark.parametrize(
     ("lost", "verdict"),
     [
-        (0, "no difference (p = 1.000)"),
-        (4, "may be chance (p = 0.125)"),
-        (6, "beyond chance (p = 0.031)"),
+        (0, "neither is better (p = 1.000)"),
+        (4, "majority is better: may be chance (p = 0.125)"),
+        (6, "majority is better: beyond chance (p = 0.031)"),
     ],
 )
 def test_text_and_page_have_the_comparison_once(lost, verdict, network):
     votes = votes_that_poqi_loses(lost)
     result = poqi.evaluate(votes, votes[0], network=network, samples=8)
-    line = f"PoQI is ahead on 0 samples, majority on {lost}: {verdict}."
-    assert str(result).splitlines().count(line) == 1
-    assert unescape(result._repr_html_()).count(line) == 1
+    for shown in str(result), unescape(result._repr_html_()):
+        assert shown.count(f"PoQI is ahead on 0 samples, majority on {lost}") == 1
+        assert shown.count(verdict) == 1
+
+
+@pytest.mark.parametrize(
+    ("won", "better", "name"),
+    [(2, "majority", "majority"), (3, None, "neither"), (4, "poqi", "PoQI")],
+)
+def test_the_sum_over_the_nodes_says_which_method_is_better(won, better, name):
+    """PoQI loses one sample at all three nodes, and wins some others at one node."""
+    decided = np.zeros((len(METHODS), 3, 7), int)
+    decided[METHODS.index("poqi"), :, -1] = 1
+    decided[METHODS.index("majority"), 0, :won] = 1
+    accuracy = accuracy_of(decided, np.zeros(7, int), [0, 1, 2], np.ones(3), 0)
+    assert accuracy.against_majority[:2] == (won, 1)
+    assert accuracy.better_method == better
+    assert f"{name} is better" in accuracy.against_majority.sentences(better)[-1]
 
 
 def test_without_true_labels_nothing_is_compared():
@@ -49,6 +65,7 @@ def test_json_counts_the_rows_of_the_table_of_samples(capsys):
     assert found["poqi_ahead"] == (ours & ~theirs).sum() == 3
     assert found["majority_ahead"] == (theirs & ~ours).sum() == 2
     assert found["p_value"] == pytest.approx(1)
+    assert found["better"] == "poqi"
 
 
 @pytest.mark.slow

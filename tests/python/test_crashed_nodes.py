@@ -4,6 +4,7 @@ import json
 import pickle
 import shlex
 from collections import Counter
+from dataclasses import replace
 from html import unescape
 
 import numpy as np
@@ -273,7 +274,7 @@ def test_a_sample_that_only_a_crashed_model_answers_is_undecided(profile):
 
 def test_the_guarantee_between_machines_is_said_to_ignore_the_crashes():
     text = text_of(unanimous(4, [0], "hardened"))
-    assert "1 honest vote can come too late if no node is crashed" in text
+    assert "Between machines, nodes wait for only 3 of 4 votes" in text
     assert "but without crashed_nodes" in text
 
 
@@ -335,3 +336,22 @@ def test_numbers_and_crowds_are_told_to_exclude(tmp_path, capsys):
         assert main(["evaluate", "--outputs", *source, "--crashed-nodes", "1"]) == 2
         assert "use --exclude w1" in text_of(capsys.readouterr().err)
     assert main(["evaluate", "--outputs", str(crowd), "--crashed-nodes", "1", "-f", "0"]) == 0
+
+
+@pytest.mark.slow
+def test_the_gaps_of_crashed_models_make_no_crowd(tmp_path):
+    path = tmp_path / "votes.csv"
+    pairs = [(task, worker) for task in range(20) for worker in range(4)]
+    pairs += [(worker, worker) for worker in range(4, 9)]
+    rows = (f"t{task},w{worker},c{task % 2},c{task % 2}\n" for task, worker in pairs)
+    path.write_text("task,worker,label,truth\n" + "".join(rows))
+    assert poqi.evaluate(path).vote.is_crowd
+    result = poqi.evaluate(path, crashed_nodes="w4,w5,w6,w7,w8", profile="synchronous")
+    assert result.accuracy["poqi"] == 1
+    assert "best running model" in page_of(result)
+
+
+@pytest.mark.parametrize(("crashed", "is_cut"), [((), True), ((0,), False)])
+def test_the_chart_of_pairs_says_if_it_leaves_out_a_running_model(crashed, is_cut):
+    vote = replace(poqi.agree([TRUTH] * 15), crashed=crashed)
+    assert ("The models with most votes: 14 of 15" in page_of(vote)) == is_cut

@@ -10,6 +10,7 @@ from poqi_common.arguments import spell_either
 from poqi_common.core_edits import describe_edits, edited_rules
 from poqi_core import Config
 from poqi_core.history import Entry
+from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.protocols.rules import most_faults
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.errors import setting
@@ -20,7 +21,7 @@ from poqi_runner.simulation.run import NodeRun, Simulation
 from poqi_runner.simulation.sample_log import SampleLog
 from poqi_runner.votes import NodeAnswers, VoteScores, scores_of_votes
 from poqi_runner.voting.blocs import choose_bloc, without_models
-from poqi_runner.voting.certainty import Evidence, allow_for_crashes, evidence_of_nodes
+from poqi_runner.voting.certainty import Evidence, evidence_of_nodes
 from poqi_runner.voting.crowd import is_crowd
 from poqi_runner.voting.decisions import BY_KNOWN, UNDECIDED, Decisions, decide, without_unanswered
 from poqi_runner.voting.edited_vote import decide_by_nodes
@@ -249,16 +250,21 @@ def mixes_samples(config: Config) -> bool:
     return not (config.uses_evidence or config.names_samples)
 
 
-def _read_evidence(
-    simulation: Simulation, scores: VoteScores, agreed: EvidenceLog | None
-) -> Evidence | None:
-    """Return the votes that the nodes have counted; ``agreed`` is None unless nodes are crashed."""
-    config, attack, signed = simulation.config, simulation.attack, simulation.signed
+def _record_votes(
+    answers: NodeAnswers, simulation: Simulation, scores: VoteScores, agreed: EvidenceLog | None
+) -> Integers:
+    """Return the votes that the nodes had; shape (nodes, samples).
+
+    These are the evidence of the first honest node.  Where none was ``agreed``, a liar may have
+    told each node another label, so only the honest votes count.
+    """
+    roles = simulation.roles
+    honest = answers.labels.reshape(roles.nodes, -1).copy()
+    honest[roles.faulty] = ABSTAINS
     if agreed is None:
-        return evidence_of_nodes(config, scores.classes_at(signed))
-    votes, is_agreed = agreed.read_votes(0, signed)
-    evidence = evidence_of_nodes(config, scores.classes_at(np.where(is_agreed, votes, signed)))
-    return evidence and allow_for_crashes(evidence, config, len(attack.crashed), len(attack.faulty))
+        return honest
+    signed, is_agreed = agreed.read_votes(0, simulation.signed)
+    return np.where(is_agreed, scores.classes_at(signed), honest)
 
 
 def simulate(
@@ -283,14 +289,15 @@ def simulate(
             f"simulated nodes have one f; give it, such as {setting('faults', 1)}, or count the "
             f"votes with {setting('profile', 'hardened')} and no liars"
         )
-    agreed = EvidenceLog() if rules.crashed and rules.readings.outcome == "plurality" else None
+    agreed = None if rules.readings.agree_on == "label" else EvidenceLog()
     simulation = create_simulation(scores, rules, log, agreed)
     run = simulation.run(watch, progress)
     labels, decided_by = without_unanswered(Decisions(*run.agreed), answers.votes)
     undecided = np.flatnonzero(labels == UNDECIDED)
     histories = {node.node: partial(_history_of_run, node, scores.kept) for node in run.honest}
     decisions = Decisions(scores.classes_at(labels), decided_by)
-    evidence = _read_evidence(simulation, scores, agreed)
+    recorded = _record_votes(answers, simulation, scores, agreed)
+    evidence = evidence_of_nodes(simulation.config, simulation.roles, recorded)
     agreement = _agreement(answers, rules, decisions, evidence)
     is_in_doubt = scores.kept is not None and mixes_samples(simulation.config)
     return replace(
@@ -298,5 +305,6 @@ def simulate(
         caveats=(*agreement.caveats, MIXED_NUMBERINGS) if is_in_doubt else agreement.caveats,
         histories=_Histories(histories),
         disagreements=undecided[[decided_by[sample] == "disagreement" for sample in undecided]],
+        recorded_votes=recorded.reshape(answers.votes.shape),
         run=run,
     )

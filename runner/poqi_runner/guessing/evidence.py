@@ -37,6 +37,7 @@ from poqi_runner.guessing.voters import (
     kappa_of,
     raw_voters,
     several_voters_in_a_file,
+    single_raw_voters,
     two_series,
     voters_left_out,
     without,
@@ -97,7 +98,9 @@ def checked(found: Found, request: ReadRequest) -> LoadedAnswers:
     is_open = not request.usecols
     warnings = [*weighed(_about_fields(found, table, request) if is_open else ())]
     reading = assembled(found, request)
-    warnings += weighed(_about_answers(found, reading, table, request) if is_open else ())
+    if is_open:
+        warnings += weighed([single_raw_voters(found, reading.find_models(request.crashed))])
+        warnings += weighed(_about_answers(found, reading, table, request))
     if not request.parts[0].sample:
         warnings += weighed(other_keys(found, reading.samples))
         warnings += weighed(different_names(found, reading))

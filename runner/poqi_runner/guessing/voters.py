@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import combinations, islice, permutations
 
 import numpy as np
@@ -132,20 +132,23 @@ def _with_voters(found: Found, names: Sequence[str]) -> Rival:
 
 
 def raw_voters(found: Found) -> Objection | None:
-    """Doubt columns that have the raw texts of others, from which those were parsed.
+    """Offer a second reading if more columns than may lie have the raw texts of others."""
+    raw = [name for columns in _voters_by_table(found) for name in raw_columns(columns)]
+    return _voting_twice(found, raw) if raw else None
 
-    One such pair is only a suspicion; more than may lie make a second reading.
-    """
-    raw, pairs = list[str](), list[tuple[str, str]]()
-    for columns in _voters_by_table(found):
-        raw += raw_columns(columns)
-        pairs += _raw_pairs(columns, is_alone=len(found.files.tables) == 1)
-    if raw:
-        return _voting_twice(found, raw)
+
+def single_raw_voters(found: Found, crashed: Collection[str]) -> Objection | None:
+    """Suspect each running voter that has the raw texts from which another one was parsed."""
+    pairs = [
+        (columns[parsed], columns[raw])
+        for columns in _voters_by_table(found, crashed)
+        for parsed, raw in _raw_pairs(columns, is_alone=len(found.files.tables) == 1)
+    ][:3]
     if not pairs:
         return None
-    shown = "; ".join(map(" and ".join, pairs[:3]))
-    doubt = f"one model may vote twice, since these never differ: {shown}"
+    shown = "; ".join(f"{parsed.name} and {raw.name}" for parsed, raw in pairs)
+    how_often = "never" if all(_never_differ(*pair) for pair in pairs) else "seldom"
+    doubt = f"one model may vote twice, since these {how_often} differ: {shown}"
     return Objection(f"{doubt}; if so, list the models with {setting('answer')}")
 
 
@@ -164,13 +167,14 @@ def all_doubled(found: Found, copies: Mapping[str, str]) -> Objection | None:
     return _voting_twice(found, sorted({models[copy].alias for copy in copies}))
 
 
-def _voters_by_table(found: Found) -> Iterator[dict[str, Column]]:
+def _voters_by_table(found: Found, crashed: Collection[str] = ()) -> Iterator[dict[str, Column]]:
     """Yield the columns that vote in each of the first tables, if the models are columns."""
     if any(part.model or part.scores for part in found.schemas):
         return
     tables = found.files.tables
+    running = [one for one in found.models if one.name not in crashed]
     for table in tables[:_PAIRED]:
-        voters = {one.alias for one in found.models if one.path == table.path or not tables[1:]}
+        voters = {one.alias for one in running if one.path == table.path or not tables[1:]}
         yield {name: one for name, one in table.scalars.items() if name in voters}
 
 
@@ -193,11 +197,27 @@ def _raw_pairs(columns: Mapping[str, Column], *, is_alone: bool) -> Iterator[tup
     cells = {name: np.array(cells_of(one), object) for name, one in [*columns.items()][:_PAIRED]}
     for parsed, raw in permutations(cells, 2):
         one, other = cells[parsed], cells[raw]
-        if is_raw_form([*other], [*one]):
+        # A column with only the answers of the other has no raw texts, however seldom they differ.
+        if {*other} - {*one, ""} and is_raw_form([*other], [*one]):
             both = (one != "") & (other != "")
             differ = (((own != one) & (own != other) & (own != ""))[both] for own in cells.values())
             if not is_alone or any(rows.sum() >= _FEWEST_CASES for rows in differ):
                 yield parsed, raw
+
+
+def _never_differ(parsed: Column, raw: Column) -> bool:
+    """Return whether each raw text, in all rows, contains the parsed answer and is no other one."""
+    rows = {*zip(texts_of(votes_in(parsed)), texts_of(votes_in(raw)), strict=True)}
+    answers = {answer for answer, _ in rows}
+    return all(
+        text == answer if text in answers else _contains(text.casefold(), answer.casefold())
+        for answer, text in rows
+        if answer and text
+    )
+
+
+def _contains(text: str, answer: str) -> bool:
+    return f" {words_of(answer)} " in f" {words_of(text)} "
 
 
 def two_series(models: Sequence[ModelAnswers]) -> Objection | None:
@@ -239,7 +259,7 @@ def is_raw_form(raw: Sequence[str], parsed: Sequence[str]) -> bool:
     longer = sum(len(text) > len(answer) for text, answer in pairs)
     if longer < _FEWEST_CASES or len({answer for _, answer in pairs}) < 2:
         return False
-    lacking = (f" {words_of(answer)} " not in f" {words_of(text)} " for text, answer in pairs)
+    lacking = (not _contains(text, answer) for text, answer in pairs)
     return next(islice(filter(None, lacking), int(_MISREAD * len(pairs)), None), None) is None
 
 

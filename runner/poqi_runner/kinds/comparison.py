@@ -11,6 +11,7 @@ from poqi_common.words import percent
 from poqi_runner.arrays import AnyArray
 from poqi_runner.voting.accuracy import VoterRecords
 from poqi_runner.voting.findings import VoteFindings
+from poqi_runner.voting.liars import mark_liar
 
 _Result = TypeVar("_Result", covariant=True)
 
@@ -72,4 +73,5 @@ def accuracies(vote: VoteFindings, scope: str) -> Rows:
     records = VoterRecords.of(vote.votes, vote.truth)
     agreed = (vote.labels == vote.truth)[vote.truth >= 0].mean()
     figures = ["-" if isnan(share) else percent(share, 2) for share in (agreed, *records.accuracy)]
-    return figure_rows(f"right in %{scope}", vote.node_names, figures, records.coverage.tolist())
+    names = [mark_liar(vote, model, name) for model, name in enumerate(vote.node_names)]
+    return figure_rows(f"right in %{scope}", names, figures, records.coverage.tolist())

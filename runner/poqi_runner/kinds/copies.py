@@ -83,9 +83,16 @@ class Repetitions:
             else:
                 self.copies[names[model]] = names[original]
 
-    def warnings(self, asked: Collection[str]) -> Iterator[str]:
+    def _running_copies(self, crashed: Collection[str]) -> Iterator[tuple[str, str]]:
+        """Yield each running voter that repeats another running one, with that one."""
+        first_running = {name: name for name in self.copies.values() if name not in crashed}
+        for name, original in self.copies.items():
+            if name not in crashed and first_running.setdefault(original, name) != name:
+                yield name, first_running[original]
+
+    def warnings(self, asked: Collection[str], crashed: Collection[str] = ()) -> Iterator[str]:
         """Yield the first warnings of each sort; PoQI has ``asked`` some models itself."""
-        for name, first in [*self.copies.items()][:_MOST_WARNINGS]:
+        for name, first in islice(self._running_copies(crashed), _MOST_WARNINGS):
             yield (
                 f"{name}: it has the same outputs as {first}, and both vote; if one is a copy, "
                 f"{_how_to_exclude(name)}"
@@ -93,7 +100,7 @@ class Repetitions:
         if self._votes is None:
             return
         for model, count in islice(self._votes.true_voters(), _MOST_WARNINGS):
-            if (name := self._names[model]) not in asked:
+            if (name := self._names[model]) not in {*asked, *crashed}:
                 yield (
                     f"{name}: it equals the true labels in all {count:,} samples, and votes as a "
                     f"model; if it has the true labels, {_how_to_exclude(name)}"

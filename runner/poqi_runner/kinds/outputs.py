@@ -1,6 +1,6 @@
 """Results of reading: the answers with their origin, and their form as scores for a simulation."""
 
-from collections.abc import Hashable, Mapping
+from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import NamedTuple
@@ -14,6 +14,7 @@ from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.errors import DataError, setting
 from poqi_runner.kinds.boxes.tables import not_for_boxes
 from poqi_runner.kinds.truth import TrueLabels
+from poqi_runner.reading.models import faulty_numbers
 from poqi_runner.reading.names import ColumnRole
 from poqi_runner.reading.paths import path_of
 from poqi_runner.reading.schema import Schema
@@ -206,6 +207,17 @@ class LoadedAnswers:
             return ""
         what, unit = ("masks", "image") if self.kind == "masks" else ("labels", "sample")
         return f"true {what} not used: those of {counted(count, unit)} that no output has"
+
+    def find_models(self, listing: Sequence[str]) -> set[str]:
+        """Return the names of the models that an option lists; none if the list is invalid.
+
+        The error is for the code that applies the option, as it must not sway a guess.
+        """
+        try:
+            nodes = faulty_numbers(listing, self.names, self.aliases)
+        except DataError:
+            return set()
+        return {self.names[node] for node in nodes}
 
     def with_warning(self, warning: str) -> "LoadedAnswers":
         """Return these answers with one more warning."""

@@ -17,10 +17,14 @@ from poqi_runner.experiments.table import escape_markdown
 from poqi_runner.paper.experiments import EvaluatedFile, list_left_out
 from poqi_runner.paper.published import AS_PUBLISHED, DATA_SETS, NETWORKS, TABLE_I, TABLE_II
 from poqi_runner.simulation.attacks import ATTACKS
+from poqi_runner.voting.rules import Rules
 
 _WIDTH_OF_NOTES = 80
 
 _AVERAGE = "Weighted Average"
+
+_BEYOND_F = "†"
+"""Mark of a protocol's figures with more liars than its f."""
 
 _WAYS_TO_DECIDE = {
     "consensus": "consensus",
@@ -85,6 +89,22 @@ class DataSetResult(NamedTuple):
         """Return the result of a row's method for each seed."""
         return self.all_runs[row.method, attack, faulty]
 
+    def faults(self, row: _Row) -> int | None:
+        """Return the f that ``poqi evaluate`` gives a row's protocol; None for a baseline."""
+        for protocol in _protocols(self.design):
+            if protocol.title == row.method:
+                return Rules(profile=protocol.profile).assumed_faults(len(self.nodes))
+        return None
+
+    def exceeds_faults(self, row: _Row, faulty: tuple[int, ...]) -> bool:
+        """Return whether a row's protocol is made for fewer liars than these."""
+        faults = self.faults(row)
+        return faults is not None and len(faulty) > faults
+
+    def mark(self, cell: str, row: _Row, faulty: tuple[int, ...]) -> str:
+        """Return the text of a cell, with a mark if these liars exceed the f of its row."""
+        return f"{cell} {_BEYOND_F}" if self.exceeds_faults(row, faulty) else cell
+
 
 def tables_page(
     results: Sequence[DataSetResult], *, every_attack: bool, width: int | None = None
@@ -141,11 +161,13 @@ def _notes(
     yield f"PoQI here is the {profile}.  An undecided sample counts as wrong."
     for result in results:
         source, name = result.source, f"{result.title[0].upper()}{result.title[1:]}"
-        quorums = [protocol.make_config(source.ensemble).quorum for protocol in protocols]
+        configs = [protocol.make_config(source.ensemble) for protocol in protocols]
+        quorums = ["none" if config.has_broadcast else config.quorum for config in configs]
         yield (
             f"{name} here: {counted(source.ensemble.outputs.samples, 'sample')}, quorum "
             f"{', '.join(map(str, quorums))}, and from N1 on {', '.join(result.nodes)}."
         )
+        yield from _explain_mark(result)
         if result.renumbering:
             yield f"{name} here: {result.renumbering}."
         if result.releases:
@@ -168,6 +190,15 @@ def _notes(
         return
     yield "The networks are not the paper's.  docs/results/experiments.md says what reproduces."
     yield from _about_the_average(results)
+
+
+def _explain_mark(result: DataSetResult) -> Iterator[str]:
+    """Yield the note on the rows with more liars than f, if there are any."""
+    most = max(result.design.placements, key=len)
+    rows = [row for row in _rows(result.design) if result.exceeds_faults(row, most)]
+    if rows:
+        limits = "; ".join(f"{result.faults(row)} for the {_profile(row.method)}" for row in rows)
+        yield f"{_BEYOND_F} marks more liars than f.  On {result.title}, f is {limits}."
 
 
 def _about_the_average(results: Sequence[DataSetResult]) -> Iterator[str]:
@@ -244,7 +275,8 @@ def _tables_ii(
                 if (len(result.nodes), len(faulty)) == (nodes, liars):
                     shares = zip(*(run.by_node for run in result.runs(row, faulty)), strict=True)
                     cells = _by_node((_percent([mean(its)]) for its in shares), nodes, faulty)
-                    lines.append([row.title, "here", result.title, *cells])
+                    here = result.mark("here", row, faulty)
+                    lines.append([row.title, here, result.title, *cells])
         title = f"Table II: accuracy in % at each node, {counted(liars, 'liar')} of {nodes}"
         yield _Table(title + (", sending random outputs" if liars else ""), lines, 3)
 
@@ -265,12 +297,14 @@ def _every_attack(result: DataSetResult, rows: Sequence[_Row]) -> Iterator[_Tabl
     for attack, faulty in product(ATTACKS, filter(None, result.design.placements)):
         where = [attack, str(len(faulty))]
         runs = {row: result.runs(row, faulty, attack) for row in rows}
-        accuracy.append([*where, *map(_accuracy, runs.values())])
-        differing.append(where + [_percent([run.differ for run in own]) for own in runs.values()])
+        accuracy.append([*where])
+        differing.append([*where])
         for row, own in runs.items():
+            accuracy[-1].append(result.mark(_accuracy(own), row, faulty))
+            differing[-1].append(result.mark(_percent([run.differ for run in own]), row, faulty))
             if own[0].decided_by:
                 shares = (_format_way(own, way) for way in _WAYS_TO_DECIDE.values())
-                decided_by.append([*where, row.title, *shares])
+                decided_by.append([*where, result.mark(row.title, row, faulty), *shares])
     if not accuracy:  # There are too few networks for a liar.
         return
     name = result.title

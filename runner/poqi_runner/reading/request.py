@@ -54,6 +54,7 @@ class ReadRequest(NamedTuple):
         keeps_probabilities: True to leave a row as it is if it sums to 1 but for rounding.
         truth_keys: the key of each label in ``truth``; None if the labels go by position.
         truth_width: if ``truth`` has the marked column of each one-hot row, the rows' width; or 0.
+        crashed: the names, patterns or numbers of the models that are down, and so do not vote.
     """
 
     schemas: tuple[Schema, ...] = ()
@@ -78,6 +79,7 @@ class ReadRequest(NamedTuple):
     keeps_probabilities: bool = False
     truth_keys: TruthKeys | None = None
     truth_width: int = 0
+    crashed: tuple[str, ...] = ()
 
     @property
     def parts(self) -> tuple[Schema, ...]:

@@ -11,9 +11,10 @@ from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.report.cards import CardRow, card
 from poqi_runner.report.markup import LONGEST_NAME, Markup, titled
 from poqi_runner.voting.decisions import UNDECIDED
-from poqi_runner.voting.findings import VoteFindings, count_running
+from poqi_runner.voting.findings import VoteFindings
+from poqi_runner.voting.liars import mark_liar, simulated_liars
 from poqi_runner.voting.table import why_without_label
-from poqi_runner.voting.tally import Integers, labels_of, part_of, tallies
+from poqi_runner.voting.tally import Integers, is_given, labels_of, part_of, tallies
 
 DISPUTED = 50
 """Maximum number of disputed samples in a report."""
@@ -60,12 +61,8 @@ def contradicted(findings: VoteFindings, dissent: Dissent) -> Integers:
     """Return the samples whose true label none of several models gives, the most united first."""
     if findings.truth is None:
         return np.empty(0, np.int64)
-    truth, every = findings.truth.ravel(), np.arange(findings.truth.size)
-    is_wrong = (truth != ABSTAINS) & (dissent.cast > 1)
-    for tally in tallies(findings.votes):
-        votes = tally.votes
-        right = votes.sample[votes.label == truth[tally.where][votes.sample]]
-        is_wrong[every[tally.where][right]] = False
+    truth = findings.truth.ravel()
+    is_wrong = (truth != ABSTAINS) & (dissent.cast > 1) & ~is_given(findings.votes, truth)
     wrong = np.flatnonzero(is_wrong)
     return wrong[np.argsort((dissent.against - dissent.cast)[wrong], kind="stable")]
 
@@ -97,12 +94,12 @@ def sample_cards(
     With ``names_silent``, a card also lists the models that give no answer.
     """
     votes, tied = part_of(findings.votes, places), findings.tied.ravel()
+    expected = {*range(len(findings.node_names))} - {*findings.crashed, *simulated_liars(findings)}
     for number, place in enumerate(places.tolist()):
         here = votes.sample == number
         given = dict(zip(votes.model[here].tolist(), votes.label[here].tolist(), strict=True))
         rows, remark = _rows_of_card(findings, suspects, place, given)
-        if names_silent and len(given) < count_running(findings):
-            silent = sorted({*range(len(findings.node_names))} - {*given, *findings.crashed})
+        if names_silent and (silent := sorted(expected - {*given})):
             rows.append(CardRow("(no answer)", _voters(findings, suspects, silent)))
         state = "tie" if tied[place] else ""
         if findings.labels.flat[place] == UNDECIDED:
@@ -141,7 +138,7 @@ def _voters(
     findings: VoteFindings, suspects: Collection[int], models: Sequence[int]
 ) -> list[tuple[str, bool]]:
     names = findings.node_names
-    return [(names[model], model in suspects) for model in models]
+    return [(mark_liar(findings, model, names[model]), model in suspects) for model in models]
 
 
 def identity(

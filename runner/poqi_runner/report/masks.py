@@ -12,6 +12,7 @@ from poqi_runner.report.cards import CardRow, card
 from poqi_runner.report.examples import DISPUTED, Dissent, highest, identity
 from poqi_runner.report.markup import Markup
 from poqi_runner.voting.findings import VoteFindings
+from poqi_runner.voting.liars import mark_liar
 from poqi_runner.voting.tally import Integers, matches_of, part_of
 
 _MODELS = 4
@@ -60,7 +61,7 @@ def mask_cards(
         rows = [
             CardRow(
                 f"{percent(apart[model])} % differ",
-                [(names[model], model in suspects)],
+                [(mark_liar(findings, model, names[model]), model in suspects)],
                 are_votes=False,
             )
             for model in highest(apart, _MODELS).tolist()

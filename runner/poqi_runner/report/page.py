@@ -179,7 +179,10 @@ def section(title: str, caption: str, *content: Markup, is_half: bool = False) -
 
 
 def _about_run(run: RunReport) -> list[Markup]:
-    caption = "Their own answers, without simulated lies, beside the agreed answers of this run."
+    caption = (
+        "Their own answers, without simulated lies, beside the agreed answers of this run.  The "
+        "guarantee and the most disputed samples count the votes that the nodes had."
+    )
     return [
         tag("div.answers", *map(_short_answer, _SETTINGS, run.settings)),
         *([tag("div.sections", *run.sections)] if run.sections else []),

@@ -11,7 +11,8 @@ from poqi_runner.report.verdicts import describe_interventions, name_of_sample, 
 from poqi_runner.simulation.run import RunSettings, SimulatedRun
 from poqi_runner.simulation.verdicts import judge_run
 from poqi_runner.voting.accuracy import Accuracy
-from poqi_runner.voting.findings import VoteFindings, has_truth
+from poqi_runner.voting.findings import VoteFindings, describe_paired_test, has_truth
+from poqi_runner.voting.liars import describe_ranks
 
 _NODES = 14
 """Maximum number of liars that are named, and of nodes whose rewards are plotted."""
@@ -117,9 +118,9 @@ def _accuracy(findings: VoteFindings, accuracy: Accuracy) -> Markup:
         "each node combines the outputs that it has received."
     )
     content = [bar_chart(bars)]
-    if comparison := accuracy.against_majority:
+    if sentences := describe_paired_test(findings):
         meaning = "A method is ahead where more honest nodes are right by it."
-        content.append(tag("p.verdict", f"{comparison.sentence()} {meaning}"))
+        content.append(tag("p.verdict", " ".join([*sentences, meaning])))
     return section("Accuracy beside the baselines", caption, *content, is_half=True)
 
 
@@ -167,4 +168,6 @@ def _rewards(findings: VoteFindings, run: SimulatedRun) -> Markup:
         _name_node(findings, honest[0]),
         f", at {counted(len(samples), 'point')} of the run.{part}",
     )
-    return section("Rewards over the samples", caption, curve_chart(samples, curves, "samples"))
+    chart = curve_chart(samples, curves, "samples")
+    ranks = [tag("p.verdict", sentence) for sentence in describe_ranks(findings)]
+    return section("Rewards over the samples", caption, chart, *ranks)

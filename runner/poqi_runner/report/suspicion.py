@@ -9,6 +9,7 @@ from poqi_common.words import counted, percent
 from poqi_runner.report.markup import Markup, named, shortened, tag, titled
 from poqi_runner.report.page import ShortAnswer
 from poqi_runner.voting.findings import VoteFindings, better_than_vote, count_running
+from poqi_runner.voting.liars import mark_liar
 from poqi_runner.voting.tally import matches_of
 
 _FACTOR, _GAP, _TIMES = 2, 0.1, 10
@@ -31,7 +32,7 @@ def marked_models(findings: VoteFindings) -> list[MarkedModel]:
     """Return the suspects, the most suspicious one first; without any, an outsider."""
 
     def marked(model: int, *clauses: str) -> MarkedModel:
-        name = titled(findings.node_names[model], "model")
+        name = mark_liar(findings, model, titled(findings.node_names[model], "model"))
         return MarkedModel(model, name, tag("span", named(name), *clauses, "."))
 
     if outsider := outsider_of(findings):
@@ -73,7 +74,7 @@ def suspicion_of(
     marked: Sequence[MarkedModel], models: int, by_chance: Sequence[str]
 ) -> ShortAnswer:
     """Say who of a number of ``models`` is suspicious; those in ``by_chance`` have a warning."""
-    if models < 3:
+    if not marked and models < 3:
         return ShortAnswer("Unknown", "It takes three models to tell which one is at odds.")
     if not marked and by_chance:
         first, *others = by_chance

@@ -1,6 +1,7 @@
 """The report of a vote on classes, texts, tags, masks or boxes."""
 
 from collections.abc import Collection, Hashable, Iterator, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 import numpy as np
@@ -25,13 +26,20 @@ from poqi_runner.report.run import properties_section, run_report
 from poqi_runner.report.suspicion import MarkedModel, marked_models, suspicion_of
 from poqi_runner.voting.accuracy import VoterRecords
 from poqi_runner.voting.capture import advice
-from poqi_runner.voting.crowd import is_crowd
+from poqi_runner.voting.crowd import is_crowd_beside
 from poqi_runner.voting.findings import (
     VoteFindings,
-    comparison_with_majority,
     count_running,
+    describe_paired_test,
     has_truth,
     voter_records,
+)
+from poqi_runner.voting.liars import (
+    counts_only_honest_votes,
+    describe_spent_faults,
+    mark_liar,
+    note_own_figures,
+    simulated_liars,
 )
 from poqi_runner.voting.picture import models_to_draw, shares_of_equal_answers
 from poqi_runner.voting.premises import ON_ONE_MACHINE
@@ -106,14 +114,17 @@ def vote_report(
     view = _View(findings, dissent_of(findings), {one.model for one in marked}, unit, place)
     accuracies = _accuracies(findings, view.suspects, place, view.is_sparse)
     doubts = [*doubts_of(findings)]
-    disputed_doubts = [*doubts_of(findings, view.dissent.against > 0)]
-    disputed = [*_most_disputed(view, pictures, disputed_doubts)]
+    recorded = _view_recorded_votes(view)
+    disputed_doubts = [*doubts_of(findings, recorded.dissent.against > 0)]
+    disputed = [*_most_disputed(recorded, pictures, disputed_doubts)]
     run = run_report(findings, has_samples=place == "sample")
     properties = []
     if findings.run and not run and place == "sample":  # Edited rules have replaced the count.
         properties.append(properties_section(findings, findings.run))
     suspicion = suspicion_of(marked, count_running(findings), findings.agreeing_by_chance)
-    if run and findings.faulty:  # The search for suspects does not see the simulated lies.
+    agreement = _agreement(view.dissent, len(findings.node_names), place)
+    if simulated_liars(findings):  # These two answers are about the models, not about their lies.
+        agreement = agreement._replace(question="Are they unanimous before any lie is added?")
         suspicion = suspicion._replace(question="Who stands out before any lie is added?")
     sections = (
         *properties,
@@ -128,8 +139,8 @@ def vote_report(
     notes = _notes(findings, pictures.names if pictures else findings.samples)
     return Report(
         f"{counted(len(findings.node_names), 'model')} on {size}",
-        (*_facts(findings, view.dissent),),
-        _agreement(view.dissent, len(findings.node_names), place),
+        (*_facts(findings, recorded.dissent),),
+        agreement,
         suspicion,
         _lies(findings, place),
         sections,
@@ -140,6 +151,14 @@ def vote_report(
         _about_bloc(findings),
         run,
     )
+
+
+def _view_recorded_votes(view: _View) -> _View:
+    """Return the view on the votes that simulated nodes had; without a simulation, the same."""
+    if (votes := view.findings.recorded_votes) is None:
+        return view
+    findings = replace(view.findings, votes=votes)
+    return view._replace(findings=findings, dissent=dissent_of(findings))
 
 
 def _about_bloc(findings: VoteFindings) -> tuple[str, ...]:
@@ -183,7 +202,12 @@ def _most_disputed(
 ) -> Iterator[Markup]:
     """Yield the section on the samples with most dissent, unless all models agree."""
     differing = int((view.dissent.against > 0).sum())
-    sentences = [f"The models differ on {counted(differing, view.place)}."]
+    who = "The models"
+    if counts_only_honest_votes(view.findings):
+        who = "The honest models"
+    elif simulated_liars(view.findings):
+        who = "The agreed votes, lies included,"
+    sentences = [f"{who} differ on {counted(differing, view.place)}."]
     if pictures is None:
         cards = view.cards(most_disputed(view.dissent), names_silent=not view.is_sparse)
     else:
@@ -219,7 +243,8 @@ def _facts(findings: VoteFindings, dissent: Dissent) -> Iterator[str]:
         yield counted(len(findings.labels_of_sets), "tag")
     elif findings.classes:
         yield counted(len(findings.classes), "class")
-    yield counted(int(dissent.cast.sum()), "vote")
+    vote = "honest vote" if counts_only_honest_votes(findings) else "vote"
+    yield counted(int(dissent.cast.sum()), vote)
     if findings.unreadable:
         yield f"{counted(findings.unreadable, 'text')} without a clear answer"
     if findings.protocol:
@@ -240,7 +265,7 @@ def _notes(findings: VoteFindings, names: Sequence[Hashable]) -> Iterator[str]:
             f"Inputs are matched to samples by name, and none is called {first[0]}; to see them, "
             "give the samples the names of the inputs."
         )
-    if findings.faulty and not (findings.run and findings.run.settings):
+    if findings.faulty and not simulated_liars(findings):
         names = ", ".join(findings.node_names[model] for model in findings.faulty)
         yield f"Declared faulty: {names}.  The page shows their own answers, not simulated lies."
 
@@ -265,10 +290,8 @@ def _lies(findings: VoteFindings, place: str) -> ShortAnswer:
             "One liar can break the published protocol; the profile hardened withstands it.",
             is_alarming=True,
         )
-    if findings.crashed and not np.any(findings.evidence.most_liars):
-        faulty = counted(len(findings.crashed) + len(findings.faulty), "faulty node")
-        sentence = f"With {faulty} already, the protocol tolerates no further liar."
-        return ShortAnswer("No guarantee", sentence, is_alarming=True)
+    if spent := describe_spent_faults(findings):
+        return ShortAnswer("No guarantee", " ".join(spent), is_alarming=True)
     if findings.known is not None:
         return ShortAnswer("No guarantee", " ".join(findings.known.sentences()))
     holds = findings.holds_if_one_lies
@@ -281,7 +304,8 @@ def _lies(findings: VoteFindings, place: str) -> ShortAnswer:
 
 
 def _names(findings: VoteFindings) -> list[str]:
-    return [titled(name, "model") for name in findings.node_names]
+    titles = (titled(name, "model") for name in findings.node_names)
+    return [mark_liar(findings, model, title) for model, title in enumerate(titles)]
 
 
 def _role(model: int, suspects: Collection[int]) -> str:
@@ -295,19 +319,20 @@ def _accuracies(
     truth, records = findings.truth, voter_records(findings)
     bars = _bars_of_models(findings, records, suspects, is_sparse)
     total = counted(records.samples, place)
-    gaps = "  Each model is measured on those that it answers." if records.has_gaps else ""
+    notes = ["Each model is measured on those that it answers."] if records.has_gaps else []
+    notes += note_own_figures(findings)
     if not has_truth(findings):
-        caption = f"Share of the {total} that are decided.{gaps}"
+        caption = "  ".join([f"Share of the {total} that are decided.", *notes])
         return Accuracies("Agreement with the vote", caption, (*bars,), "")
     is_right = ((findings.labels == truth) & (truth != ABSTAINS)).ravel()
     agreed = _bar("agreed answer", is_right.sum() / records.samples, "agreed")
     # In a crowd, the best voter is one who happened to get easy samples.
-    verdict = "" if is_crowd(findings.votes) else _verdict(findings, records, is_right, place)
-    caption = f"Right answers on {total} with a true label.{gaps}"
+    is_crowd = is_crowd_beside(findings.votes, findings.crashed)
+    verdict = "" if is_crowd else _verdict(findings, records, is_right, place)
+    caption = "  ".join([f"Right answers on {total} with a true label.", *notes])
     # The page of a simulation has this test beside the baselines.
     is_simulated = findings.run and findings.run.settings
-    comparison = None if is_simulated else comparison_with_majority(findings)
-    against_majority = comparison.sentence() if comparison else ""
+    against_majority = "" if is_simulated else " ".join(describe_paired_test(findings))
     return Accuracies("Accuracy", caption, (agreed, *bars), verdict, against_majority)
 
 
@@ -426,6 +451,7 @@ def _pairs(findings: VoteFindings, suspects: Collection[int]) -> Markup:
     if len(shown) < count_running(findings):
         who = "Suspects and the models" if findings.suspects else "The models"
         caption += f"  {who} with most votes: {len(shown)} of {len(findings.node_names):,}."
+    caption = "  ".join([caption, *note_own_figures(findings, shown)])
     chart = matrix_chart(
         shares_of_equal_answers(labels_of(findings.votes, shown)),
         [names[model] for model in shown],

@@ -15,11 +15,12 @@ A faulty node runs one copy of the protocol's own code, :mod:`poqi_core`, for ea
 copy sends only to its receiver.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
 from functools import cached_property
 from inspect import signature
+from types import FunctionType
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 import numpy as np
@@ -43,7 +44,7 @@ class AttackView(NamedTuple):
     that the others accept, or with votes for the label that wins a plurality."""
 
 
-def _with_keyword_crashed(init: Callable[..., None]) -> Callable[..., None]:
+def _with_keyword_crashed(init: FunctionType) -> object:
     """Let the ``__init__`` that ``dataclass`` has written for an attack take ``crashed``."""
 
     def init_with_keyword(self: object, *values: object, **keywords: object) -> None:

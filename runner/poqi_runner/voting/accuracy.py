@@ -3,6 +3,7 @@
 An accuracy is a share of the samples with a true label, and an undecided sample counts as wrong.
 """
 
+from math import fsum
 from typing import NamedTuple, TypeAlias
 
 import numpy as np
@@ -39,15 +40,18 @@ class MajorityComparison(NamedTuple):
         ahead, behind = int((poqi > majority).sum()), int((poqi < majority).sum())
         return cls(ahead, behind, paired_test(poqi, majority))
 
-    def sentence(self) -> str:
-        """Return the result as a line of a report."""
+    def sentences(self, better: str | None) -> list[str]:
+        """Return the result as lines of a report; ``better`` is :attr:`Accuracy.better_method`."""
+        ahead, p_value = counted(self.poqi_ahead, "sample"), p_as_text(self.p_value)
+        counts = f"PoQI is ahead on {ahead}, majority on {self.majority_ahead:,}"
+        if better is None:
+            return [f"{counts}: neither is better ({p_value})."]
+        name = "PoQI" if better == "poqi" else better
         verdict = "beyond chance" if self.p_value < SIGNIFICANCE else "may be chance"
-        if not (self.poqi_ahead or self.majority_ahead):
-            verdict = "no difference"
-        return (
-            f"PoQI is ahead on {counted(self.poqi_ahead, 'sample')}, majority on "
-            f"{self.majority_ahead:,}: {verdict} ({p_as_text(self.p_value)})."
-        )
+        return [
+            f"{counts}.",
+            f"Summed over the honest nodes, {name} is better: {verdict} ({p_value}).",
+        ]
 
 
 class Accuracy(NamedTuple):
@@ -69,6 +73,17 @@ class Accuracy(NamedTuple):
     differing: Shares
     vote_seconds: float
     against_majority: MajorityComparison | None = None
+
+    @property
+    def better_method(self) -> str | None:
+        """``poqi`` or ``majority``, by the right labels of all honest nodes; None if they tie.
+
+        The paired test is about this sum.  The other method can be ahead on more samples.
+        """
+        lead = fsum(shares["poqi"] - shares["majority"] for shares in self.by_node.values())
+        if round(lead, 12) == 0:  # Shares of equal sums can differ by rounding.
+            return None
+        return "poqi" if lead > 0 else "majority"
 
 
 class VoterRecords(NamedTuple):

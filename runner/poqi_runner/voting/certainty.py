@@ -8,6 +8,7 @@ from numpy.typing import NDArray
 from poqi_core import Config
 from poqi_core.protocols.plurality import liars_withstood, liars_withstood_with_weights
 from poqi_core.protocols.rules import most_faults
+from poqi_runner.simulation.roles import Roles
 from poqi_runner.voting.crowd import liars_leaving_a_crowd
 from poqi_runner.voting.decisions import Gate
 from poqi_runner.voting.tally import Integers, VoteTable, size_of, tallies
@@ -21,9 +22,11 @@ class Evidence(NamedTuple):
         gated: the number of decided samples in which the user's weights prefer a label that did not
             pass the gate.
         most_liars: for each sample, how many liars cannot change which votes belong to it, as they
-            can for boxes; None if no number of liars can.  With crashed nodes, the faults that f
-            still allows.
+            can for boxes; None if no number of liars can.  With simulated liars or crashes, the
+            faults that f still allows.
         known_faults: by how much the f of the gate is lower, as nodes know that others are down.
+        liars: the nodes whose votes are simulated lies.
+        drops_liars: True if an answer needs one vote fewer for each liar that is left out.
     """
 
     votes: VoteTable
@@ -32,6 +35,8 @@ class Evidence(NamedTuple):
     gated: int = 0
     most_liars: Integers | None = None
     known_faults: int = 0
+    liars: tuple[int, ...] = ()
+    drops_liars: bool = False
 
     @property
     def faults(self) -> int | None:
@@ -39,22 +44,19 @@ class Evidence(NamedTuple):
         return None if self.gate.faults is None else self.gate.faults + self.known_faults
 
 
-def evidence_of_nodes(config: Config, signed: Integers) -> Evidence | None:
+def evidence_of_nodes(config: Config, roles: Roles, votes: Integers) -> Evidence | None:
     """Return the evidence of simulated nodes; None unless they decide by plurality."""
     if not config.counts_votes:
         return None
-    support = config.support(config.nodes)
-    return Evidence(signed, Gate(min(config.faults, support - 1), support))
-
-
-def allow_for_crashes(evidence: Evidence, config: Config, crashed: int, liars: int) -> Evidence:
-    """Return the evidence with the gate, and the room for further liars, that crashes leave."""
-    support = max(1, config.support(config.nodes - crashed))
-    gate = Gate(min(config.faults, support - 1), support)
-    return evidence._replace(
-        gate=gate,
-        most_liars=np.full(evidence.votes.shape[1], max(0, config.faults - crashed - liars)),
-        known_faults=evidence.gate.min_support - support,
+    support = max(1, config.support(len(roles.running)))
+    spare_faults = max(0, config.faults - len(roles.faulty))
+    return Evidence(
+        votes,
+        Gate(min(config.faults, support - 1), support),
+        most_liars=np.full(votes[0].size, spare_faults) if roles.faulty else None,
+        known_faults=config.support(config.nodes) - support,
+        liars=roles.liars,
+        drops_liars=max(1, config.support(len(roles.honest))) < support,
     )
 
 
@@ -81,15 +83,18 @@ class Certainty(NamedTuple):
 
 def certainty_of(evidence: Evidence, agreed: Integers) -> Certainty:
     """Count the votes for and against the ``agreed`` labels, which are -1 if there is none."""
-    counts = np.zeros((3, len(agreed)), dtype=np.int64)
-    for tally in tallies(evidence.votes):
-        own = tally.count * (tally.label == agreed[tally.where][tally.sample])
-        counts[:, tally.where] = tally.cast, tally.greatest(own), tally.greatest(tally.count - own)
-    cast, support, rival_votes = counts
+    cast, support, rival_votes = _count_votes(evidence.votes, agreed)
+    firm_support, worst_rival = support, rival_votes
+    if evidence.liars:
+        # Liars see the other answers, so they can change sides together with a further liar.
+        assert isinstance(evidence.votes, np.ndarray)
+        honest = np.delete(evidence.votes, evidence.liars, axis=0)
+        _, firm_support, honest_rival = _count_votes(honest, agreed)
+        worst_rival = honest_rival + len(evidence.liars)
 
     def withstood(faults: int | None) -> Integers:
         rule = liars_withstood_with_weights if evidence.is_weighted else liars_withstood
-        return rule(support, rival_votes, evidence.gate._replace(faults=faults).support(cast))
+        return rule(firm_support, worst_rival, evidence.gate._replace(faults=faults).support(cast))
 
     liars = withstood(evidence.gate.faults)
     if evidence.gate.is_inferred:
@@ -98,3 +103,12 @@ def certainty_of(evidence: Evidence, agreed: Integers) -> Certainty:
         harmless = liars_leaving_a_crowd(evidence.votes, int(liars.max(initial=0)))
         liars = np.maximum(either_way, liars.clip(max=harmless))
     return Certainty(cast, support, rival_votes, liars.clip(0, evidence.most_liars))
+
+
+def _count_votes(votes: VoteTable, agreed: Integers) -> Integers:
+    """Return three rows: all votes, those for the agreed label, and the most for another."""
+    counts = np.zeros((3, len(agreed)), dtype=np.int64)
+    for tally in tallies(votes):
+        own = tally.count * (tally.label == agreed[tally.where][tally.sample])
+        counts[:, tally.where] = tally.cast, tally.greatest(own), tally.greatest(tally.count - own)
+    return counts

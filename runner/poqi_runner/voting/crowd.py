@@ -1,12 +1,13 @@
 """Tell a crowd, in which each sample has some of many voters, from models that were all asked."""
 
 from bisect import bisect_left
+from collections.abc import Sequence
 
 import numpy as np
 
 from poqi_core.protocols.rules import most_faults
 from poqi_runner.votes import SparseVotes
-from poqi_runner.voting.tally import VoteTable, is_mostly_empty, size_of, tallies
+from poqi_runner.voting.tally import VoteTable, is_mostly_empty, part_of, size_of, tallies
 
 _FEWEST = 8
 """Least number of voters in a crowd.  Less than half of fewer voters withstand no liar at all."""
@@ -37,6 +38,21 @@ def is_crowd(table: VoteTable, liars: int = 0) -> bool:
     honest = np.sort(lacks)[: models - liars]
     largest = honest[max(len(honest) - 1 - most_faults(models), 0)]
     return not has_full_sample or bool(surplus < honest.clip(max=largest).sum() - 1e-6)
+
+
+def is_crowd_beside(table: VoteTable, crashed: Sequence[int]) -> bool:
+    """Return whether the voters are a crowd even if the ``crashed`` ones answer every sample."""
+    if not is_crowd(table):
+        return False
+    if not crashed:
+        return True
+    samples = np.arange(size_of(table)[1])
+    votes = part_of(table, samples)
+    is_sent = ~np.isin(votes.model, crashed)
+    model = np.concatenate([votes.model[is_sent], np.repeat(crashed, len(samples))])
+    sample = np.concatenate([votes.sample[is_sent], np.tile(samples, len(crashed))])
+    order = np.argsort(model, kind="stable")
+    return is_crowd(SparseVotes(sample[order], model[order], np.zeros_like(model), votes.shape))
 
 
 def liars_leaving_a_crowd(table: VoteTable, most: int) -> int:

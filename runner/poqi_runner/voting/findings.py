@@ -11,13 +11,18 @@ from poqi_core.history import Entry
 from poqi_core.node.step_outputs import DecisionRule
 from poqi_runner.simulation.run import SimulatedRun
 from poqi_runner.votes import KeyColumns, NodeAnswers
-from poqi_runner.voting.accuracy import Accuracy, MajorityComparison, VoterRecords
+from poqi_runner.voting.accuracy import Accuracy, VoterRecords
 from poqi_runner.voting.answer_array import AgreedAnswers, answers_of, in_type
 from poqi_runner.voting.capture import Counting, DecidingBloc, deciding_bloc
 from poqi_runner.voting.certainty import Certainty, Evidence, certainty_of
 from poqi_runner.voting.decisions import UNDECIDED, Gate
 from poqi_runner.voting.known import KnownSamples
-from poqi_runner.voting.suspects import Suspect, suspicious_nodes, without_victims
+from poqi_runner.voting.suspects import (
+    Suspect,
+    stuck_against_truth,
+    suspicious_nodes,
+    without_victims,
+)
 from poqi_runner.voting.tally import VoteTable, matches_of
 from poqi_runner.voting.weights import reliability_of
 
@@ -34,7 +39,7 @@ class VoteFindings:
         labels: the agreed class of each sample as a number, or -1 if the models do not agree;
             int64, shape (samples,).
         votes: the answers of the models: :attr:`predictions`, or a list of the votes if the table
-            is large and mostly empty.
+            is large and mostly empty.  A simulated liar has its own answers here, not its lies.
         histories: model number -> that model's decisions in order, for honest models only.  A
             decision has a ``sample`` and a ``label``.
         disagreements: the samples for which honest models decided different classes.  This happens
@@ -71,6 +76,10 @@ class VoteFindings:
         agreeing_by_chance: the models of which a warning says that they agree only by chance.
         crashed: the numbers of the models that were down, and so have no ``votes``.
         unsent: a row with the own classes of each crashed model; None without any.
+        recorded_votes: the votes that simulated nodes had, like :attr:`predictions`; None if the
+            votes were only counted.  In the repaired protocols, they are the agreed evidence.  In
+            the published protocol, and for a sample without evidence, they are the honest votes.
+            ``support``, ``cast``, ``tied`` and ``liars_withstood`` come from them.
     """
 
     labels: NDArray[np.int64]
@@ -103,6 +112,7 @@ class VoteFindings:
     agreeing_by_chance: tuple[str, ...] = ()
     crashed: tuple[int, ...] = ()
     unsent: NDArray[np.int64] | None = None
+    recorded_votes: NDArray[np.int64] | None = None
 
     def __setstate__(self, state: dict[str, object]) -> None:
         # Earlier releases stored the votes as predictions.
@@ -168,17 +178,20 @@ class VoteFindings:
 
     @property
     def rests_on_one(self) -> NDArray[np.bool_]:
-        """True for samples whose agreed answer only one of several models gave."""
+        """True for samples whose agreed answer has a :attr:`support` below 2, of several models."""
         return self.voted & (self.support < min(len(self.node_names), 2))
 
     @property
     def support(self) -> NDArray[np.int64]:
-        """For each sample, the number of models that gave the agreed answer; 0 if undecided."""
+        """For each sample, the number of votes for the agreed answer; 0 if undecided.
+
+        In the published protocol only honest votes count, so a decided sample can have 0.
+        """
         return self._certainty.support.reshape(self.labels.shape)
 
     @property
     def cast(self) -> NDArray[np.int64]:
-        """For each sample, the number of models that gave any answer."""
+        """For each sample, the number of votes; in the published protocol, of the honest ones."""
         return self._certainty.cast.reshape(self.labels.shape)
 
     @property
@@ -212,8 +225,10 @@ class VoteFindings:
 
         The number holds whatever these models answer, in this sample and in all others, and
         whatever the weights are.  It is 0 for ties and undecided samples, in the published
-        protocol, and with known samples, by which liars can influence who is left out.  With
-        crashed nodes, it is at most f minus the nodes that are crashed or lie already.
+        protocol, and with known samples, by which liars can influence who is left out.
+
+        Beside simulated liars or crashed nodes, it counts further liars, and is at most f minus
+        these nodes.  It also holds if the simulated liars change their votes.
 
         It assumes that all votes are counted on one machine.  Between machines, f honest votes can
         come too late; :func:`poqi.robustness` and :func:`poqi.certify` allow for that.
@@ -226,7 +241,8 @@ class VoteFindings:
     def holds_if_one_lies(self) -> NDArray[np.bool_]:
         """True for samples whose agreed answer no single liar could change.
 
-        Like :attr:`liars_withstood`, it assumes that all votes are counted on one machine.
+        Like :attr:`liars_withstood`, it assumes that all votes are counted on one machine.  In the
+        published protocol it is always false, whatever the support.
         """
         return self.liars_withstood > 0
 
@@ -249,7 +265,8 @@ class VoteFindings:
         """Models whose answers look like lies or poison, the most suspicious one first.
 
         Honest models that are only weak are not listed, and neither are models that lie rarely.
-        A voter outside a :attr:`bloc` is listed only if it is also a suspect without the bloc.
+        A voter outside a :attr:`bloc` is listed only if it is also a suspect without the bloc,
+        or if the true labels show that it is stuck.
         """
         votes = self.evidence.votes if self.evidence and self.known else self.votes
         able = better_than_vote(self)
@@ -264,9 +281,14 @@ class VoteFindings:
             faultless=faultless,
             crashed=len(self.crashed),
         )
-        if not suspects or self.bloc_evidence is None:
+        if suspects and self.bloc_evidence is not None:
+            suspects = without_victims(suspects, votes, self.bloc_evidence.members)
+        if self.truth is None:
             return suspects
-        return without_victims(suspects, votes, self.bloc_evidence.members)
+        stuck = stuck_against_truth(votes, self.truth, self.node_names, self.classes, self.samples)
+        named = {one.node for one in suspects}
+        further = [one for one in stuck if one.node not in named]
+        return tuple(sorted([*suspects, *further], key=lambda one: -one.probability))
 
     @property
     def bloc(self) -> tuple[str, ...]:
@@ -286,7 +308,8 @@ class VoteFindings:
 
     @cached_property
     def _certainty(self) -> Certainty:
-        return certainty_of(self.evidence or Evidence(self.votes, Gate()), self.labels.ravel())
+        votes = self.votes if self.recorded_votes is None else self.recorded_votes
+        return certainty_of(self.evidence or Evidence(votes, Gate()), self.labels.ravel())
 
 
 def has_truth(findings: VoteFindings) -> bool:
@@ -294,10 +317,12 @@ def has_truth(findings: VoteFindings) -> bool:
     return findings.truth is not None and bool((findings.truth >= 0).any())
 
 
-def comparison_with_majority(findings: VoteFindings) -> MajorityComparison | None:
-    """Return the paired test of an evaluation; None without true labels."""
+def describe_paired_test(findings: VoteFindings) -> list[str]:
+    """Return sentences on an evaluation's test against the majority; none without true labels."""
     accuracy = findings.accuracy if has_truth(findings) else None
-    return accuracy and accuracy.against_majority
+    if accuracy is None or accuracy.against_majority is None:
+        return []
+    return accuracy.against_majority.sentences(accuracy.better_method)
 
 
 def voter_records(findings: VoteFindings) -> VoterRecords:

@@ -10,6 +10,7 @@ from poqi_common.png import FONT_FAMILY
 from poqi_common.words import percent
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.voting.findings import VoteFindings
+from poqi_runner.voting.liars import mark_liar
 from poqi_runner.voting.table import MODELS_SHOWN
 from poqi_runner.voting.tally import Integers, labels_of, votes_of_models
 
@@ -52,7 +53,7 @@ def svg_of(agreement: VoteFindings) -> str:
     Of many models, only the suspects and those with most votes are drawn.
     """
     shown = models_to_draw(agreement, MODELS_SHOWN)
-    names = [agreement.node_names[node] for node in shown]
+    names = [mark_liar(agreement, node, agreement.node_names[node]) for node in shown]
     margin = 2 * _GAP + _LETTER * max(map(len, names))
     side = margin + _CELL * len(names) + _GAP
     parts = [

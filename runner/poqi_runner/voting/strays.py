@@ -26,7 +26,7 @@ def without_strays(findings: _Findings, *, are_boxes: bool = False) -> tuple[_Fi
         return findings, []
     votes, evidence, truth = findings.predictions, findings.evidence, findings.truth
     gate = Gate(findings.faults if evidence else None)
-    counts = (votes > 0).sum(axis=0) > gate.faults_among(findings.cast)
+    counts = (votes > 0).sum(axis=0) > gate.faults_among((votes >= 0).sum(axis=0))
     counts |= findings.labels > 0
     if truth is not None:
         counts |= truth > 0
@@ -50,6 +50,7 @@ def without_strays(findings: _Findings, *, are_boxes: bool = False) -> tuple[_Fi
         samples=(*compress(findings.samples, kept),) if are_boxes else findings.samples,
         labels_of_sets=(*compress(findings.labels_of_sets, kept),),
         evidence=evidence,
+        recorded_votes=None if findings.recorded_votes is None else rest(findings.recorded_votes),
         truth=None if truth is None else rest(truth),
     )
     given = (votes[..., ~kept] > 0).reshape(len(votes), -1).sum(axis=1)

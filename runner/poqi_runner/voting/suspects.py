@@ -1,4 +1,4 @@
-"""Name the models whose answers look like lies or poison, without true labels.
+"""Name the models whose answers look like lies or poison.
 
 Each model is compared with the majority of the others.  To avoid reporting honest but weak models,
 only four cases count as suspicious:
@@ -9,6 +9,8 @@ only four cases count as suspicious:
   label poisoning.
 - The model turns some inputs of most classes into a target class, as a backdoor does, and the
   others almost never make that mistake.
+
+True labels show a stuck model even if the others have no majority (:func:`stuck_against_truth`).
 """
 
 from collections import Counter
@@ -20,6 +22,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.tally import (
     Integers,
@@ -28,6 +31,8 @@ from poqi_runner.voting.tally import (
     drawn_samples,
     excerpt_of,
     find_constant_models,
+    is_given,
+    labels_of,
     part_of,
     samples_answered_by,
     size_of,
@@ -363,18 +368,51 @@ def suspicious_nodes(
     # is of no use, whoever lies.
     if 2 * len(accused | stuck) >= running:
         accused = {node: sign for node, sign in accused.items() if sign.is_backdoor}
-    suspects = []
-    for node, sign in sorted((accused | stuck).items(), key=lambda one: -one[1].probability):
-        examples = np.sort(sign.samples)[:_EXAMPLES].tolist()
-        has_examples = sign.target is not None and len(table.shape) == 2
-        reason = sign.reason + _where(examples, samples) if has_examples else sign.reason
-        suspect = Suspect(node, nodes[node], sign.probability, reason)
-        suspect.target = (
-            classes[sign.target] if classes and sign.target is not None else sign.target
-        )
-        suspect.examples = (*examples,)
-        suspects.append(suspect)
-    return tuple(suspects)
+    ranked = sorted((accused | stuck).items(), key=lambda one: -one[1].probability)
+    return tuple(_accuse(node, nodes[node], sign, table, classes, samples) for node, sign in ranked)
+
+
+def stuck_against_truth(
+    table: VoteTable,
+    truth: Integers,
+    nodes: Sequence[str],
+    classes: Sequence[object],
+    samples: Sequence[object],
+) -> Iterator[Suspect]:
+    """Yield the models with only one answer that often miss a true label which another gives."""
+    constant = find_constant_models(table, _CONTRADICTED)
+    if not constant:
+        return
+    truth = truth.ravel()
+    is_found = is_given(table, truth)
+    for node, label in constant.items():
+        is_answered = labels_of(table, np.array([node]))[0] != ABSTAINS
+        missed = np.flatnonzero(is_answered & is_found & (truth != label))
+        if len(missed) >= _CONTRADICTED:
+            reason = (
+                f"it answers {classes[label] if classes else label} in all {is_answered.sum():,} "
+                f"cases; in {len(missed):,} that is wrong, and another model is right"
+            )
+            sign = _Sign(_probability_above(0.5, len(missed), len(missed)), reason, label, missed)
+            yield _accuse(node, nodes[node], sign, table, classes, samples)
+
+
+def _accuse(
+    node: int,
+    name: str,
+    sign: _Sign,
+    table: VoteTable,
+    classes: Sequence[object],
+    samples: Sequence[object],
+) -> Suspect:
+    """Return the suspect that a sign points at, with the first samples that show it."""
+    examples = np.sort(sign.samples)[:_EXAMPLES].tolist()
+    has_examples = sign.target is not None and len(table.shape) == 2
+    reason = sign.reason + _where(examples, samples) if has_examples else sign.reason
+    suspect = Suspect(node, name, sign.probability, reason)
+    suspect.target = classes[sign.target] if classes and sign.target is not None else sign.target
+    suspect.examples = (*examples,)
+    return suspect
 
 
 def without_victims(

@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 from poqi_common.arguments import spell_either
 from poqi_common.fitted_tables import fitted_table, table_of_first_models
 from poqi_common.output import AGREED_SETS
+from poqi_common.terminal import fitted
 from poqi_common.words import counted, percent
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.readings import PROFILES
@@ -18,6 +19,12 @@ from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.certainty import Evidence
 from poqi_runner.voting.decisions import UNDECIDED, Gate, decide
 from poqi_runner.voting.findings import VoteFindings, count_running
+from poqi_runner.voting.liars import (
+    counts_only_honest_votes,
+    describe_spent_faults,
+    mark_liar,
+    note_own_figures,
+)
 from poqi_runner.voting.premises import ON_ONE_MACHINE
 from poqi_runner.voting.strays import without_strays
 from poqi_runner.voting.tally import (
@@ -69,6 +76,7 @@ def suspects_of(agreement: VoteFindings) -> list[str]:
     """Return a sentence on each of the most suspicious models, and count the others."""
     more = len(agreement.suspects) - _SHOWN
     sentences = [*map(str, agreement.suspects[:_SHOWN])]
+    sentences += note_own_figures(agreement, [one.node for one in agreement.suspects[:_SHOWN]])
     return [*sentences, f"Further suspects: {more:,}."] if more > 0 else sentences
 
 
@@ -93,15 +101,17 @@ def table_of_differences(agreement: VoteFindings) -> str:
             often = f"{given} instead of {instead}: {times:,} of {asked:,}"
         if answered[model]:
             share = f"{percent((answered[model] - equal[model]) / answered[model])} %"
-        rows.append([_name_with_crash(agreement, model), share, often])
+        rows.append([name_with_role(agreement, model), share, often])
     if len(names) > MODELS_SHOWN:
         rows.append([f"and {len(names) - MODELS_SHOWN:,} more", "", ""])
-    return fitted_table([["model", "differs from agreed label", "most often"], *rows])
+    table = fitted_table([["model", "differs from agreed label", "most often"], *rows])
+    return "\n".join([table, *map(fitted, note_own_figures(agreement))])
 
 
-def _name_with_crash(agreement: VoteFindings, model: int) -> str:
+def name_with_role(agreement: VoteFindings, model: int) -> str:
+    """Return the name of a model, with a mark if it was down or a simulated liar."""
     name = agreement.node_names[model]
-    return f"{name} (crashed)" if model in agreement.crashed else name
+    return f"{name} (crashed)" if model in agreement.crashed else mark_liar(agreement, model, name)
 
 
 def _commonest_confusions(vote_table: VoteTable, agreed: Integers) -> list[tuple[int, int, int]]:
@@ -149,7 +159,9 @@ def summary_of(agreement: VoteFindings) -> Iterator[str]:
         f"{holds if agreement.known is None else ''}."
     )
     if agreement.known is None and agreement.evidence is not None:
-        yield ON_ONE_MACHINE
+        yield from describe_spent_faults(agreement) or [ON_ONE_MACHINE]
+    if counts_only_honest_votes(agreement):
+        yield "Only honest votes are counted."
     yield from (f"Warning: {caveat}." for caveat in agreement.caveats)
     if agreement.known is not None:
         yield from agreement.known.sentences()
@@ -178,9 +190,10 @@ def rule_of(evidence: Evidence) -> str:
         least = f"{gate.min_support} votes and " if gate.min_support > 1 else ""
         return f"the nodes are a crowd, so an answer needs {least}a third of its sample's votes"
     needed = max(gate.faults + 1, gate.min_support)
+    fewer = ", and one vote fewer for each liar that equivocates" if evidence.drops_liars else ""
     return (
         f"an answer needs {counted(needed, 'vote')}, with f = {evidence.faults} for "
-        f"{counted(nodes, 'node')}"
+        f"{counted(nodes, 'node')}{fewer}"
     )
 
 
@@ -210,13 +223,14 @@ def doubts_of(agreement: VoteFindings, among: NDArray[np.bool_] | bool = True) -
         why = ""  # Nodes that are stuck never count the votes.
     gated = f"went against the weights, whose answer has too few votes; {without_f} follows them"
     overruled = "went by the weights, against the majority"
+    one_node = "at most one honest node" if counts_only_honest_votes(agreement) else "only one node"
     for count, singular, plural in (
         (
             count_of(agreement.tied),
             "is a tie, which votes do not settle",
             "are ties, which votes do not settle",
         ),
-        (count_of(alone), "has the answer of only one node", "have the answer of only one node"),
+        (count_of(alone), f"has the answer of {one_node}", f"have the answer of {one_node}"),
         (count_of(agreement.overruled), overruled, overruled),
         (0 if evidence is None else evidence.gated, gated, gated),
         (count_of(is_split), f"has {differing}", f"have {differing}"),
@@ -277,7 +291,7 @@ def rows_of(agreement: VoteFindings) -> Iterator[list[str]]:
     shown = np.sort(np.argsort(-votes_of_models(given), kind="stable")[:_SHOWN])
     names, tied, voted = agreement.node_names, agreement.tied, agreement.voted
     nodes = [
-        f"{names[node]} (faulty)" if node in agreement.faulty else _name_with_crash(agreement, node)
+        f"{names[node]} (faulty)" if node in agreement.faulty else name_with_role(agreement, node)
         for node in shown.tolist()
     ]
     yield ["sample", "agreed", "votes", *nodes]

@@ -154,6 +154,15 @@ def matches_of(table: VoteTable, labels: Integers) -> tuple[Integers, Integers]:
     return equal, answered
 
 
+def is_given(table: VoteTable, labels: Integers) -> NDArray[np.bool_]:
+    """Return for each sample whether some model gives its label; never for the label -1."""
+    found = np.zeros(len(labels), dtype=np.bool_)
+    for tally in tallies(table):
+        is_wanted = tally.label == labels[tally.where][tally.sample]
+        found[tally.where][tally.sample[is_wanted]] = True
+    return found
+
+
 def part_of(table: VoteTable, samples: Integers) -> SparseVotes:
     """Return the votes on ``samples``, which are distinct and get their positions as numbers."""
     if not isinstance(table, SparseVotes):

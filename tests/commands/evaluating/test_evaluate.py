@@ -43,7 +43,7 @@ def test_the_plain_command(data: Path, capsys: pytest.CaptureFixture[str]) -> No
     shown = capsys.readouterr()
     assert shown.err == ""
     assert "40 samples of 5 classes, 4 nodes, network rounds, seed 0" in shown.out
-    assert "quorum 3 of 4 nodes (2f+1), for f = 1 faults; profile paper" in shown.out
+    assert "quorum 3 of 4 nodes (2f+1), for f = 1 fault; profile paper" in shown.out
     # Three of four nodes are right about every sample, so each gets its true label.
     assert "every honest node" in shown.out
     assert "decided by every honest node: consensus 40, experts 0" in shown.out

@@ -50,9 +50,9 @@ def test_a_conflict_sample_is_tied_only_if_its_votes_are() -> None:
 def test_the_section_on_disputes_counts_no_unanimous_sample(seed: int) -> None:
     votes = (np.random.default_rng(seed).random((4, 20)) < 0.15).astype(int)
     result = poqi.evaluate(votes, profile="paper", faulty_nodes=[2, 3], seed=seed)
-    differs, page = (votes != votes[0]).any(axis=0), result._repr_html_()
+    differs, page = votes[0] != votes[1], result._repr_html_()
     is_undecided = np.array(result.vote.decided_by) == "undecided"
-    caption = re.search(f"The models differ on {differs.sum()} samples[^<]*", page)[0]
+    caption = re.search(f"The honest models differ on {differs.sum()} sample[^<]*", page)[0]
     assert re.search(f" {(is_undecided & differs).sum()} (is|are) undecided", caption)
     assert f"Among all 20 samples: {is_undecided.sum()} are undecided." in page
 

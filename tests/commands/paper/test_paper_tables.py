@@ -46,6 +46,7 @@ def test_the_tables_of_the_paper_beside_ours(tmp_path: Path, capsys) -> None:
     assert main(["paper", "tables", *options.split(), str(tmp_path)]) == 0
     shown = capsys.readouterr()
     assert shown.err == ""
+    assert "†" not in shown.out, "the profile experiments is made for three liars of seven"
     assert max(map(len, shown.out.splitlines())) <= 100
     assert re.findall(r"^\*\*(Table I+).*?(all nodes honest|\d liars? of 7)", shown.out, re.M) == [
         ("Table I", "all nodes honest"),
@@ -60,7 +61,12 @@ def test_the_tables_of_the_paper_beside_ours(tmp_path: Path, capsys) -> None:
 @pytest.mark.slow  # Runs experiments.
 def test_all_tables_for_who_asks(data: Path, capsys) -> None:
     assert main(command(data, "--workers", "1", "--all")) == 0
-    rows = rows_of(capsys.readouterr().out)
+    text = capsys.readouterr().out
+    marked = [row for row in rows_of(text) if "†" in "".join(row)]
+    assert {row[1] for row in marked} == {"here †", "3"}, "f is 1"
+    assert [row.count("-") for row in marked if row[1] == "here †"] == [3] * 4, "the protocols"
+    assert "† marks more liars than f.  On Cifar-10, f is 1 for the profile" in text
+    rows = rows_of(text.replace("†", ""))
     held = np.load(data)
     right = (held["vectors"].argmax(axis=-1) == held["labels"]).mean(axis=1)
     assert ["ResNet 20", "here", "-", f"{100 * right[0]:.2f}", "-"] in rows

@@ -55,3 +55,23 @@ def test_raw_texts_are_suspect_if_a_third_voter_often_differs(differing, is_name
     third = np.where(np.arange(45) < differing, np.roll(parsed, 1), parsed)
     said = doubts_on(pd.DataFrame({"ann": parsed, "bob": raw, "eve": third}))
     assert ["these never differ: ann and bob;" in doubt for doubt in said] == [True] * is_named
+
+
+@pytest.mark.parametrize(
+    ("text", "how_often"),
+    [(None, "never"), ("Ant!", "never"), ("bee!", "seldom"), ("no ant", "seldom")],
+)
+def test_one_row_of_many_decides_whether_columns_never_differ(text, how_often):
+    parsed = np.resize(["ant", "ant", "bee", "no ant"], 2500)
+    raw = [f"{vote}!" if row % 7 == 0 else vote for row, vote in enumerate(parsed)]
+    raw[2492] = text
+    third = np.where(np.arange(2500) < 300, np.roll(parsed, 1), parsed)
+    (doubt,) = doubts_on(pd.DataFrame({"ann": parsed, "bob": raw, "eve": third}))
+    assert f"these {how_often} differ: ann and bob;" in doubt
+
+
+@pytest.mark.parametrize("rare", ["defect", "not ok"])
+def test_a_rare_class_with_a_longer_name_is_no_raw_text(rare):
+    rows = np.arange(900)
+    cameras = {f"cam{n}": np.where((rows < 40) | (rows % 120 == n), rare, "ok") for n in range(3)}
+    assert doubts_on(pd.DataFrame(cameras)) == []

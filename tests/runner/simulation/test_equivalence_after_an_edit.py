@@ -8,7 +8,9 @@ from poqi_runner.simulation.roles import Roles
 
 def test_no_result_is_reused_if_a_liar_leads_every_ballot(monkeypatch):
     def result_for(liar):
-        similar = SimilarSamples(Config(4, 1, HARDENED), Roles(4, (liar,), ()), NETWORKS["rounds"](0))
+        similar = SimilarSamples(
+            Config(4, 1, HARDENED), Roles(4, (liar,), ()), NETWORKS["rounds"](0)
+        )
         return similar.result_for(0, {liar: [1, 1, 1, 1]})
 
     monkeypatch.setattr(Config, "leader", lambda config, sample, ballot: 0)

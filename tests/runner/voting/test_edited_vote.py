@@ -124,7 +124,8 @@ def test_evaluate_begins_with_the_edit_and_has_the_nodes_rewards(tmp_path, monke
     assert main(command.split()) == 0
     text = capsys.readouterr().out
     assert text.startswith("the rules in poqi_core are edited (protocols/outcome_from_evidence.py")
-    assert "rewards: 7, 7, 7, 4" in text
+    rewards = text.partition("\nrewards: ")[2].splitlines()[1:5]
+    assert [line.split()[-1] for line in rewards] == ["7", "7", "7", "4"]
     assert "messages: 126" in text  # For each sample, 3 + 3 to and from the leader, and 3 * 12.
 
 

@@ -31,6 +31,7 @@ from poqi_runner.reading.names import words_of
 from poqi_runner.report.charts import figure_table
 from poqi_runner.report.page import Report, section
 from poqi_runner.votes import NodeAnswers
+from poqi_runner.voting.liars import mark_liar, note_own_figures
 from poqi_runner.voting.medians import medians_of
 from poqi_runner.voting.rules import Rules
 
@@ -126,6 +127,7 @@ def vote(reading: LoadedBoxes, rules: Rules) -> AgreedBoxes:
         most_liars = np.zeros(len(objects), np.int64)
         for boxes, items in zip(pictures, supporters, strict=True):
             most_liars[[*items]] = are_firm(boxes, [objects[item][1] for item in items])
+        most_liars = most_liars.clip(0, decided.evidence.most_liars)
         decided = replace(decided, evidence=decided.evidence._replace(most_liars=most_liars))
     scores = [
         np.concatenate([boxes.scores for boxes in own]) for own in reading.boxes.models.values()
@@ -198,7 +200,9 @@ def compare(reading: LoadedBoxes, rules: Rules) -> TruthComparison[AgreedBoxes]:
                 f"{100 * part:.1f}" for part in truth.precision(by_name, is_part=reading.is_part)
             ]
         rows.append(row)
-    paragraphs = [*result._list_paragraphs()]
+    for model, row in enumerate(rows[2:]):
+        row[0] = mark_liar(result.vote, model, row[0])
+    paragraphs = [*result._list_paragraphs(), *note_own_figures(result.vote)]
     if truth and (count := truth.count_other_images(reading.named_pictures)):
         fate = "not used" if reading.is_part else "counted as missed"
         paragraphs.append(
