@@ -4,7 +4,13 @@
 (***************************************************************************)
 EXTENDS Rounds, TLC
 
-INSTANCE Properties
+(***************************************************************************)
+(* The properties are only about the nodes that never crash.               *)
+(***************************************************************************)
+PredictedByCorrect ==
+  [i \in DOMAIN predicted |-> [n \in Correct |-> predicted[i][n]]]
+
+INSTANCE Properties WITH Honest <- Correct, predicted <- PredictedByCorrect
 
 (***************************************************************************)
 (* Prints the violated properties of each state, see module MCPoQI.        *)

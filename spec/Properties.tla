@@ -140,7 +140,7 @@ EvidenceAgreement ==
 (***************************************************************************)
 AllDecided ==
   \A n \in Honest :
-    Samples(shown[n].history) \cup Range(shown[n].undecided) = Sample
+    Sample \subseteq Samples(shown[n].history) \cup Range(shown[n].undecided)
 
 (***************************************************************************)
 (* A run never comes to a dead end, in which an honest node is undecided   *)

@@ -55,7 +55,7 @@ def assert_same(
         pytest.skip(tlc.missing())
     is_long = expected.graph.transitions.total() > 20_000
     checked = tlc.run(model_of(instance, network, inputs), folder, graph=True, is_long=is_long)
-    graph = checked.graph(VARIABLES[network])
+    graph = checked.graph(VARIABLES["crashes" if instance.fault.crashes else network])
     assert list(differences(graph, expected.graph)) == []
     assert checked.states == expected.states
     assert checked.depth == len(graph.levels())

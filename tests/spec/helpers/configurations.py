@@ -8,9 +8,9 @@ from pathlib import Path
 from poqi_checker.instance import Instance, parse_patterns
 from poqi_checker.question import Question
 from poqi_core.readings import PROFILES, with_changes
-from poqi_core.runs.faults_and_networks import Partition, parse_partition
+from poqi_core.runs.faults_and_networks import BYZANTINE, CRASH, Partition, parse_partition
 from poqi_traces.tla.tlc import SPEC, Model
-from poqi_traces.tla.translation import losing
+from poqi_traces.tla.translation import constants_of_rounds
 from tests.spec.helpers.translation import environment
 
 TABLE = SPEC / "configurations.txt"
@@ -47,6 +47,7 @@ class Configuration:
         losses: the number of messages that the network can lose.
         partition: the groups of nodes between which nothing arrives, or None if all messages can
             arrive.
+        crashes: True if the faulty nodes crash, instead of lying.
         keeps: True if nodes keep messages that arrive too early.  Otherwise the network delivers
             such a message again later.
         inputs: the number of inputs in a batch, or 0 if inputs are not batched.
@@ -67,6 +68,7 @@ class Configuration:
     evidence: int | None
     losses: int
     partition: Partition | None
+    crashes: bool
     keeps: bool
     inputs: int
     changes: Mapping[str, str]
@@ -91,6 +93,7 @@ class Configuration:
             ballots=self.ballots,
             adversary_labels=self.labels,
             adversary_evidence=self.evidence,
+            fault=CRASH if self.crashes else BYZANTINE,
             losses=self.losses,
             partition=self.partition,
         )
@@ -121,7 +124,7 @@ def model_of(instance: Instance, network: str, inputs: int = 0) -> Model:
     statements = ["INIT Init", "NEXT Next", "INVARIANT Reported"]
     constants = environment(instance, inputs)
     if network in ("rounds", "lossy"):
-        constants |= losing(instance.losses, instance.partition)
+        constants |= constants_of_rounds(instance.run(network, ()))
     return Model(MODULES[network], constants, statements)
 
 
@@ -131,7 +134,7 @@ _ROW = re.compile(
     r"views=(?P<views>\d+) +start=(?P<start_view>\d+) +"
     r"ballots=(?P<ballots>\d+) *(?:labels=(?P<labels>\d+) *)?(?:evidence=(?P<evidence>\d+) *)?"
     r"(?:losses=(?P<losses>\d+) *)?(?:partition=(?P<partition>[^ |]+) *)?"
-    r"(?P<keeps>keeps *)?(?:inputs=(?P<inputs>\d+) *)?"
+    r"(?P<crashes>crashes *)?(?P<keeps>keeps *)?(?:inputs=(?P<inputs>\d+) *)?"
     r"\|(?P<changes>[^|]*)\|(?P<breaks>[^|]*)"
 )
 
@@ -156,6 +159,7 @@ def parsed(line: str) -> Configuration:
         evidence=int(parts["evidence"]) if parts["evidence"] else None,
         losses=int(parts["losses"] or 0),
         partition=parse_partition(parts["partition"]) if parts["partition"] else None,
+        crashes=parts["crashes"] is not None,
         keeps=parts["keeps"] is not None,
         inputs=int(parts["inputs"] or 0),
         changes=dict(change.split("=") for change in parts["changes"].split()),
@@ -176,6 +180,7 @@ def written(row: Configuration) -> str:
         bounds += f" losses={row.losses}"
     if row.partition is not None:
         bounds += f" partition={row.partition.text()}"
+    bounds += " crashes" if row.crashes else ""
     bounds += " keeps" if row.keeps else ""
     bounds += f" inputs={row.inputs}" if row.inputs else ""
     return f"{place} {nodes} {bounds} | {changes:28} | {breaks}"

@@ -5,6 +5,7 @@ The checker explores the code here without its usual reductions, so that no stat
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 from itertools import chain, product
 from typing import NamedTuple
 
@@ -23,6 +24,7 @@ from poqi_traces.tla.values import Value, function
 from tests.checker.helpers.plain_rounds import PlainRounds, properties_of
 from tests.checker.helpers.plain_rounds import World as Rounds
 from tests.checker.helpers.silent_observer import SilentObserver
+from tests.spec.helpers.crashing_rounds import CrashingRounds
 from tests.spec.helpers.state_graph import GlobalState, StateGraph, Transition
 from tests.spec.helpers.translation import batches, of_packet
 
@@ -32,8 +34,9 @@ VARIABLES = {
     "asynchronous": ("predicted", "state", "sent", "shown"),
     "rounds": _OF_ROUNDS,
     "lossy": (*_OF_ROUNDS, "losses", "round"),
+    "crashes": (*_OF_ROUNDS, "crashed", "latest", "uncertain"),
 }
-"""For each kind of network, the names of the variables in its TLA+ module.
+"""For each network, and for rounds with crashes, the TLA+ variables that can change.
 
 A ``GlobalState`` has the values of these variables in the same order.
 """
@@ -74,7 +77,18 @@ def explored(instance: Instance, network: str, most: int, inputs: int = 0) -> Ex
             else PoqiSystem(instance, tries_everything=keeps)
         )
         return _asynchronous(system, most)
+    if instance.fault.crashes:
+        return _rounds_with_crashes(instance, most)
     return _rounds(instance, most, lossy=network == "lossy")
+
+
+def _rounds_with_crashes(instance: Instance, most: int) -> Explored | None:
+    """Take the graph from the core's rounds, and the shortest violations from the plain search."""
+    plain = PlainRounds(instance, most)
+    if not plain.complete:
+        return None
+    graph = CrashingRounds(instance, partial(broken, instance)).explore()
+    return Explored(graph, len(graph.broken), None, None, plain.shortest)
 
 
 def _action(happening: PossibleEvent) -> str:

@@ -1,7 +1,7 @@
 """Convert the checker's instances, packets and facts to TLA+, which no trace needs."""
 
 from collections.abc import Iterator
-from itertools import islice
+from itertools import islice, product
 
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.byzantine import EvidenceAdversary
@@ -83,6 +83,17 @@ def _evidence_used(instance: Instance) -> Value:
     )
 
 
+def list_patterns(instance: Instance) -> list[tuple[dict[int, int], ...]]:
+    """Return each choice of the labels of all running nodes; one that can crash has any label."""
+    crashing = instance.byzantine if instance.fault.crashes else ()
+    choices = list(product(range(instance.labels), repeat=len(crashing)))
+    rows = (
+        [{**honest, **dict(zip(crashing, labels, strict=True))} for labels in choices]
+        for honest in instance.predicted_by_honest
+    )
+    return list(product(*rows))
+
+
 def environment(instance: Instance, inputs: int = 0) -> dict[str, str]:
     """Return the value of each constant that the TLA+ specification needs for an instance, as text.
 
@@ -90,11 +101,11 @@ def environment(instance: Instance, inputs: int = 0) -> dict[str, str]:
     """
     labels = instance.answers if instance.config.uses_evidence else range(instance.labels)
     return constants(instance.config, inputs) | {
-        "Byzantine": written(frozenset(instance.byzantine)),
+        "Byzantine": written(frozenset(() if instance.fault.crashes else instance.byzantine)),
         "Labels": f"{labels[0]} .. {labels[-1]}",
         "Evidence": written(_evidence_used(instance)),
         "Views": str(instance.views),
         "Ballots": str(instance.ballots),
         "StartView": str(instance.start_view),
-        "Patterns": "{" + written(of_patterns(instance.predicted_by_honest)) + "}",
+        "Patterns": written(frozenset(map(of_patterns, list_patterns(instance)))),
     }

@@ -7,10 +7,9 @@ from poqi_common.errors import CommandError
 from poqi_common.output import MARK, check_writable, write_result
 from poqi_traces.tla.tlc import (
     JAVA_OPTIONS,
-    QUICK_START,
     SPEC,
     TLC_OPTIONS,
-    decline_statistics,
+    prepare_own_folder,
     require_tlc,
 )
 from poqi_traces.tla.trace_model import build_model, list_lacking
@@ -39,7 +38,8 @@ def keep_model(trace: Trace, folder: Path) -> str | None:
         check_writable(folder / name)
     for name, text in files.items():
         write_result(folder / name, f"{text}\\* {MARK}\n")
-    home = decline_statistics(folder.absolute() / "tlc-home")
-    java = "java", *JAVA_OPTIONS, *QUICK_START, home, "-cp", str(require_tlc())
+    home = prepare_own_folder(folder.absolute() / "tlc-home")
+    # No collector and no heap: whoever runs the command may have set their own.
+    java = "java", *JAVA_OPTIONS, *home, "-cp", str(require_tlc())
     paths = "-metadir", str(folder.absolute() / "states"), str(folder.absolute() / "Run.tla")
     return shlex.join([*java, "tlc2.TLC", *TLC_OPTIONS, *paths])

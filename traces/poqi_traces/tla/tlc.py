@@ -15,9 +15,12 @@ from pathlib import Path
 from typing import Self
 
 from poqi_common.errors import CommandError
+from poqi_traces.tla.java import run_java
 
-JAVA_OPTIONS = ("-XX:+UseSerialGC", "-Xmx1500m", "-Xss16m")
-"""Java's options for every run of TLC."""
+JAVA_OPTIONS = ("-Xss16m", "-XX:-UsePerfData")
+"""Java's options for every run of TLC: a deep stack, and no file outside its temporary folder."""
+
+_MEMORY = ("-XX:+UseSerialGC", "-Xmx1500m")
 
 TLC_OPTIONS = ("-deadlock", "-nowarning", "-workers", "1")
 """TLC's options for every run."""
@@ -172,14 +175,15 @@ def _is_term(value: str) -> bool:
     return re.fullmatch(r'\w+|"[^"]*"', value) is None
 
 
-def decline_statistics(home: Path) -> str:
-    """Make ``home`` a home folder that opts out of TLC's statistics; return Java's option for it.
+def prepare_own_folder(home: Path) -> tuple[str, str]:
+    """Make ``home`` the home and the temporary folder of TLC; return Java's options for that.
 
-    Otherwise a current TLC looks for a server that collects them.
+    The folder opts out of statistics, since a current TLC otherwise looks for a server that
+    collects them.  In a shared temporary folder, other runs would delete TLC's standard modules.
     """
     (home / ".tlaplus").mkdir(parents=True, exist_ok=True)
     (home / ".tlaplus" / "esc.txt").write_text("NO_STATISTICS\n", encoding="utf-8")
-    return f"-Duser.home={home}"
+    return f"-Duser.home={home}", f"-Djava.io.tmpdir={home}"
 
 
 def run_tlc(
@@ -200,23 +204,9 @@ def run_tlc(
         subprocess.TimeoutExpired: TLC was stopped after ``seconds``.
     """
     command = [
-        *(
-            "java",
-            *JAVA_OPTIONS,
-            *java_options,
-            f"-DTLA-Library={spec}",
-            decline_statistics(scratch),
-        ),
-        f"-Djava.io.tmpdir={scratch}",  # Not shared: other runs would delete TLC's modules.
+        f"-DTLA-Library={spec}",
+        *prepare_own_folder(scratch),
         *("-cp", str(require_tlc()), "tlc2.TLC", *TLC_OPTIONS),
         *("-metadir", str(scratch / "states"), *arguments),
     ]
-    return subprocess.run(
-        command,
-        cwd=within,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        errors="replace",
-        timeout=min(seconds, 2e6),  # The system's timers overflow after some weeks.
-    )
+    return run_java([*JAVA_OPTIONS, *_MEMORY, *java_options], command, within, seconds)

@@ -4,16 +4,19 @@
 read from these lines.
 """
 
+import os
 import re
 import subprocess
+from dataclasses import dataclass, field, replace
 from enum import Enum
-from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
-from poqi_common.errors import CommandError, Exit
-from poqi_core.node.state import awaited_sample
-from poqi_traces.tla.tlc import SPEC, require_tlc, run_tlc
+from poqi_core.messages.events import Received
+from poqi_core.messages.message_types import NodePrediction
+from poqi_core.messages.prediction import Batch, can_combine
+from poqi_traces.tla.failures import read_error, read_version
+from poqi_traces.tla.java import scratch_folder
+from poqi_traces.tla.tlc import run_tlc
 from poqi_traces.tla.trace_model import build_model, list_lacking, name_lacking_property
 from poqi_traces.trace import Trace
 
@@ -45,13 +48,16 @@ class Refusal(NamedTuple):
     mismatch: Mismatch
 
 
-class Validation(NamedTuple):
+@dataclass(frozen=True)
+class Validation:
     """The result for one run.
 
     Attributes:
         is_behaviour: whether the run is a behaviour of the specification; None if that is unknown.
         lacking: what the specification or TLC lacks for a verdict.
         error: TLC's words, if it has stopped at an expression that it cannot evaluate.
+        steps_checked: how many of the first steps TLC has found in the specification.
+        tlc_version: None if TLC has not started.
     """
 
     verdict: Verdict
@@ -60,6 +66,8 @@ class Validation(NamedTuple):
     lacking: tuple[str, ...] = ()
     is_out_of_time: bool = False
     error: str | None = None
+    steps_checked: int = field(default=0, compare=False)
+    tlc_version: str | None = field(default=None, compare=False)
 
 
 class _Reached(NamedTuple):
@@ -77,7 +85,6 @@ _REPORT = re.compile(r'^<<"step", (\d+), (\w+), (\w+), (\w+), \{(.*)\}>>', re.M)
 _BEYOND = {
     "lie": "one of this run's lies (for example, its liars use only some sets of signers)",
     "loss": "the additional round that a lost message takes in this run",
-    "early": "nodes that keep early messages in lock-step rounds",
 }
 """An element of ``TraceSteps!beyond`` -> what the specification lacks."""
 
@@ -90,21 +97,30 @@ def validate(trace: Trace, max_seconds: float) -> Validation:
     """
     if lacking := list_lacking(trace):
         return _lacks(*lacking)
-    with TemporaryDirectory(prefix="poqi-tlc-") as scratch:
-        folder = Path(scratch)
+    with scratch_folder() as folder:
         for name, text in build_model(trace).files().items():
             (folder / name).write_text(text, encoding="utf-8")
         try:
             ran = run_tlc(["Run.tla"], folder, folder, seconds=max_seconds)
-        except subprocess.TimeoutExpired:
-            return Validation(Verdict.UNDETERMINED, is_out_of_time=True)
+        except subprocess.TimeoutExpired as stopped:
+            printed = os.fsdecode(stopped.output or "")
+            return _with_progress(Validation(Verdict.UNDETERMINED, is_out_of_time=True), printed)
     if "Model checking completed. No error has been found." not in ran.stdout:
-        return Validation(Verdict.UNDETERMINED, error=_read_error(ran))
-    return _judge(trace, [_read_report(found) for found in _REPORT.finditer(ran.stdout)])
+        return _with_progress(Validation(Verdict.UNDETERMINED, error=read_error(ran)), ran.stdout)
+    return _with_progress(_judge(trace, _read_reports(ran.stdout)), ran.stdout)
+
+
+def _with_progress(result: Validation, printed: str) -> Validation:
+    checked = (one.taken for one in _read_reports(printed) if one.agrees and not one.beyond)
+    return replace(result, steps_checked=max(checked, default=0), tlc_version=read_version(printed))
 
 
 def _lacks(*lacking: str) -> Validation:
     return Validation(Verdict.UNDETERMINED, lacking=lacking)
+
+
+def _read_reports(printed: str) -> list[_Reached]:
+    return [_read_report(found) for found in _REPORT.finditer(printed)]
 
 
 def _read_report(found: re.Match[str]) -> _Reached:
@@ -118,8 +134,8 @@ def _judge(trace: Trace, reached: list[_Reached]) -> Validation:
     complete = [one for one in reached if one.taken == trace.steps and one.agrees]
     if not complete:
         refusal = _find_refusal(reached)
-        if refusal.mismatch is not Mismatch.STATE and _BEYOND["early"] in max(reached).beyond:
-            return _lacks(_BEYOND["early"])  # To keep a message makes a round busy, so timers wait.
+        if refusal.mismatch is Mismatch.STATE and _meets_unlike_scores(trace, refusal.step):
+            return _lacks("scores of different lengths, which a primary cannot average")
         if lacking := _name_lacking_bound(trace, refusal):
             return _lacks(lacking)
         return Validation(Verdict.REFUSED, False, refusal)
@@ -150,33 +166,18 @@ def _name_lacking_bound(trace: Trace, refusal: Refusal) -> str | None:
     states = trace.snapshots[refusal.step - 1].nodes
     if not run.is_within_limits(states[run.deliveries[refusal.step - 1].node]):
         return "steps of a node that has used up the run's views or ballots"
-    if run.config.samples is None and len(run.predicted) in map(awaited_sample, states.values()):
-        return "rounds that go on without a node's next sample"
     return None
 
 
-def _read_error(ran: subprocess.CompletedProcess[str]) -> str:
-    """Return why TLC could not finish this run, such as an overflow or a lack of memory.
-
-    Raises:
-        CommandError: the reason is not in the run.
-    """
-    printed = ran.stdout
-    if "TLC2 Version" not in printed:
-        raise CommandError(
-            f"java cannot start TLC from {require_tlc()}: {_in_one_line(printed)}; use Java 11 or "
-            "later, and name a tla2tools.jar in TLA2TOOLS_JAR"
-        )
-    if "Parsing or semantic analysis failed" in printed:
-        details = re.split(r"\*\*\* ?(?:Parse Error\*\*\*|Errors: \d+)", printed, maxsplit=1)[-1]
-        raise CommandError(f"TLC cannot read the modules in {SPEC}: {_in_one_line(details)}")
-    errors = printed.split("Error: ")[1:]
-    if not errors:
-        raise CommandError(
-            f"TLC has ended with status {ran.returncode}, and without an answer", Exit.FAILED
-        )
-    return _in_one_line(errors[0].rpartition("Exception\n: ")[2])
-
-
-def _in_one_line(text: str) -> str:
-    return " ".join(text.split())[:300]
+def _meets_unlike_scores(trace: Trace, step: int) -> bool:
+    """Return whether the node of this step has scores that cannot stand for their label."""
+    if step == 0:
+        return False
+    node, event, _ = trace.run.deliveries[step - 1]
+    before, after = (shot.nodes[node] for shot in trace.snapshots[step - 1 : step + 1])
+    own = after.prediction
+    if own is None or isinstance(own, Batch):
+        return False
+    messages = (one.message for one in (event, *before.early) if isinstance(one, Received))
+    predictions = (one.prediction for one in messages if isinstance(one, NodePrediction))
+    return not all(can_combine(own, other) for other in predictions)

@@ -1,0 +1,118 @@
+"""The Java process of TLC: its options beside those of the user, and its end with PoQI."""
+
+import ctypes
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import threading
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from types import FrameType
+
+from poqi_common.errors import CommandError
+
+_OPTION_VARIABLES = ("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS")
+"""The environment variables from which Java takes options."""
+
+_COLLECTOR = re.compile(r"-XX:([+-]Use(Serial|Parallel\w*|G1|Z|Shenandoah|Epsilon|Conc\w+)GC)")
+_HEAP = re.compile(r"-Xm[nsx]|-XX:\w*(HeapSize|NewSize|NewRatio|RAM)")
+_STACK = re.compile(r"-Xss|-XX:ThreadStackSize")
+_COLLECTOR_AND_HEAP = re.compile(r"@|-XX:(Flags=|VMOptionsFile=|\+AggressiveHeap)")
+"""The options that may set both, such as a file of further options."""
+
+_PR_SET_PDEATHSIG = 1
+
+
+def list_option_variables() -> list[str]:
+    """Name the environment variables in which the user has set options for Java."""
+    return [name for name in _OPTION_VARIABLES if os.environ.get(name)]
+
+
+def run_java(
+    defaults: Sequence[str], arguments: Sequence[str], within: Path, seconds: float
+) -> subprocess.CompletedProcess[str]:
+    """Run Java in the folder ``within``; ``stdout`` of the result has all that it has printed.
+
+    ``defaults`` are options that give way to a collector, heap or stack that the user has set.
+
+    Raises:
+        CommandError: the system cannot execute java.
+        subprocess.TimeoutExpired: Java was stopped after ``seconds``.
+    """
+    try:
+        return subprocess.run(
+            ["java", *_without_overridden(defaults), *arguments],
+            cwd=within,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            errors="replace",
+            timeout=min(seconds, 2e6),  # The system's timers overflow after some weeks.
+            preexec_fn=_dying_with_parent(),
+        )
+    except OSError as error:
+        raise CommandError(
+            f"cannot execute {shutil.which('java')}: {error.strerror}; try java -version"
+        ) from error
+
+
+def _without_overridden(defaults: Sequence[str]) -> list[str]:
+    words = " ".join(os.environ[name] for name in list_option_variables()).split()
+    chosen = [word.strip("\"'") for word in words]
+    kinds = [kind for kind in (_COLLECTOR, _HEAP, _STACK) if any(map(kind.match, chosen))]
+    if any(map(_COLLECTOR_AND_HEAP.match, chosen)):
+        kinds += [_COLLECTOR, _HEAP]
+    return [option for option in defaults if not any(kind.match(option) for kind in kinds)]
+
+
+def _dying_with_parent() -> Callable[[], object] | None:
+    """Return what a child calls so that it ends even if PoQI gets SIGKILL; only Linux has that."""
+    if sys.platform != "linux":
+        return None
+    return partial(ctypes.CDLL(None).prctl, _PR_SET_PDEATHSIG, ctypes.c_ulong(signal.SIGKILL))
+
+
+@contextmanager
+def scratch_folder() -> Iterator[Path]:
+    """Yield a temporary folder for :func:`run_java`.
+
+    SIGTERM and SIGHUP still end the process, but only after Java has ended and the folder is gone.
+    """
+    received: list[int] = []
+    is_in_use = False
+
+    def leave(number: int, frame: FrameType | None) -> None:
+        received.append(number)
+        if is_in_use and len(received) == 1:
+            raise SystemExit(128 + number)  # On any exception, subprocess.run kills its child.
+
+    fatal = _list_fatal_signals()
+    for number in fatal:
+        signal.signal(number, leave)
+    try:
+        with TemporaryDirectory(prefix="poqi-tlc-") as folder:
+            try:
+                is_in_use = True
+                if not received:
+                    yield Path(folder)
+            finally:
+                is_in_use = False
+    finally:
+        for number in fatal:
+            signal.signal(number, signal.SIG_DFL)
+        if received:
+            signal.raise_signal(received[0])
+
+
+def _list_fatal_signals() -> list[signal.Signals]:
+    """Return the requests to end that nobody handles or ignores, and this thread could handle."""
+    if threading.current_thread() is not threading.main_thread():
+        return []
+    requests = (number for number in signal.Signals if number.name in ("SIGTERM", "SIGHUP"))
+    return [number for number in requests if signal.getsignal(number) == signal.SIG_DFL]
