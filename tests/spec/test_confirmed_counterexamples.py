@@ -51,6 +51,8 @@ KINDS = [
     "hardened rounds byzantine simulate",
     "synchronous lossy byzantine simulate",
     "synchronous lossy none full",
+    "paper rounds crash auto",
+    "experiments rounds crash simulate",
 ]
 """The profile, network, fault and method of each drawn counterexample."""
 
@@ -66,6 +68,6 @@ def test_tlc_confirms_drawn_counterexamples(kind: str, seed: int) -> None:
     assert bool(trace.run.faulty) == (fault != "none")
     result = validate(trace, SECONDS)
     if scaled(ci=False, soak=trace.run.config.uses_evidence):
-        if any("signers" in one or "keep early" in one for one in result.lacking):
+        if any("signers" in one for one in result.lacking):
             pytest.xfail("random runs of the repairs can go beyond TLA+; see spec/README.md")
     assert result == CONFIRMED

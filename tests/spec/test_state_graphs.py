@@ -31,9 +31,10 @@ Recorder = Callable[[str, object], None]
 ROWS = list(table())
 EVERY_ROW = [*ROWS, *table(REAL_NODES), *table(LARGER)]
 MOST = 100_000
-ALWAYS_BY_TLC = {"P31", "L01", "H05", "RP02", "RH04", "RS01", "NP01", "B03"}
+ALWAYS_BY_TLC = {"P31", "L01", "H05", "RP02", "RH04", "RS01", "NP01", "B03", "C03"}
 """Configurations that TLC explores in every run.  Together they use every module."""
-IN_CI = {row.name for row in ROWS} - {"H29"} | {"K01", "K04", "K07", "K08", "B01", "B03", "B05"}
+IN_CI = {row.name for row in ROWS} - {"H29"}
+IN_CI |= {"K01", "K04", "K07", "K08", "K09", "K10", "B01", "B03", "B05"}
 """The names of the small configurations.  A soak compares all."""
 
 

@@ -15,23 +15,24 @@ import pytest
 
 import poqi_traces
 from poqi.main import main
-from poqi_core import Config, Sample
-from poqi_core.messages.events import NextSample, Received, RoundEnded, TimeOut
+from poqi_core import Config, Sample, initial
+from poqi_core.messages.events import Crash, NextSample, Received, RoundEnded, TimeOut
 from poqi_core.messages.message_types import (
     Commit,
     Decision,
+    NodePrediction,
     PrePrepare,
     Relay,
     SignedPrediction,
     ViewChange,
 )
-from poqi_core.messages.prediction import Batch
+from poqi_core.messages.prediction import Batch, Softmax
 from poqi_core.readings import EXPERIMENTS, PAPER, PROFILES
-from poqi_core.runs.faults_and_networks import SILENCE, parse_partition
-from poqi_core.runs.run import Delivery, Run
+from poqi_core.runs.faults_and_networks import CRASH, SILENCE, parse_partition
+from poqi_core.runs.run import Delivery, Excerpt, Run
 from poqi_traces import Trace
 from poqi_traces.tla.kept_folder import keep_model
-from poqi_traces.tla.trace_model import list_lacking, name_lacking_property
+from poqi_traces.tla.trace_model import list_lacking, list_unchecked, name_lacking_property
 from poqi_traces.trace import Breach, stored_property
 from tests.spec.helpers import tlc
 
@@ -41,7 +42,7 @@ slow = pytest.mark.slow  # Runs TLC.
 ROOT = tlc.SPEC.parent
 RELEASED = ROOT / "tests" / "released"
 LYING = ROOT / "traces" / "examples" / "lying-primary.itf.json"
-CRASH = RELEASED / "d83d1e6" / "crash.itf.json"
+TWINS = RELEASED / "c1434ea" / "twins.itf.json"
 CUSTOM = RELEASED / "0c69ca82" / "echo.itf.json"
 
 SAMPLES = Delivery(0, Sample(0, 0)), Delivery(1, Sample(0, 0))
@@ -105,10 +106,12 @@ def test_the_command_of_a_kept_folder_is_printed_also_without_a_verdict(tmp_path
 
 
 def run_kept(command: str) -> subprocess.CompletedProcess:
-    """Run the command of ``--keep``, if it opts out of TLC's statistics."""
+    """Run the command of ``--keep``, if it opts out of statistics and shares no folder."""
     (home,) = (word for word in shlex.split(command) if word.startswith("-Duser.home="))
     assert Path(home.partition("=")[2], ".tlaplus", "esc.txt").read_text() == "NO_STATISTICS\n"
-    return subprocess.run(command, shell=True, capture_output=True, text=True)
+    assert home.replace("user.home", "java.io.tmpdir") in shlex.split(command)
+    own = os.environ | {"JAVA_TOOL_OPTIONS": "-XX:+UseParallelGC -XX:TieredStopAtLevel=1"}
+    return subprocess.run(command, shell=True, env=own, capture_output=True, text=True)
 
 
 # Tampered traces
@@ -225,35 +228,74 @@ def test_a_step_beyond_the_bounds_after_a_rest_is_undetermined(ask) -> None:
 
 
 @slow
-def test_a_kept_message_that_delays_a_timer_is_undetermined(ask) -> None:
+def test_a_kept_message_that_delays_a_timer_is_followed(ask) -> None:
     votes = (
         Delivery(0, Received(liar, ViewChange(liar, 6, True, Fraction(0)))) for liar in (2, 3, 4)
     )
     early = Delivery(1, Received(0, replace(PROPOSAL.message, view=6)), 1)
     config = Config(6, 1, EXPERIMENTS, samples=1, keep_early=True)
     steps = *votes, early, Delivery(1, TimeOut(5), 2)
-    assert_lacks(ask(recorded("rounds", *steps, config=config, start_view=5)), "keep early")
+    assert ask(recorded("rounds", *steps, config=config, start_view=5))["verdict"] == "behaviour"
 
 
 @slow
-def test_rounds_without_the_next_sample_are_undetermined(ask) -> None:
+def test_rounds_without_the_next_sample_are_followed(ask) -> None:
     decision = Received(2, Decision(2, 0, 2))
     steps = Delivery(0, decision), Delivery(1, decision, 2)
     config = Config(3, 1, replace(PAPER, decide="obey"))
-    assert_lacks(ask(recorded("rounds", *steps, config=config, start_view=2)), "next sample")
+    assert ask(recorded("rounds", *steps, config=config, start_view=2))["verdict"] == "behaviour"
 
 
-@pytest.mark.parametrize(
-    ("file", "words"),
-    [
-        (CRASH, "crashes"),
-        (RELEASED / "c1434ea" / "twins.itf.json", "unknown setting fault=twins"),
-        (ROOT / "tests" / "traces" / "golden" / "two_words_with_vectors.itf.json", "scores"),
-    ],
-)
-def test_a_run_without_a_model_is_undetermined(ask, file: Path, words: str) -> None:
-    answer = ask(file, "--keep", "kept")
-    assert_lacks(answer, words)
+@slow
+def test_a_broadcast_with_many_losses_is_one_choice(ask) -> None:
+    nodes, config = tuple(range(34)), Config(34, 1, PAPER, samples=1)
+    steps = *(Delivery(node, Sample(0, 0)) for node in nodes), Delivery(1, PROPOSAL, 1)
+    run = Run(config, "lossy", 0, nodes, (dict.fromkeys(nodes, 0),), steps, losses=33)
+    assert ask(claiming(poqi_traces.record(run, None), "termination"))["verdict"] == "confirmed"
+
+
+@slow
+def test_a_crash_within_a_broadcast_is_no_loss(ask) -> None:
+    steps = Delivery(2, Sample(0, 1)), Delivery(2, Crash()), Delivery(1, TimeOut(2), 2)
+    config = Config(3, 1, EXPERIMENTS, samples=1)
+    trace = recorded("lossy", *steps, config=config, start_view=2, fault=CRASH, losses=1)
+    assert ask(trace)["verdict"] == "behaviour"
+    without_crash = replace(trace, snapshots=trace.snapshots[:4] + trace.snapshots[5:])
+    assert_refused(ask(with_snapshot(without_crash, 0)), 4, "round 2 cannot begin")
+
+
+@slow
+def test_an_excerpt_is_judged_only_for_its_sample(ask) -> None:
+    config = Config(3, 1, replace(PAPER, decide="obey"))
+    states = tuple(initial(config, node, 2, 7) for node in (0, 1))
+    steps = tuple(Delivery(node, Received(2, Decision(2, node, 2))) for node in (0, 1))
+    run = Run(config, "asynchronous", 2, (0, 1), ({0: 0, 1: 0},) * 2, steps, start_sample=7)
+    trace = poqi_traces.record(replace(run, excerpt=Excerpt(7, states)), "agreement")
+    assert ask(with_run(trace, excerpt=Excerpt(8, states)))["verdict"] == "not violated"
+
+
+@slow
+def test_scores_that_cannot_be_averaged_are_undetermined(ask) -> None:
+    def prediction(*scores: float) -> Delivery:
+        return Delivery(0, Received(2, NodePrediction(2, Softmax(0, scores), 0)))
+
+    steps = Delivery(0, Sample(0, Softmax(0, (0.6, 0.4)))), prediction(0.6, 0.2, 0.2)
+    trace = recorded("asynchronous", config=Config(3, 1, PAPER, samples=1), deliveries=steps)
+    assert_lacks(ask(trace), "scores of different lengths")
+    assert_refused(ask(with_snapshot(trace, 2, delivery=prediction(0.7, 0.3))), 2, "another state")
+
+
+@pytest.mark.parametrize("start", [{"start_sample": 1}, {"start_rewards": (Fraction(2),) * 2}])
+def test_another_start_is_not_checked(start: dict) -> None:
+    trace = recorded("asynchronous")
+    assert list_unchecked(trace) == []
+    assert list_unchecked(with_run(trace, **start)) == ["the first states"]
+
+
+def test_a_run_without_a_model_is_undetermined(ask) -> None:
+    answer = ask(TWINS, "--keep", "kept")
+    assert_lacks(answer, "unknown setting fault=twins")
+    assert answer["reason"].endswith("checked no step; check the run with poqi trace replay")
     assert answer["is_behaviour"] is None
     assert not Path("kept").exists()
 
@@ -261,8 +303,6 @@ def test_a_run_without_a_model_is_undetermined(ask, file: Path, words: str) -> N
 @pytest.mark.parametrize(
     ("changes", "words"),
     [
-        ({"start_sample": 1}, "a later first sample"),
-        ({"start_rewards": (Fraction(2), Fraction(1))}, "other first rewards"),
         ({"deliveries": (Delivery(0, NextSample(1, 1)),)}, "giving up"),
         ({"deliveries": (Delivery(0, Sample(0, Batch(0, (0,)))),)}, "batches"),
         ({"start_view": 2**31}, "32 bits"),
@@ -280,12 +320,9 @@ def test_only_the_properties_of_the_specification_are_judged() -> None:
     assert name_lacking_property(trace) is None
     assert name_lacking_property(claiming(trace, "validity")) == "the property validity"
     assert name_lacking_property(replace(trace, own_property=stored_property("termination", "")))
-    for other in (
-        with_run(trace, network="partially-synchronous"),
-        with_run(trace, config=replace(TWO_NODES, samples=None)),
-    ):
-        assert "termination" in name_lacking_property(other)
-        assert name_lacking_property(claiming(other, "agreement")) is None
+    timed = with_run(trace, network="partially-synchronous")
+    assert "termination" in name_lacking_property(timed)
+    assert name_lacking_property(claiming(timed, "agreement")) is None
 
 
 # The command
@@ -322,11 +359,11 @@ def test_without_tlc_the_error_says_how_to_get_it(
 
 @slow
 def test_several_files_give_the_highest_status_and_a_folder_each(tmp_path, capsys) -> None:
-    files, kept = map(str, (CRASH, LYING, CUSTOM)), tmp_path / "for tlc"
+    files, kept = map(str, (TWINS, LYING, CUSTOM)), tmp_path / "for tlc"
     assert main(["trace", "validate", *files, "--keep", str(kept), "--max-seconds", "inf"]) == 3
-    crash, lying, _, count, _, command = capsys.readouterr().out.splitlines()
-    assert "nothing is kept" in crash
-    assert lying == f"{LYING}: confirmed: violates agreement"
+    twins, lying, _, count, _, command = capsys.readouterr().out.splitlines()
+    assert "nothing is kept" in twins
+    assert lying.startswith(f"{LYING}: confirmed: violates agreement (profile ")
     assert count == "3 files: 1 undetermined, 1 confirmed, 1 not validated"
     assert [folder.name for folder in kept.iterdir()] == ["2"]
     ran = run_kept(command)

@@ -91,10 +91,8 @@ class CrashingRounds:
         if after.round_over:
             after = after._replace(due=here.due, uncertain=here.uncertain)
         if node in records:
-            outputs, state = (
-                rules.effect(here.state, number).outputs,
-                rules.states.values[after.state],
-            )
+            outputs = rules.effect(here.state, number).outputs
+            state = rules.states.values[after.state]
             records = records | {node: extend_record(records[node], outputs, state, EVERY_FACET)}
         return World(world.predicted, world.nodes | {node: after}, records)
 

@@ -146,8 +146,9 @@ class Model:
         It defines the constants whose values are too complex for a configuration file.
         """
         # Keep lines short, since TLC's parser takes quadratic time in the line length.
+        # TLC evaluates what replaces a constant at each use, but any other definition only once.
         defined = [
-            f"Given_{name} == {value}".replace(", ", ",\n  ")
+            f"Value_{name} == {value}\nGiven_{name} == Value_{name}".replace(", ", ",\n  ")
             for name, value in self.constants.items()
             if _is_term(value)
         ]
