@@ -21,7 +21,6 @@ _SEARCH = {
     "--fault omission": Gone("use --fault byzantine, which can do as much"),
     "--fault twins": Gone("use --fault byzantine, which can do as much"),
     "--fault mutation": Gone("use --fault byzantine, which can do as much"),
-    "--network ordered": Gone("use --network rounds"),
 }
 """Options that ``check``, ``simulate`` and ``explore`` no longer have."""
 

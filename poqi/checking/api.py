@@ -279,7 +279,8 @@ def check(
             repaired one (``hardened`` or ``synchronous``).
         readings: changes to the protocol's rules, such as ``{"name_sample": "yes"}``.
         network: how messages arrive, such as ``asynchronous`` if they can take any time, or
-            ``rounds`` if all messages of a round arrive before the next one begins.  The default is
+            ``rounds`` if all messages of a round arrive before the next one begins.  In
+            ``ordered``, all nodes also get each lie, and all messages in one order.  The default is
             ``asynchronous``, and ``rounds`` for the profile ``synchronous`` or the fault ``crash``.
         predictions: the label that each node predicts, such as ``?AAB``: one letter per node, ``?``
             for a faulty node, and commas between samples.  By default every pattern is searched.

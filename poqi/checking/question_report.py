@@ -21,6 +21,7 @@ from poqi.checking.scope import Scope
 from poqi.checking.scope_text import (
     describe_bounds,
     describe_faults,
+    describe_order,
     describe_premises,
     describe_protocol,
     describe_scope,
@@ -45,7 +46,7 @@ from poqi_common.words import joined
 from poqi_core.properties import EVERY_PROPERTY
 from poqi_traces import Trace
 
-_USERS_LIMITS = Resource.SECONDS, Resource.STATES, Resource.CTRL_C
+_USERS_LIMITS = Resource.SECONDS, Resource.STATES, Resource.WORK, Resource.CTRL_C
 
 
 @dataclass(frozen=True)
@@ -133,6 +134,7 @@ class QuestionReport(TableReport):
             [*spell_notes([self], is_verbose=is_verbose), *self.advise(is_verbose)],
             [] if is_verbose else describe_premises([scope]),
             status=self.status.value,
+            order=describe_order(scope.question),
         )
 
     def advise(self, is_verbose: bool) -> Iterator[str]:

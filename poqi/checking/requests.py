@@ -22,7 +22,14 @@ from poqi.arguments.values import (
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError, parse_patterns
 from poqi_checker.poqi_protocol.planner.shortest import work_for_shortest
-from poqi_checker.question import ENGINES, Question, properties_named
+from poqi_checker.question import (
+    ENGINES,
+    ORDERED,
+    QUESTION_NETWORKS,
+    Question,
+    explain_need_for_rounds,
+    properties_named,
+)
 from poqi_checker.random_runs import Series
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
@@ -30,7 +37,7 @@ from poqi_common.resources import affordable_mebibytes, cores
 from poqi_core.config import ConfigError
 from poqi_core.properties import EVERY_PROPERTY, IN_TRACES, Property
 from poqi_core.readings import HARDENED, Readings, profile_named
-from poqi_core.runs.faults_and_networks import FAULTS, NETWORKS, Partition, parse_partition
+from poqi_core.runs.faults_and_networks import FAULTS, Partition, parse_partition
 
 if TYPE_CHECKING:
     from _typeshed import DataclassInstance
@@ -87,7 +94,7 @@ class QuestionRequest:
         values["profile"] = str(self.profile)
         values["fault"] = check_choice("fault", self.fault, FAULTS)
         if self.network is not None:
-            values["network"] = check_choice("network", self.network, NETWORKS)
+            values["network"] = check_choice("network", self.network, QUESTION_NETWORKS)
         select_readings(self.profile, self.readings)
 
     @property
@@ -295,6 +302,8 @@ class RuleComparisonRequest:
             raise CommandError("--trace is not supported here; use poqi check with one --property")
         if isinstance(self.check, CheckRequest) and self.check.coverage:
             raise CommandError("--coverage is not supported here; use poqi check --coverage")
+        if isinstance(self.check, CheckRequest) and self.check.question.network == ORDERED:
+            raise CommandError(explain_need_for_rounds("a comparison"))
 
 
 @dataclass(frozen=True)

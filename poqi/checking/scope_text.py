@@ -19,11 +19,12 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     PropertyResult,
     QuestionResult,
 )
-from poqi_checker.question import Question
+from poqi_checker.question import ORDERED, Question
 from poqi_checker.verdict import Verdict
 from poqi_common.words import counted, joined
 from poqi_core.readings import PROFILES
 from poqi_core.runs.faults_and_networks import NONE, has_rounds
+from poqi_traces.common_order import COMMON_ORDER
 from poqi_traces.text.words import node_names
 
 LEFT_TO_CI = "PoQI's test suite covers the rest"
@@ -42,6 +43,7 @@ _NETWORKS = {
         ", in which nodes keep early messages",
     ),
     "rounds": ("lock-step rounds", " (the synchrony that the paper assumes)"),
+    ORDERED: (f"lock-step rounds {COMMON_ORDER}", ""),
 }
 """Network -> its name, and what the whole scope adds."""
 
@@ -57,6 +59,8 @@ def describe_scope(scope: Scope) -> str:
             f"proved {describe_proved_code(scope)}",
             f"only tested: {_describe_tested_code(scope)}",
         ]
+    if CheckMethod.ORDERED in scope.answer.methods:
+        parts.append(CheckMethod.ORDERED.value)
     parts += [words for _, words in _list_termination(scope)]
     return f"{'; '.join([*parts, *_list_trusted(scope)])}."
 
@@ -65,7 +69,7 @@ def describe_runs(scope: Scope) -> str:
     """Describe the runs that a question covers: protocol, network, predictions and faults."""
     question = scope.question
     network = _describe_network(question)
-    if question.network == "rounds":
+    if question.network in ("rounds", ORDERED):
         network = f"network of {network}"
     predictions = _describe_predictions(scope)
     if question.predictions is not None:
@@ -104,6 +108,17 @@ def describe_bounds(scope: Scope) -> str:
     network = _describe_network(question, is_short=True)
     bounds = [labels] if question.config.has_broadcast else [length, labels]
     return f"{network}; {', '.join([counted(question.samples, 'sample'), *bounds])}"
+
+
+def describe_order(question: Question) -> list[str]:
+    """Return what the network ``ordered`` grants, and the reading that decides its verdicts."""
+    if not question.is_ordered:
+        return []
+    when = "when it comes back" if question.config.own_votes_return else "as soon as it sends it"
+    return [
+        "each lie reaches all nodes, and all nodes handle a round's messages in one order",
+        f"a node counts its own commit {when}: own_vote={question.readings.own_vote}",
+    ]
 
 
 def describe_any_size(scope: Scope) -> list[str]:
@@ -348,6 +363,8 @@ def _describe_length(scope: Scope, each: str, *, is_short: bool = False) -> str:
 def _describe_network(question: Question, *, is_short: bool = False) -> str:
     if question.network in _NETWORKS:
         name, remark = _NETWORKS[question.network]
+        if question.is_ordered:
+            remark = f" ({'; '.join(describe_order(question))})"
         return name if is_short else name + remark
     partition = question.partition
     besides = "" if partition is None else f" besides the partition {partition.text()}"

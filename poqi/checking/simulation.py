@@ -14,6 +14,7 @@ from poqi.checking.scope_table import scope_table
 from poqi.checking.scope_text import (
     describe_bounds,
     describe_faults,
+    describe_order,
     describe_protocol,
     describe_runs,
     list_runs,
@@ -156,6 +157,8 @@ class SimulationReport(TableReport):
         """Return the command that shrinks and shows the saved run."""
         if file is None:
             return ""
+        if self.scope.question.is_ordered:  # A shorter run may lack the common order.
+            return super().point_to_run(name, file)
         return f"Counterexample to {name}: poqi trace shrink {shlex.quote(str(file))} | poqi show -"
 
     def build_table(self, *, is_verbose: bool = False) -> VerdictTable:
@@ -174,6 +177,7 @@ class SimulationReport(TableReport):
             [(describe_bounds(scope), [entry.as_row() for entry in entries])],
             [effort],
             ["Finding nothing in random runs proves nothing."],
+            order=describe_order(scope.question),
         )
 
     def list_fields(self, trace_file: Path | None) -> dict[str, object]:

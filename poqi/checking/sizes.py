@@ -15,7 +15,7 @@ from poqi_checker.answer import answer
 from poqi_checker.budget import STOP_REASONS, Resource
 from poqi_checker.instance import QuestionError
 from poqi_checker.progress import Progress, SearchProgress
-from poqi_checker.question import Question
+from poqi_checker.question import ORDERED, Question, explain_need_for_rounds
 from poqi_checker.verdict import Verdict
 from poqi_common.errors import CommandError, Exit
 from poqi_common.interrupt import interrupted
@@ -60,6 +60,8 @@ class SizesRequest:
     search: SearchSettings = field(default_factory=SearchSettings)
 
     def __post_init__(self) -> None:
+        if self.question.network == ORDERED:
+            raise CommandError(explain_need_for_rounds("a table of sizes"))
         if len(self.nodes) * len(self.faults) > MOST_SIZES:
             raise CommandError(f"-n and -f name more than {MOST_SIZES:,} sizes; name fewer")
         if all(size.is_too_small for size in self.sizes):

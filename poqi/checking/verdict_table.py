@@ -44,6 +44,7 @@ class VerdictTable(NamedTuple):
         premises: the sentences on what the verdicts assume, or have only tested.
         pointer: a sentence that leads to a counterexample.
         status: the exit status, if it rests on the one group; else None.
+        order: the lines on the network ``ordered``; empty for any other.
     """
 
     protocol: str
@@ -53,6 +54,7 @@ class VerdictTable(NamedTuple):
     premises: Sequence[str] = ()
     pointer: str = ""
     status: int | None = None
+    order: Sequence[str] = ()
 
     @property
     def rows(self) -> list[Row]:
@@ -65,7 +67,7 @@ def format_table(table: VerdictTable) -> str:
     # The bounds of a single question join the first line, if they fit.
     title = f"{table.protocol}, {table.groups[0][0]}"
     has_title = len(table.groups) == 1 and len(title) <= WIDTH
-    lines = [title if has_title else table.protocol, table.faults]
+    lines = [title if has_title else table.protocol, table.faults, *table.order]
     names = max(len(row.name) for row in table.rows)
     verdicts = max(len(row.verdict) for row in table.rows)
     explained: dict[str, list[str]] = defaultdict(list)

@@ -21,7 +21,7 @@ import sys
 from itertools import count
 from pathlib import Path
 
-from poqi.checking.recorded import read_run, read_text_of_run
+from poqi.checking.recorded import RecordedPoqiRun, read_run, read_text_of_run
 from poqi.options.recorded import add_protocol_file_option
 from poqi_common.errors import CommandError, Exit
 from poqi_common.output import (
@@ -35,6 +35,7 @@ from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_message
 from poqi_common.words import counted
 from poqi_traces import TraceError
+from poqi_traces.common_order import COMMON_ORDER, MAY_HAVE_LOST_ORDER
 from poqi_traces.text.titles import violated_in_words
 
 
@@ -68,6 +69,8 @@ def run(arguments: argparse.Namespace) -> int:
     steps = counted(left, "step")
     outcome = recorded.outcome() if recorded.reached else violated_in_words(recorded.violated or "")
     summary = f"{recorded.name}: {outcome} in {steps}{gain}"
+    if isinstance(recorded, RecordedPoqiRun) and COMMON_ORDER in recorded.trace.origin.scope:
+        summary += f"\n{MAY_HAVE_LOST_ORDER}"
     if output == STANDARD_STREAM and sys.stdout.isatty():
         print(read_text_of_run(text).text(everything=False), end="\n\n")
         print_message(f"{summary}\nTo save this run:\n  {_spell_saving(arguments)}")

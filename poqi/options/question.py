@@ -7,9 +7,9 @@ from pathlib import Path
 from poqi.arguments.nodes import list_nodes
 from poqi.checking.requests import QuestionRequest
 from poqi.options.common import add_readings_options
-from poqi_checker.question import Question
+from poqi_checker.question import QUESTION_NETWORKS, Question
 from poqi_common.errors import CommandError
-from poqi_core.runs.faults_and_networks import FAULTS, NETWORKS
+from poqi_core.runs.faults_and_networks import FAULTS
 
 _SPELLINGS = {"faulty": "-f", "byzantine": "--faulty-nodes"}
 """Name of an argument -> its option, where that is spelled differently."""
@@ -18,7 +18,7 @@ _SPELLINGS = {"faulty": "-f", "byzantine": "--faulty-nodes"}
 def add_question_options(parser: argparse.ArgumentParser) -> None:
     """Declare the options that select the runs to search and the properties to check."""
     add_protocol_options(parser)
-    add_instance_options(parser, NETWORKS)
+    add_instance_options(parser, QUESTION_NETWORKS)
     parser.add_argument(
         "--labels",
         type=int,

@@ -19,6 +19,7 @@ from poqi_common.interrupt import interrupted
 from poqi_core.messages.prediction import ABSTAINS, Label
 from poqi_core.properties import Property
 from poqi_core.runs.run import Delivery, Run
+from poqi_traces.common_order import COMMON_ORDER, MAY_HAVE_LOST_ORDER
 from poqi_traces.ongoing import Step
 from poqi_traces.poqi_run import PoqiRun, ends_with_open_sample
 from poqi_traces.recording import record, replay
@@ -153,7 +154,10 @@ def shrink(trace: Trace) -> Trace:
     with suppress(KeyboardInterrupt):
         shrinker.shrink()
     run = shrinker.in_readable_order()
-    return record(run, entry, profile=origin.profile, scope=origin.scope, command=origin.command)
+    scope = origin.scope
+    if COMMON_ORDER in scope and MAY_HAVE_LOST_ORDER not in scope:
+        scope += f" {MAY_HAVE_LOST_ORDER}"
+    return record(run, entry, profile=origin.profile, scope=scope, command=origin.command)
 
 
 class _Size(NamedTuple):

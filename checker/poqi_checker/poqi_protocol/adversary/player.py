@@ -8,6 +8,7 @@ from typing import NamedTuple, TypeAlias
 
 from poqi_checker.budget import check_budget, count_work
 from poqi_checker.poqi_protocol.results.counterexamples import RuleError, require_same_result
+from poqi_core.config import Config
 from poqi_core.history import Record
 from poqi_core.messages.events import Crash, Event, Received
 from poqi_core.node.state import NodeState
@@ -31,6 +32,19 @@ nodes in each view or ballot."""
 
 class RuleRaisesError(RuleError):
     """An edited rule raises an exception, though ``step`` must have a result for every event."""
+
+
+def checked_step(config: Config, state: NodeState, event: Event) -> Result:
+    """Return the result of ``step``, with the errors of :meth:`Player.effect`."""
+    check_budget()
+    try:
+        return step(config, state, event)
+    except Exception as error:
+        frame = traceback.extract_tb(error.__traceback__)[-1]
+        raise RuleRaisesError(
+            f"a rule raises {error!r} ({Path(frame.filename).name}, line {frame.lineno}) when "
+            f"node {state.node} gets {event}; let it ignore that event with a reason instead"
+        ) from error
 
 
 class RandomRun(NamedTuple):
@@ -82,15 +96,7 @@ class Player:
             ExhaustedError: the budget of the running search is used up.
             RuleRaisesError: the protocol's code raises an exception.
         """
-        check_budget()
-        try:
-            return step(self.execution.run.config, self.execution.states[node], event)
-        except Exception as error:
-            frame = traceback.extract_tb(error.__traceback__)[-1]
-            raise RuleRaisesError(
-                f"a rule raises {error!r} ({Path(frame.filename).name}, line {frame.lineno}) when "
-                f"node {node} gets {event}; let it ignore that event with a reason instead"
-            ) from error
+        return checked_step(self.execution.run.config, self.execution.states[node], event)
 
     def take(self, node: int, event: Event, effect: Result) -> ExecutedStep | None:
         """Deliver ``event``, which has ``effect``; None if it does nothing or is not possible.
@@ -115,6 +121,16 @@ class Player:
         require_same_result(delivery, effect, (executed.after, executed.outputs))
         self.deliveries.append(delivery)
         return executed
+
+    def follow(self, events: Sequence[tuple[int, Event]]) -> None:
+        """Deliver each event to its node, also one that does nothing, and then judge the run."""
+        before = dict(self.execution.records)
+        for node, event in events:
+            check_budget()
+            self.deliveries.append(Delivery(node, event, self.round))
+            self.execution.perform(self.deliveries[-1])
+        if self.execution.records != before:
+            self.judge()
 
     def next_round(self) -> None:
         """End the lock-step round, or the present time, and begin the next."""

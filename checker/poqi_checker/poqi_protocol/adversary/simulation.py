@@ -1,7 +1,7 @@
 """The one source of random runs of PoQI, for ``poqi simulate`` and ``poqi check``.
 
 Most runs go phase by phase (:mod:`.phases`).  A shape finds only what it was shaped for, so the
-others are uniform (:mod:`.uniform`).
+others are uniform (:mod:`.uniform`).  The network ``ordered`` has its own (:mod:`.ordered_runs`).
 
 A run depends only on the seed and its number, so results do not depend on the number of processes.
 """
@@ -22,6 +22,7 @@ from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.adversary.ballots import BallotAdversary
 from poqi_checker.poqi_protocol.adversary.broadcast import RelayAdversary
 from poqi_checker.poqi_protocol.adversary.inputs import Inputs, draw_instance
+from poqi_checker.poqi_protocol.adversary.ordered_runs import play_in_order, up_to_ordered_violation
 from poqi_checker.poqi_protocol.adversary.phases import Adversary, play_by_phases
 from poqi_checker.poqi_protocol.adversary.player import (
     Player,
@@ -84,6 +85,8 @@ def run_of(
         ExhaustedError: the budget of the running search is used up.
         RuleError: an edited rule raises an exception, or is not deterministic.
     """
+    if question.is_ordered:
+        return play_in_order(instance, properties, random)
     if question.network != PARTIALLY_SYNCHRONOUS:
         return _played(question, instance, properties, random, aim)
     at_any_time = [entry for entry in properties if not entry.when_stuck]
@@ -100,6 +103,12 @@ def run_of(
         violated=frozenset(entry.name for entry in judged if is_violated(execution, entry)),
         vacuous=frozenset(entry.name for entry in properties if entry not in asked),
     )
+
+
+def cut_at_violation(question: Question, run: Run, entry: Property) -> Run:
+    """Return a run of :func:`run_of` up to its first violation of ``entry``."""
+    cut = up_to_ordered_violation if question.is_ordered else up_to_violation
+    return cut(run, entry)
 
 
 def _played(
@@ -276,7 +285,8 @@ def simulate(
         result = SimulatedProperty(name, drawn.violations[name], drawn.counts[f"vacuous {name}"])
         if name in drawn.first:
             index, run = drawn.first[name]
-            result = result._replace(number=series.first + index, run=up_to_violation(run, entry))
+            run = cut_at_violation(question, run, entry)
+            result = result._replace(number=series.first + index, run=run)
         results.append(result)
     steps, decided = drawn.counts["steps"], drawn.counts["decided"]
     return Simulated(tuple(results), drawn.runs, steps, decided, time.monotonic() - series.started)

@@ -76,7 +76,7 @@ def by_one_node(answer: PartialAnswer, question: Question) -> None:
             answer.count_shared(visited)
             result = _holding(INTEGRITY, CheckMethod.ONE_NODE, visited)
             occurs = _liars_can_follow(question) and _occurs(question, [unanimous], INTEGRITY)
-            _take(answer, result, occurs or _occurs_in_a_random_run(question, INTEGRITY))
+            _take(answer, result, occurs or occurs_in_a_random_run(question, INTEGRITY))
 
 
 def _only_bounds(instance: Instance, labels: int) -> Instance:
@@ -195,7 +195,7 @@ def _occurs(question: Question, instances: Sequence[Instance], entry: Property) 
     """Return whether a real run gets so far that ``entry`` could fail."""
     if _liars_can_follow(question):
         return any(_occurs_without_faults(question, case, entry) for case in instances)
-    return _occurs_in_a_random_run(question, entry)
+    return occurs_in_a_random_run(question, entry)
 
 
 def _liars_can_follow(question: Question) -> bool:
@@ -213,7 +213,9 @@ def _occurs_without_faults(question: Question, instance: Instance, entry: Proper
     return guarded(entry).occurs({node: records[node] for node in instance.honest})
 
 
-def _occurs_in_a_random_run(question: Question, entry: Property) -> bool:
+def occurs_in_a_random_run(question: Question, entry: Property) -> bool:
+    """Return whether a random run of ``question`` gets so far that ``entry`` could fail."""
+
     def occurrence(records: Records, predicted: Predicted) -> Violation | None:
         return Violation("it could fail now", ()) if entry.occurs(records) else None
 

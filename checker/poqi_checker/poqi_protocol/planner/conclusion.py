@@ -135,9 +135,12 @@ def _doubt_large_edits(answer: PartialAnswer, question: Question) -> None:
 
 
 def _shorten(answer: PartialAnswer, question: Question) -> None:
-    """Shorten the counterexamples, and give them the network of the whole question."""
+    """Shorten the counterexamples, and give them the network of the whole question.
+
+    An ordered run stays as it is, a run in rounds: a shorter one may lack the common order.
+    """
     found = replace(answer.found, results=_results(answer, question), seconds=answer.seconds)
-    if all(result.run is None for result in found.results):
+    if question.is_ordered or all(result.run is None for result in found.results):
         return
     if found.exhausted in (None, Resource.PROPERTIES) and found.forbidden_step is None:
         # Only then are its cases searched for a shorter run.

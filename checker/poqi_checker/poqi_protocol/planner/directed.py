@@ -18,8 +18,12 @@ from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.adversary.inputs import draw_instance
-from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError, up_to_violation
-from poqi_checker.poqi_protocol.adversary.simulation import draw_divided_instance, run_of
+from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
+from poqi_checker.poqi_protocol.adversary.simulation import (
+    cut_at_violation,
+    draw_divided_instance,
+    run_of,
+)
 from poqi_checker.poqi_protocol.results.cache import has_passed, note_passes
 from poqi_checker.poqi_protocol.results.counterexamples import confirm
 from poqi_checker.question import Question
@@ -114,7 +118,7 @@ class RandomRuns:
             self._plan_repeats(instance, seed)
         for entry in asked:
             if drawn is not None and entry.name in drawn.violated:
-                run = up_to_violation(drawn.run, entry)
+                run = cut_at_violation(self.question, drawn.run, entry)
                 confirm(run, entry)
                 self.violations[entry.name] = instance, run
         return instance

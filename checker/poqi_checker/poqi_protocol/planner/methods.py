@@ -20,6 +20,7 @@ from typing import NamedTuple
 
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.planner import (
+    common_order,
     delivery,
     first_runs,
     known_attack,
@@ -163,9 +164,27 @@ METHODS = (
 """From the quickest to the most general."""
 
 
+def _is_safety(question: Question, entry: Property) -> bool:
+    return not entry.when_stuck
+
+
+def _by_verdict_in_rounds(answer: PartialAnswer, question: Question) -> None:
+    common_order.by_verdict_in_rounds(answer, question, ask_in_order)
+
+
+ORDERED_METHODS = (
+    MethodRow("the network's assumption", _is_about_losses, _none, delivery.by_assumption),
+    MethodRow("random runs", _is_searchable, _none, first_runs.by_first_runs),
+    MethodRow("the verdict in rounds", _is_safety, _none, _by_verdict_in_rounds),
+    MethodRow("further random runs", _is_searchable, _none, first_runs.by_further_runs),
+    MethodRow("the ordered search", _is_searchable, _none, common_order.by_ordered_search),
+)
+"""The rows for the network ``ordered``, in which a run of any other method may not be possible."""
+
+
 def ask_in_order(answer: PartialAnswer) -> None:
     """Ask each method for the properties that are still open, until a limit is reached."""
-    for method in METHODS:
+    for method in ORDERED_METHODS if answer.question.is_ordered else METHODS:
         with answer.up_to_a_limit():
             ask(method, answer)
     if answer.found.exhausted is Resource.STATES:  # A quick search was to spare these runs.

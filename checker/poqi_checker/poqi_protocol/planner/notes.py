@@ -129,9 +129,10 @@ def _notes_on_rules(question: Question, answer: QuestionResult) -> Iterator[_Not
         )
     for result in answer.results:
         if result.method is CheckMethod.RUN_AFTER_SEARCH:
+            advice = "" if question.is_ordered else ", so trust only --engine full"
             yield _Note(
                 f"a random run violates {result.name}, though the search found no such run: these "
-                "rules break a premise of its reductions, so trust only --engine full"
+                f"rules break a premise of its reductions{advice}"
             )
     reasons = {obstacle.reason for result in answer.results for obstacle in result.obstacles}
     if answer.states and SAMPLES_INTERACT in reasons:
@@ -168,7 +169,7 @@ def _notes_on_rules(question: Question, answer: QuestionResult) -> Iterator[_Not
 
 def _would_go_by_views(question: Question) -> bool:
     """Return whether the shipped rules would be explored one view at a time for some property."""
-    if question.engine != "auto":
+    if question.engine != "auto" or question.is_ordered:
         return False
     if INTEGRITY in question.properties and question.samples > 1:
         return obstacle_in_readings(question) is None

@@ -45,6 +45,8 @@ def work_for_shortest(nodes: int) -> int:
 
 def shrink_runs(question: Question, found: QuestionResult, limits: Limits) -> QuestionResult:
     """Return ``found`` with counterexamples that lack their needless steps."""
+    if question.is_ordered:  # A shorter run may lack the common order.
+        return found
     return _shrink_within(question, found, limits, _allow_shrinking(found, limits))
 
 

@@ -53,6 +53,10 @@ class CheckMethod(Enum):
     ONE_LABEL = "the ballots were searched with one label, and every outcome ends its sample"
     FULL = "every interleaving of each case was searched"
     FAST = "every interleaving of each case was searched, in compiled code"
+    ORDERED = (
+        "the search of ordered runs leaves out a lie that changes no node at once, and postpones a "
+        "liar's prepare or commit that is only counted until an honest node is in that tally"
+    )
 
 
 SINGLE_RUNS = frozenset({CheckMethod.KNOWN_ATTACK, CheckMethod.RANDOM_RUN})
@@ -70,6 +74,7 @@ _ENGINES = {
     ),
     **dict.fromkeys((CheckMethod.BROADCAST, CheckMethod.EVIDENCE, CheckMethod.REDUCED), "reduced"),
     CheckMethod.ONE_LABEL: "reduced",
+    CheckMethod.ORDERED: "reduced",
     CheckMethod.FULL: "full",
     CheckMethod.FAST: "fast",
 }
@@ -87,6 +92,7 @@ _METHOD_NAMES = {
     **dict.fromkeys((CheckMethod.COMPOSED, CheckMethod.EVIDENCE), "compositional search"),
     **dict.fromkeys((CheckMethod.REDUCED, CheckMethod.ONE_LABEL), "search with reductions"),
     **dict.fromkeys((CheckMethod.FULL, CheckMethod.FAST), "plain search"),
+    CheckMethod.ORDERED: "ordered search",
 }
 
 

@@ -1,0 +1,253 @@
+"""Search the runs of the network ``ordered``, breadth first.
+
+Cases that differ only in their predictions pass through many of the same states.  So they are
+searched together: each state has a bit mask of the cases that reach it, and a round that hands out
+samples splits that mask by their labels.  Each case keeps exactly its own states.
+
+The search leaves out two kinds of lies:
+
+- A lie that changes no node at once.  Such a lie could only wait at the nodes.
+- A prepare or commit that a node only counts, until an honest node is in the same tally.  Liars
+  alone are no quorum, so the lie can as well come then.  This is the one *reduction*.
+
+As every search does, it skips the messages that the rules say they ignore (:mod:`.premises`).
+"""
+
+from collections import OrderedDict, defaultdict
+from collections.abc import Iterator, Sequence
+from functools import cache
+from typing import NamedTuple
+
+from poqi_checker.budget import Budget, ExhaustedError, check_budget, count_work
+from poqi_checker.engine.transition_table import acyclic
+from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.adversary.byzantine import label_messages
+from poqi_checker.poqi_protocol.adversary.ordered_rounds import Move, OrderedRounds, Packet, World
+from poqi_checker.poqi_protocol.assumptions.other_views import heeds_other_views
+from poqi_checker.poqi_protocol.monolithic.observers import RecordObserver
+from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
+from poqi_checker.poqi_protocol.monolithic.rounds import SharedRules
+from poqi_checker.poqi_protocol.results.verdicts import Status
+from poqi_core.history import Record, extend_record
+from poqi_core.interning import Numbering
+from poqi_core.messages.events import Received
+from poqi_core.messages.message_types import LABEL_MESSAGES, Commit, Prepare, view_of
+from poqi_core.messages.prediction import label_of
+from poqi_core.node.counted_messages import senders
+from poqi_core.node.state import awaited_sample
+from poqi_core.node.step_outputs import AppliedRule
+from poqi_core.properties import Property
+from poqi_core.runs.lock_step_rounds import NodeInRound
+from poqi_core.runs.run import Delivery, Run
+
+_WORK_OF_A_STEP = 10
+"""The work of one event at one node."""
+
+
+class _State(NamedTuple):
+    """A world, and the number of each node's record."""
+
+    world: World
+    records: tuple[int, ...]
+
+
+class OrderedSearch:
+    """The search of some cases, which have the same faulty nodes and the same labels for liars.
+
+    Attributes:
+        violations: the name of each violated property -> a case, and its run up to the whole move
+            that violates the property.
+        transitions: the number of moves so far.
+    """
+
+    def __init__(
+        self, cases: Sequence[Instance], properties: Sequence[Property], *, reduces: bool = True
+    ) -> None:
+        """Prepare the search; ``reduces=False`` is the plain way, against which it is tested."""
+        self.violations: dict[str, tuple[Instance, Run]] = {}
+        self.transitions = 0
+        self._cases, self._properties = cases, properties
+        first, config = cases[0], cases[0].config
+        self._reduces = reduces and len(first.byzantine) < config.quorum
+        self._skips_ignored = ignored_events_have_no_effect(config)
+        self._rules = SharedRules(first.run("rounds", ()))
+        self._rounds = OrderedRounds(self._rules, first.honest)
+        self._observers = [RecordObserver(case, properties) for case in cases]
+        self._records: Numbering[Record] = Numbering()
+        self._start = _State(
+            self._rounds.start, (self._records.number(Record()),) * len(first.honest)
+        )
+        self._origins: dict[_State, list[tuple[int, _State]]] = {}
+        """State -> some cases, and the state from which these have first reached it."""
+        self._judged: dict[tuple[tuple[int, ...], bool], int] = defaultdict(int)
+        self._is_cut_off = False
+        self._all_lies = list(label_messages(first)) if first.fault.forges else []
+        self._lies_of_view = cache(self._list_lies_of_view)
+        self._lies = cache(self._list_lies)
+        self._split = cache(self._split_cases)
+        self._observe = cache(self._extend_record)
+        self._ignores = cache(self._rounds.ignores)
+
+    def explore(self, budget: Budget) -> None:
+        """Search until all states are visited, or all properties are violated.
+
+        Raises:
+            ExhaustedError: the budget is used up; the violations so far are kept.
+        """
+        every_case = (1 << len(self._cases)) - 1
+        self._judge(self._start, every_case, is_stuck=False)
+        reached = {self._start: every_case}
+        queue = OrderedDict(reached)
+        while queue and len(self.violations) < len(self._properties):
+            state, cases = queue.popitem(last=False)
+            known = len(reached)
+            for move, some in self._list_moves(state, cases):
+                after = self._state_after(state, move)
+                self.transitions += 1
+                count_work(_WORK_OF_A_STEP * len(after.records))
+                if move.begins_round and after == state:
+                    self._judge_rest(state, some)
+                elif new := some & ~reached.get(after, 0):
+                    reached[after] = reached.get(after, 0) | new
+                    queue[after] = queue.get(after, 0) | new
+                    self._origins.setdefault(after, []).append((new, state))
+                    self._judge(after, new, is_stuck=False)
+            if not (budget.count(0) and budget.spend(len(reached) - known, 0)):
+                raise ExhaustedError
+
+    def list_findings(self, entry: Property) -> dict[Instance, Status]:
+        """Return the result of each case, for a property that a whole search has not violated."""
+        if entry.when_stuck and (self._is_cut_off or not acyclic(self._rules.transitions())):
+            return dict.fromkeys(self._cases, Status.BEYOND)
+        findings = {}
+        for case, observer in zip(self._cases, self._observers, strict=True):
+            is_tested = entry.name in observer.could_fail and entry.premise(
+                case.predicted_by_honest
+            )
+            findings[case] = Status.HOLDS if is_tested else Status.VACUOUS
+        return findings
+
+    # The moves
+
+    def _list_moves(self, state: _State, cases: int) -> Iterator[tuple[Move, int]]:
+        """Yield each move, with those of the ``cases`` in which it is possible."""
+        rounds, world = self._rounds, state.world
+        for index in rounds.list_deliverable(world):
+            yield rounds.deliver(world, index), cases
+        if not world.due:
+            awaited = tuple(awaited_sample(rounds.state_of(node)) for node in world.nodes)
+            for rules, alike in self._split(awaited):
+                if cases & alike:
+                    yield rounds.begin_round(world, rules), cases & alike
+        if state != self._start:
+            for lie in sorted({lie for node in world.nodes for lie in self._lies(node.state)}):
+                yield rounds.broadcast(world, lie), cases
+
+    def _split_cases(self, awaited: tuple[int | None, ...]) -> list[tuple[SharedRules, int]]:
+        """Group the cases by the labels of the ``awaited`` samples; each group has its rules."""
+        groups: dict[tuple[int | None, ...], int] = defaultdict(int)
+        first = self._cases[0]
+        due = [
+            (sample, node)
+            for sample, node in zip(awaited, first.honest, strict=True)
+            if sample is not None and sample < len(first.predicted)
+        ]
+        for index, case in enumerate(self._cases):
+            groups[tuple(case.predicted[sample][node] for sample, node in due)] |= 1 << index
+        runs = {
+            mask: self._cases[mask.bit_length() - 1].run("rounds", ()) for mask in groups.values()
+        }
+        return [(self._rules.with_predictions_of(run), mask) for mask, run in runs.items()]
+
+    def _list_lies(self, state: int) -> list[int]:
+        """Return the lies that are broadcast for the sake of a node in ``state``."""
+        tried = self._lies_of_view(self._rules.states.values[state].view)
+        count_work(_WORK_OF_A_STEP * len(tried))
+        lies = self._rules.effective(NodeInRound(state), tried)
+        return [lie for lie in lies if not (self._reduces and self._can_come_later(state, lie))]
+
+    def _list_lies_of_view(self, view: int) -> list[int]:
+        tries_all = not self._skips_ignored or heeds_other_views(self._cases[0].config)
+        lies = []
+        for lie in self._all_lies:
+            assert isinstance(lie.message, LABEL_MESSAGES)
+            if tries_all or view_of(lie.message) == view:
+                lies.append(self._rules.events.number(lie))
+        return lies
+
+    def _can_come_later(self, state: int, lie: int) -> bool:
+        """Return whether the node only counts ``lie``, in a tally without an honest node."""
+        event, log = self._rules.events.values[lie], self._rules.states.values[state].log
+        match event:
+            case Received(message=Prepare(label=label, final=final)):
+                tally = senders(log.prepares, label, label_of(final))
+            case Received(message=Commit(final=final)):
+                tally = senders(log.commits, label_of(final), label_of(final))
+            case _:
+                return False
+        if any(tally >> node & 1 for node in self._cases[0].honest):
+            return False
+        return all(isinstance(one, AppliedRule) for one in self._rules.effect(state, lie).outputs)
+
+    def _state_after(self, state: _State, move: Move) -> _State:
+        world, records = move.world, list(state.records)
+        for place, before, event in move.steps:
+            records[place] = self._observe(records[place], before, event)
+        if self._skips_ignored:
+            world = World(
+                world.nodes, self._heeded(world, world.due), self._heeded(world, world.sent)
+            )
+        return _State(world, tuple(records))
+
+    def _heeded(self, world: World, packets: tuple[Packet, ...]) -> tuple[Packet, ...]:
+        """Return ``packets`` without those that all their recipients ignore."""
+        kept = []
+        for packet in packets:
+            for place in packet.places:
+                if not self._ignores(world.nodes[place].state, packet.event):
+                    kept.append(packet)
+                    break
+        return tuple(kept)
+
+    def _extend_record(self, record: int, state: int, event: int) -> int:
+        effect, facets = self._rules.effect(state, event), self._observers[0].facets
+        before, after = self._records.values[record], self._rules.states.values[effect.state]
+        return self._records.number(extend_record(before, effect.outputs, after, facets))
+
+    # The properties
+
+    def _judge_rest(self, state: _State, cases: int) -> None:
+        """Judge a state in which nothing happens without a further lie."""
+        if self._rounds.is_within_limits(state.world):
+            self._judge(state, cases, is_stuck=True)
+        else:
+            self._is_cut_off = True
+
+    def _judge(self, state: _State, cases: int, *, is_stuck: bool) -> None:
+        new = cases & ~self._judged[state.records, is_stuck]
+        self._judged[state.records, is_stuck] |= new
+        while new:
+            check_budget()
+            index = new.bit_length() - 1
+            new ^= 1 << index
+            case, records = self._cases[index], [self._records.values[one] for one in state.records]
+            broken = set(self._observers[index].broken(records, stuck=is_stuck)) - {
+                *self.violations
+            }
+            for entry in self._properties:
+                if entry.name in broken and entry.premise(case.predicted_by_honest):
+                    self.violations[entry.name] = case, self._rebuild_run(state, index)
+
+    def _rebuild_run(self, state: _State, index: int) -> Run:
+        """Return the run in which the case with this ``index`` has reached ``state``."""
+        case, moves = 1 << index, []
+        while state != self._start:
+            before = next(origin for cases, origin in self._origins[state] if cases & case)
+            possible = (move for move, _ in self._list_moves(before, case))
+            moves.append(next(one for one in possible if self._state_after(before, one) == state))
+            state = before
+        number, deliveries = -1, []
+        for move in reversed(moves):
+            number += move.begins_round
+            deliveries += [Delivery(*pair, number) for pair in self._rounds.list_events(move)]
+        return self._cases[index].run("rounds", tuple(deliveries))

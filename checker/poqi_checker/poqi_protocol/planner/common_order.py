@@ -1,0 +1,176 @@
+"""Two methods for the network ``ordered``: the verdict in rounds, and a search.
+
+Every ordered run is a run in rounds.  So a ``holds`` of safety carries over from rounds, and a
+violation does not.
+"""
+
+import time
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
+from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.adversary.ordered_runs import up_to_ordered_violation
+from poqi_checker.poqi_protocol.planner.all_cases import occurs_in_a_random_run
+from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
+from poqi_checker.poqi_protocol.planner.searches import with_true_symmetry
+from poqi_checker.poqi_protocol.results.vacuity import holds
+from poqi_checker.poqi_protocol.results.verdicts import (
+    CheckMethod,
+    PropertyResult,
+    QuestionResult,
+    SearchSize,
+    Status,
+    violated,
+)
+from poqi_checker.progress import Progress
+from poqi_checker.question import MOST_INSTANCES, Question, TooManyInstancesError
+from poqi_checker.verdict import Verdict
+from poqi_common.garbage import collector_paused
+from poqi_common.resources import occupied_kibibytes
+from poqi_core.history import FACETS_OF_VIEWS
+from poqi_core.properties import Property
+from poqi_core.runs.run import Run
+
+USUAL_WORK = 60_000_000
+"""The work after which the search ends if the user has limited neither time nor states."""
+
+_STATES_IN_ROUNDS = 20_000
+"""The most states for the verdict in rounds, whose violations are of no use here."""
+
+_CARRIED = "as in rounds"
+"""What a ``holds`` that is carried over says of itself."""
+
+
+def by_verdict_in_rounds(
+    answer: PartialAnswer, question: Question, ask_methods: Callable[[PartialAnswer], None]
+) -> None:
+    """Take each ``holds`` that the quick methods of ``ask_methods`` find in rounds."""
+    limits = answer.limits_left()
+    states = _STATES_IN_ROUNDS if limits.states is None else min(limits.states, _STATES_IN_ROUNDS)
+    limits = replace(limits, states=states, searches=not question.has_liars, shortest_work=0)
+    teller = answer.teller
+
+    def tell(progress: Progress) -> None:
+        if teller is not None:
+            teller(replace(progress, violated=()))
+
+    in_rounds = PartialAnswer(replace(question, network="rounds"), limits, tell, time.monotonic())
+    with suppress(TooManyInstancesError):
+        ask_methods(in_rounds)
+    whole = in_rounds.whole()
+    answer.count_shared(SearchSize(whole.states, whole.transitions))
+    if in_rounds.is_interrupted:
+        raise KeyboardInterrupt
+    known = [result for result in whole.results if result.verdict is not Verdict.UNDETERMINED]
+    results = {result.name: result for result in (*in_rounds.fallbacks, *known)}
+    with answer.working_on("random runs"):
+        for entry in question.properties:
+            result = results.get(entry.name)
+            if result and result.vacuous:
+                answer.take_untested([result])
+            elif result and occurs_in_a_random_run(question, entry):
+                answer.take_untested([replace(result, reason=_CARRIED)])
+
+
+def by_ordered_search(answer: PartialAnswer, question: Question) -> str | None:
+    """Search the ordered runs of all cases; return an obstacle, if any."""
+    with answer.working_on("testing the rules"):
+        question = with_true_symmetry(question)
+    if question.instances_count > MOST_INSTANCES:
+        answer.give_up(question.properties, Resource.CASES, cases=question.instances_count)
+        return f"there are more than {MOST_INSTANCES:,} cases"
+    budget = _build_budget(answer.limits_left())
+    # Records of views multiply the states, so the properties of decisions are searched without.
+    of_views = [entry for entry in question.properties if entry.facets & FACETS_OF_VIEWS]
+    of_decisions = [entry for entry in question.properties if entry not in of_views]
+    for properties in of_decisions, of_views:
+        if answer.open(properties):
+            answer.take_sweep(_Sweep(question.about(properties), budget, answer.teller).answer())
+    answer.close(question.properties)
+    return None
+
+
+def _build_budget(limits: Limits) -> Budget:
+    """Return the budget of all passes; without a stated limit, it has :data:`USUAL_WORK`."""
+    kibibytes = limits.mebibytes and limits.mebibytes * 1024
+    budget = Budget(limits.seconds, limits.states, kibibytes, memory=occupied_kibibytes)
+    if limits.seconds is None and limits.states is None:
+        budget.is_turn_over = lambda: budget.work.done > USUAL_WORK
+    return budget
+
+
+class _Sweep:
+    """One pass over the cases of a question."""
+
+    def __init__(
+        self, question: Question, budget: Budget, report: Callable[[Progress], None] | None
+    ) -> None:
+        self._question, self._budget, self._report = question, budget, report
+        self._cases = list(question.instances())
+        self._finished = self._transitions = 0
+        self._violations: dict[str, tuple[Instance, Run]] = {}
+        self._findings: dict[Property, dict[Instance, Status]] = defaultdict(dict)
+        budget.progress = self._tell
+
+    def answer(self) -> QuestionResult:
+        """Return the verdicts, as far as the budget lasts."""
+        budget, used_before = self._budget, self._budget.used
+        groups: dict[object, list[Instance]] = defaultdict(list)
+        for case in self._cases:
+            groups[case.byzantine, case.labels].append(case)
+        try:
+            with bounded_by(budget), suppress(ExhaustedError):
+                for cases in groups.values():
+                    if self._list_open():
+                        self._search(cases)
+        except KeyboardInterrupt:
+            budget.stop(Resource.CTRL_C)
+        limit = Resource.WORK if budget.exhausted is Resource.TURN else budget.exhausted
+        states = budget.used - used_before
+        return QuestionResult(
+            tuple(replace(self._judge(one), states=states) for one in self._question.properties),
+            states,
+            self._transitions,
+            len(self._cases),
+            self._finished,
+            limit or (None if self._list_open() else Resource.PROPERTIES),
+            seconds=time.monotonic() - budget.started,
+        )
+
+    def _list_open(self) -> list[Property]:
+        return [entry for entry in self._question.properties if entry.name not in self._violations]
+
+    @collector_paused()
+    def _search(self, cases: Sequence[Instance]) -> None:
+        # Lazy import: most questions need no search of all nodes.
+        from poqi_checker.poqi_protocol.monolithic.ordered_search import OrderedSearch
+
+        search = OrderedSearch(cases, self._list_open())
+        try:
+            search.explore(self._budget)
+        finally:
+            self._violations |= search.violations
+            self._transitions += search.transitions
+        for entry in self._list_open():
+            self._findings[entry] |= search.list_findings(entry)
+        if self._list_open():
+            self._finished += len(cases)
+
+    def _judge(self, entry: Property) -> PropertyResult:
+        method, findings = CheckMethod.ORDERED, self._findings[entry]
+        if entry.name in self._violations:
+            case, run = self._violations[entry.name]
+            run = up_to_ordered_violation(run, entry)
+            return violated(self._question, entry.name, case, run, method, shortest=False)
+        is_whole = self._finished == len(self._cases)
+        if is_whole and Status.BEYOND not in findings.values():
+            return holds(entry, findings, method)
+        return PropertyResult(entry.name, Verdict.UNDETERMINED, beyond=is_whole, method=method)
+
+    def _tell(self, states: int, depth: int, frontier: int) -> None:
+        if self._report is not None:
+            counts = self._finished, len(self._cases), states, depth, frontier
+            self._report(Progress(*counts, occupied_kibibytes(), tuple(self._violations)))
