@@ -5,6 +5,7 @@
     python benchmarks/check.py --sizes
     python benchmarks/check.py --validate --repeats 3
     python benchmarks/check.py --lost-message
+    python benchmarks/check.py --state-sets
     python benchmarks/check.py --nearby --beside OLD/.venv/bin/python
 
 The first table includes Python's start-up time.  The second compares the ``full`` and ``reduced``
@@ -17,6 +18,7 @@ that end with all verdicts within 3.5 times its CPU time; with ``--beside``, its
 ``--sizes`` divides the CPU time of the table of sizes by that of README's check.  ``--validate``
 does so for TLC's validation of README's trace, and fails above 2.
 ``--lost-message`` does so for the table of ``synchronous`` with one lost message.
+``--state-sets`` does so for ``--engine full`` in rounds, and fails if a question exceeds its bound.
 """
 
 import argparse
@@ -106,6 +108,16 @@ NEARBY = (
 
 MOST_TIMES = 3.5
 """A nearby question counts as quick within so many times the CPU time of README's check."""
+
+STATE_SETS = (
+    ("-n 4 --samples 1 --views 1 --property agreement", "holds", 2),
+    ("-n 4 --predictions AAB?,BBB? --property agreement", "violated", 2),
+    ("-n 3 --samples 2 --property total-order", "holds", 6),
+    ("-n 4 --predictions AAB? --property agreement", "holds", 6),
+    ("-n 4 --predictions AAB?,BBB? --reading name_sample=yes --property total-order", "holds", 25),
+)
+"""Questions for ``--engine full`` in rounds: the options, the verdict, and the most CPU time in
+units of README's check."""
 
 COMPARED = (("AAA?", 1),)
 """Test cases for the ``full`` and ``reduced`` engines: ``(pattern, number of views)``."""
@@ -215,6 +227,28 @@ def time_table_of_sizes(command: str) -> None:
     print(f"poqi {command}: {table:.1f} s, {table / unit:.1f} times README's check ({unit:.1f} s)")
 
 
+def time_state_sets(words: str) -> None:
+    """Print the CPU time of ``--engine full`` in rounds, with an empty cache and 2 GB of memory."""
+    print(f"{'unit, s':>8}{'ratio':>7}{'bound':>7}{'states':>8}  {'verdict':<14}options")
+    common = "check -f 1 --network rounds --engine full --workers 1 --max-memory 1900 --json"
+    before, _ = measure_first_time(sys.executable, README)
+    missed = []
+    for options, verdict, bound in STATE_SETS:
+        if words not in options:
+            continue
+        with TemporaryDirectory() as folder:
+            timing = time_command(sys.executable, f"{common} {options}", folder)
+        after, _ = measure_first_time(sys.executable, README)
+        unit, before = (before + after) / 2, after
+        report = json.loads(timing.printed)
+        cells = f"{unit:8.1f}{timing.cpu / unit:7.1f}{bound:7}{report['states']:8,}"
+        print(f"{cells}  {report['verdict']:<14}{options}", flush=True)
+        if report["verdict"] != verdict or timing.cpu > bound * unit:
+            missed.append(options)
+    if missed:
+        sys.exit("\n".join(["over its bound, or without its verdict:", *missed]))
+
+
 def time_validation(repeats: int) -> None:
     """Print the median CPU time of validating README's trace, beside the check that finds it."""
     checks, validations = [], []
@@ -264,8 +298,12 @@ def main() -> None:
     parser.add_argument("--sizes", action="store_true", help="time the table of sizes")
     parser.add_argument("--lost-message", action="store_true", help="time a table with one loss")
     parser.add_argument("--validate", action="store_true", help="time TLC on README's trace")
+    parser.add_argument("--state-sets", action="store_true", help="time the engine full in rounds")
     options = parser.parse_args()
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+    if options.state_sets:
+        time_state_sets(options.only)
+        return
     if options.validate:
         time_validation(options.repeats)
         return

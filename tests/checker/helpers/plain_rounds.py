@@ -83,6 +83,7 @@ class PlainRounds:
     Attributes:
         complete: True if every state was reached.
         shortest: for each violated property, the length of its shortest violating run.
+        records: each combination of the honest nodes' records that was reached.
     """
 
     def __init__(self, instance: Instance, most: int, *, remembers_sends: bool = False) -> None:
@@ -93,6 +94,7 @@ class PlainRounds:
         self._index_of = {node: index for index, node in enumerate(self._running)}
         self._byzantine = tuple(byzantine_messages(instance))
         self.shortest: dict[str, int] = {}
+        self.records: set[tuple[Record, ...]] = set()
         nodes = (Node(initial(self._config, node, instance.start_view)) for node in self._running)
         start = self._begin_round(World(tuple(nodes), instance.losses, -1))
         self.complete = self._explore(start, most)
@@ -356,6 +358,7 @@ class PlainRounds:
             if number in self._instance.honest
         ]
         records = {number: node.record for number, node in honest}
+        self.records.add(tuple(records.values()))
         stuck = self._is_stuck(world)
         for entry in properties_of(self._config):
             if entry.name not in self.shortest and (stuck or not entry.when_stuck):

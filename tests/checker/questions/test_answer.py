@@ -169,8 +169,9 @@ LARGE = Question(
 )
 ENDLESS = {
     "a round of tens of thousands": Question(
-        4, 1, network="rounds", engine="full", predictions=parse_patterns("?AAB"), views=2
+        4, 1, network="lossy", losses=1, engine="full", predictions=parse_patterns("?AAB"), views=2
     ),
+    "sets of states": replace(LARGE, network="rounds", engine="full"),
     "views": LARGE,
     "views of several samples": replace(
         LARGE, samples=2, predictions=(LARGE.predictions or ()) * 2

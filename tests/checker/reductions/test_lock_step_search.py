@@ -59,7 +59,9 @@ def compare_with_a_plain_search(
         )
         for one, other in zip(dominated, everything, strict=True):
             assert one.steps == plain.shortest.get(one.name), (one.name, question)
-            assert replace(one, run=None, method=other.method) == replace(other, run=None)
+            unlike = {"run": None, "method": None, "shortest": False}
+            assert replace(one, **unlike) == replace(other, **unlike)
+            assert other.steps == one.steps or not other.shortest
             if one.run is not None:
                 violated.add(one.name)
                 execution = Execution(one.run)

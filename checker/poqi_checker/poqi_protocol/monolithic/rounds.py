@@ -4,36 +4,34 @@ Nodes cannot influence each other within a round.  So the search first explores 
 do alone, and then combines the results of all nodes into a global round.  Combinations that exceed
 the network's limit on lost messages are discarded.
 
-The rules of a round are in :class:`poqi_core.runs.lock_step_rounds.RoundRules`.  This module adds
-the messages that faulty nodes can send.
+The rules of a round are in :class:`poqi_core.runs.lock_step_rounds.RoundRules`.  A node's possible
+events, lies included, are in :mod:`.node_events`.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
-from copy import copy
 from dataclasses import dataclass, field
-from functools import cached_property
 from itertools import pairwise, product
-from typing import Generic, NamedTuple, Self, TypeAlias, TypeVar
+from typing import Generic, NamedTuple, TypeAlias, TypeVar
 
 from poqi_checker.budget import check_budget, count_work
 from poqi_checker.engine.search import StateSpace, Successors
-from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
-from poqi_checker.poqi_protocol.monolithic.observers import Facts, observed_outputs
+from poqi_checker.poqi_protocol.monolithic.node_events import (
+    WORK_OF_AN_EVENT,
+    NodeEvents,
+    SharedRules,
+)
+from poqi_checker.poqi_protocol.monolithic.observers import Facts
 from poqi_checker.poqi_protocol.monolithic.signers import anonymous_output, anonymous_state
 from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
 from poqi_checker.system import Observer, ProcessDelivery, Seen
 from poqi_core.interning import Numbering
-from poqi_core.messages.events import Crash, Event, RoundEnded, Sample
-from poqi_core.messages.quoted_signatures import Statement, statements
+from poqi_core.messages.events import Crash, Event
+from poqi_core.messages.quoted_signatures import statements
 from poqi_core.node.state import NodeState, awaited_sample
 from poqi_core.node.step_outputs import Output
-from poqi_core.protocols.running_timers import TIME_OUTS
 from poqi_core.runs import run as core
-from poqi_core.runs.lock_step_rounds import NodeInRound, RoundRules
+from poqi_core.runs.lock_step_rounds import NodeInRound
 
-_WORK_OF_AN_EVENT = 10
-"""The work of trying one event at a node."""
 _WORK_OF_A_NODE = 30
 """The work for each node in a combination of what all nodes do in a round."""
 
@@ -121,26 +119,6 @@ class KnownRounds(Generic[Seen]):
     following: dict[Hashable, Following] = field(default_factory=dict)
 
 
-class SharedRules(RoundRules):
-    """The rules of a round, whose cached steps can serve other predictions too."""
-
-    def __init__(self, run: core.Run) -> None:
-        super().__init__(run)
-        self._within_limits: dict[int, bool] = {}
-
-    def is_within_limits(self, state: int) -> bool:
-        """Return whether a node in ``state`` is within the limits; a search asks that often."""
-        if state not in self._within_limits:
-            self._within_limits[state] = super().is_within_limits(state)
-        return self._within_limits[state]
-
-    def with_predictions_of(self, run: core.Run) -> Self:
-        """Return the rules for ``run``, which has other predictions, with the same caches."""
-        other = copy(self)
-        other._run = run
-        return other
-
-
 class _RoundsWithoutNames(SharedRules):
     """The rules of a round, with the signers of certificates anonymised."""
 
@@ -149,7 +127,7 @@ class _RoundsWithoutNames(SharedRules):
         return anonymous_state(after), tuple(map(anonymous_output, outputs))
 
 
-class LockStepTables:
+class LockStepTables(NodeEvents):
     """Cached effects of events on nodes in lock-step rounds.
 
     Searches for different properties can share the same tables.
@@ -157,55 +135,15 @@ class LockStepTables:
 
     def __init__(self, system: PoqiSystem, network: str, known: SharedRules | None = None) -> None:
         """Begin with no steps, or with those ``known`` from a case with other predictions."""
-        self.instance: Instance = system.instance
-        run = self.instance.run(network, ())
+        instance = system.instance
+        run = instance.run(network, ())
         self.running = run.running
         # Faulty nodes can quote signed statements, so the signers cannot be anonymised.
-        self.has_liars = self.instance.fault.forges and bool(self.instance.byzantine)
+        self.has_liars = instance.fault.forges and bool(instance.byzantine)
         self.names_signers = self.has_liars or system.names_signers
         kind = SharedRules if self.names_signers else _RoundsWithoutNames
-        self.rules = kind(run) if known is None else known.with_predictions_of(run)
-        self._system = system
-        self._signed: Numbering[Statement] = Numbering()
+        super().__init__(system, kind(run) if known is None else known.with_predictions_of(run))
         self._signed_by: dict[int, int] = {}
-        self._lies: dict[int, list[int]] = {}
-        """Node state -> the messages of faulty nodes that change it."""
-        self._left: dict[int, list[int]] = {}
-        """Node state -> the lies that may still have an effect in its current view or ballot."""
-
-    @cached_property
-    def byzantine(self) -> Mapping[int, int]:
-        """Event number of each possible lie -> bit mask of the honest statements that it quotes."""
-        return {
-            self.rules.events.number(received): self._signed.mask(quotes)
-            for received, quotes in byzantine_messages(self.instance)
-        }
-
-    def lies(self, state: int, signed: int) -> Iterator[int]:
-        """Yield the messages of faulty nodes that can arrive in ``state`` and change it.
-
-        ``signed`` is a bit mask of the statements that honest nodes have signed so far.  Faulty
-        nodes can quote only these.
-        """
-        if state not in self._lies:
-            effects = [(lie, self.rules.effect(state, lie)) for lie in self._lies_to_try(state)]
-            count_work(_WORK_OF_AN_EVENT * len(effects))
-            self._lies[state] = [lie for lie, effect in effects if effect.state != state]
-            self._left[state] = [
-                lie
-                for lie, effect in effects
-                if not self._system.ignores_until_next_stage(effect.outputs[0])
-            ]
-        return (lie for lie in self._lies[state] if not self.byzantine[lie] & ~signed)
-
-    def _lies_to_try(self, state: int) -> Iterable[int]:
-        """Return the messages of faulty nodes, minus those known to have no effect in ``state``."""
-        before, states = self.rules.came_from.get(state), self.rules.states.values
-        if before in self._left:
-            one, other = (self._system.stage(0, states[each]) for each in (before, state))
-            if one == other:
-                return self._left[before]
-        return self.byzantine
 
     def signed_by(self, packet: int) -> int:
         """Return a bit mask of the statements that the sender signs in message number ``packet``.
@@ -218,14 +156,6 @@ class LockStepTables:
             own = [statement for statement in said if statement.node == sender]
             self._signed_by[packet] = self._signed.mask(own)
         return self._signed_by[packet]
-
-    def shown(self, state: int, event: int) -> Facts | None:
-        """Return what properties need to know about ``event`` in ``state``; None if nothing."""
-        if self.rules.can_crash(state):
-            return None
-        effect = self.rules.effect(state, event)
-        facts = observed_outputs(effect.outputs, self._system.observed_types)
-        return Facts(facts, self.rules.states.values[effect.state]) if facts else None
 
 
 class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Seen]):
@@ -244,8 +174,7 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         ``known`` has the rounds of other cases with the same steps, and gets the new ones.
         """
         self._tables, self._rules, self._observer = tables, tables.rules, observer
-        self._config = tables.instance.config
-        self._dominate = dominate and not self._config.has_timers
+        self._dominate = dominate and not tables.instance.config.has_timers
         self._following = None if known is None else known.following
         known = known or KnownRounds()
         self._seen = known.seen
@@ -444,8 +373,8 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         queue = [start]
         for here in queue:
             check_budget()
-            for event in self._events(here.node, global_state):
-                count_work(_WORK_OF_AN_EVENT)
+            for event in self._tables.possible(here.node, global_state.losses, global_state.signed):
+                count_work(WORK_OF_AN_EVENT)
                 after = self._after(here, event)
                 if after not in paths:
                     queue.append(after)
@@ -456,7 +385,7 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
             check_budget()
             node, seen = here
             _keep_best(moments, Moment(seen, node.lost), paths[here])
-            if not (node.crashed or node.round_over) and rules.can_crash(node.state):
+            if self._tables.can_crash(node):
                 _keep_best(
                     ends, ObservedNode(rules.crash(node), seen), self._then(paths[here], crash)
                 )
@@ -486,30 +415,6 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         if shown is not None:
             seen = self._seen.number(self._observer.observe(self._seen.values[seen], shown))
         return ObservedNode(self._rules.apply(here.node, event), seen)
-
-    def _events(self, here: NodeInRound, global_state: StateBeforeRound) -> Iterator[int]:
-        rules, events = self._rules, self._rules.events
-        if here.crashed or here.round_over or not rules.is_within_limits(here.state):
-            return
-        losses = global_state.losses - here.lost
-        for number in (*here.due, *here.uncertain):
-            effect, event = rules.effect(here.state, number), events.values[number]
-            # With broadcast, an event that has no effect now has none later in the round either, so
-            # skip it.
-            if effect.waits or (self._config.has_broadcast and effect.state == here.state):
-                continue
-            if isinstance(event, RoundEnded) and rules.pending(here, losses) != [number]:
-                continue
-            if isinstance(event, Sample) and rules.can_crash(here.state):
-                for label in range(self._tables.instance.labels):
-                    yield events.number(Sample(event.index, label))
-            else:
-                yield number
-        if losses > 0:
-            for timer in rules.timers(here):
-                if isinstance(events.values[timer], TIME_OUTS) and timer not in here.due:
-                    yield timer
-        yield from self._tables.lies(here.state, global_state.signed)
 
     def _without_dominated(
         self, ends: dict[ObservedNode, EventPath], signed: int

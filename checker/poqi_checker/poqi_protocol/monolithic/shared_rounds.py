@@ -8,7 +8,8 @@ predictions that are due next.
 from dataclasses import replace
 
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.monolithic.rounds import KnownRounds, LockStepTables, SharedRules
+from poqi_checker.poqi_protocol.monolithic.node_events import SharedRules
+from poqi_checker.poqi_protocol.monolithic.rounds import KnownRounds, LockStepTables
 from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
 from poqi_core.history import Facet, Record
 

@@ -14,6 +14,7 @@ from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.compositional.engine import engine_for
 from poqi_checker.poqi_protocol.evidence.engine import EvidenceEngine
 from poqi_checker.poqi_protocol.monolithic.shared_rounds import SharedRounds
+from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
 from poqi_checker.poqi_protocol.results.counterexamples import first_steps
 from poqi_checker.poqi_protocol.results.verdicts import (
     CheckMethod,
@@ -57,11 +58,14 @@ class InstanceQuestion(NamedTuple):
 
 @collector_paused()
 def answer_instance(
-    asked: InstanceQuestion, evidence_engine: EvidenceEngine, shared: SharedRounds | None
+    asked: InstanceQuestion,
+    evidence_engine: EvidenceEngine,
+    set_engine: StateSetEngine,
+    shared: SharedRounds | None,
 ) -> InstanceResult:
     """Check the properties of a task.
 
-    ``evidence_engine`` and ``shared`` have the work of instances with the same faulty nodes.
+    The two engines and ``shared`` have the work of instances with the same faulty nodes.
     ``shared`` is None if the instances share no rounds.
     """
     question, instance, budget = asked.question, asked.instance, asked.budget
@@ -97,6 +101,8 @@ def answer_instance(
             findings[entry.name] = Status.HOLDS
     if composed := left_to(CheckMethod.COMPOSED):
         take(_by_views(asked, composed))
+    if by_sets := left_to(CheckMethod.FULL):
+        take(set_engine.answer(instance, by_sets, budget))
     remaining = left()
     if remaining:
         for part in _all_nodes_together(asked, remaining, shared):

@@ -39,10 +39,12 @@ from poqi_checker.poqi_protocol.planner.all_cases import (
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.searches import (
+    asks_for_state_sets,
     by_all_nodes,
     by_composed,
     by_composed_alone,
     by_evidence,
+    by_state_sets,
     obstacle_to_composed,
     obstacle_to_evidence,
 )
@@ -159,6 +161,7 @@ METHODS = (
     MethodRow("the engine evidence", _has_ballots, obstacle_to_evidence, by_evidence),
     COMPOSED,
     MethodRow("one label", one_label.is_target, one_label.obstacle, one_label.by_one_label),
+    MethodRow("sets of states", asks_for_state_sets, _none, by_state_sets),
     MethodRow("a search of all nodes", _is_searchable, _none, by_all_nodes),
 )
 """From the quickest to the most general."""

@@ -22,6 +22,7 @@ from poqi_checker.budget import Budget, Limits, Resource
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.evidence.engine import EvidenceEngine
 from poqi_checker.poqi_protocol.monolithic.shared_rounds import SharedRounds
+from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.engines import InstanceQuestion, answer_instance
 from poqi_checker.poqi_protocol.planner.workers import Chunk, results_in_order
@@ -45,6 +46,9 @@ from poqi_core.runs.run import Run
 
 _IN_A_CHUNK = 8
 """How many instances the ``composed`` engine gets at once, as each can be very quick."""
+
+_SHARING_SETS = 16
+"""The most instances that share the rounds of single nodes; more would leave workers idle."""
 
 _UNREDUCED = {"full": CheckMethod.FULL, "fast": CheckMethod.FAST}
 """Engine -> the method of its search of all nodes, if that has no reductions."""
@@ -95,10 +99,12 @@ class InstanceSweep:
         self._shared_rounds = SharedRounds() if shares else None
         self._methods = methods
         self._composed = {name for name in methods if methods[name] is CheckMethod.COMPOSED}
+        self._has_sets = CheckMethod.FULL in methods.values()
+        """Whether the search keeps sets of states, and so does not know the lengths of runs."""
         is_limited = self._shortens and limits.shortest_work is not None
         self._most_work = (limits.shortest_work or 0) if is_limited else inf
         takes_first = question.engine in ("auto", "composed") or limits.shortest_work == 0
-        self._goes_on = self._shortens or not takes_first
+        self._goes_on = self._shortens or not (takes_first or self._has_sets)
         """Whether a violated property is searched in the remaining instances, too."""
 
     def answer(self) -> QuestionResult:
@@ -149,18 +155,22 @@ class InstanceSweep:
     def _chunks(self, instances: Sequence[Instance]) -> list[Chunk]:
         """Split ``instances`` into tasks for worker processes."""
         if self._methods.keys() - self._composed:  # These share the work for each placement.
-            return [list(alike) for _, alike in groupby(instances, attrgetter("byzantine"))]
+            groups = [list(alike) for _, alike in groupby(instances, attrgetter("byzantine"))]
+            size = _SHARING_SETS if self._has_sets else len(instances)
+            return [chunk for group in groups for chunk in _split(group, size)]
         are_quick = all(entry.name in self._composed for entry in self._wanted())
         size = 1
         if are_quick and self._question.samples == 1 and not self._shortens:
             size = max(1, min(_IN_A_CHUNK, len(instances) // self._limits.workers))
-        return [instances[first : first + size] for first in range(0, len(instances), size)]
+        return _split(instances, size)
 
     def _search_chunk(self, chunk: Chunk, budget: Callable[[], Budget]) -> Iterator[InstanceResult]:
         """Search the instances of ``chunk``, up to the first result that ends the task."""
         wanted, bounds, work = self._wanted(), dict(self._bounds), 0
         # Only the first instance is sure to be searched in this process, and so may fill the cache.
         engine = self._evidence_engine.copy() if self._results else self._evidence_engine
+        # Each chunk begins anew, so that its runs and its work are the same in any process.
+        set_engine = StateSetEngine()
         for instance in chunk:
             asked = InstanceQuestion(
                 self._question,
@@ -172,7 +182,7 @@ class InstanceSweep:
                 self._most_work,
                 self._shortens,
             )
-            result = answer_instance(asked, engine, self._shared_rounds)
+            result = answer_instance(asked, engine, set_engine, self._shared_rounds)
             yield replace(result, allowed_states=asked.budget.states)
             work += result.work
             runs = {name for name, found in result.findings.items() if isinstance(found, Run)}
@@ -278,11 +288,16 @@ class InstanceSweep:
             method = _UNREDUCED.get(self._question.engine, CheckMethod.REDUCED)
         if name in self._best:
             _, run, instance = self._best[name]
-            shortest = whole and (self._shortens or name not in self._composed)
+            is_by_length = not (self._has_sets or name in self._composed)
+            shortest = whole and (self._shortens or is_by_length)
             return violated(self._question, name, instance, run, method, shortest=shortest)
         if not whole or Status.BEYOND in findings.values():
             return PropertyResult(name, Verdict.UNDETERMINED, beyond=whole, method=method)
         return holds(entry, findings, method)
+
+
+def _split(instances: Sequence[Instance], size: int) -> list[Chunk]:
+    return [instances[first : first + size] for first in range(0, len(instances), size)]
 
 
 def _batches(instances: Sequence[Instance]) -> Iterator[list[Instance]]:

@@ -1,4 +1,4 @@
-"""The three methods that search each case, each in one pass over the cases for its properties.
+"""The methods that search each case, each in one pass over the cases for its properties.
 
 The quicker passes come first, so that a limit which ends a long search loses none of their
 verdicts.  Where a quicker engine cannot settle a case, that case is searched with all nodes.
@@ -58,6 +58,23 @@ def by_composed_alone(answer: PartialAnswer, question: Question) -> None:
     if settled or swept.exhausted not in (None, Resource.PROPERTIES):
         answer.count_shared(search.measure_views(question.properties))
         answer.take_sweep(replace(swept, results=settled))
+
+
+def suits_state_sets(question: Question, entry: Property) -> bool:
+    """Return whether the engine ``full`` would search ``entry`` with a set of states per node."""
+    is_of_records = question.is_searchable(entry) and entry.of_signed is None
+    is_safety = is_of_records and not entry.when_stuck
+    return is_safety and question.network == "rounds" and not question.config.uses_evidence
+
+
+def asks_for_state_sets(question: Question, entry: Property) -> bool:
+    """Return whether ``entry`` is searched with a set of states per node."""
+    return question.engine == "full" and suits_state_sets(question, entry)
+
+
+def by_state_sets(answer: PartialAnswer, question: Question) -> str | None:
+    """Search reliable rounds with a set of states for each node."""
+    return sweep(answer, question, CheckMethod.FULL)
 
 
 def by_all_nodes(answer: PartialAnswer, question: Question) -> str | None:

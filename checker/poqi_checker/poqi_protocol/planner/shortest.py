@@ -17,6 +17,7 @@ from poqi_checker.poqi_protocol.compositional.counterexamples import shorten
 from poqi_checker.poqi_protocol.compositional.replay import in_rounds
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.planner.partial_answer import Applies
+from poqi_checker.poqi_protocol.planner.searches import asks_for_state_sets
 from poqi_checker.poqi_protocol.planner.small_bounds import within_small_bounds
 from poqi_checker.poqi_protocol.results.counterexamples import (
     confirm,
@@ -173,6 +174,8 @@ class _Shortening:
                 for entry, result in zip(question.properties, self.found.results, strict=True)
                 if result.steps is not None
                 and not result.shortest
+                # That search checks the reductions, on which the search for shorter runs rests.
+                and not asks_for_state_sets(question, entry)
                 and (is_limited or self._is_composed(question, entry))
             }
 

@@ -1,0 +1,145 @@
+"""What can happen to one node within a lock-step round, and what properties see of it.
+
+Both searches of rounds take a node's events from here: :mod:`.state_sets` and :mod:`.rounds`.
+States and events are their numbers in :class:`poqi_core.runs.lock_step_rounds.RoundRules`.
+"""
+
+from collections.abc import Collection, Iterator, Mapping
+from copy import copy
+from functools import cached_property
+from typing import Self
+
+from poqi_checker.budget import count_work
+from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
+from poqi_checker.poqi_protocol.monolithic.observers import Facts, observed_outputs
+from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
+from poqi_core.interning import Numbering
+from poqi_core.messages.events import RoundEnded, Sample
+from poqi_core.messages.quoted_signatures import Statement
+from poqi_core.protocols.running_timers import TIME_OUTS
+from poqi_core.runs.lock_step_rounds import NodeInRound, RoundRules
+from poqi_core.runs.run import Run
+
+WORK_OF_AN_EVENT = 10
+"""The work of trying one event at a node."""
+
+
+class SharedRules(RoundRules):
+    """The rules of a round, whose cached steps can serve other predictions too."""
+
+    def __init__(self, run: Run) -> None:
+        super().__init__(run)
+        self._within_limits: dict[int, bool] = {}
+
+    def is_within_limits(self, state: int) -> bool:
+        """Return whether a node in ``state`` is within the limits; a search asks that often."""
+        if state not in self._within_limits:
+            self._within_limits[state] = super().is_within_limits(state)
+        return self._within_limits[state]
+
+    def due_without_mail(self, here: NodeInRound) -> frozenset[int]:
+        """Return what ``begin`` makes due besides mail and timers: early messages, and a sample."""
+        return here.due.union(self._events_without_message(here))
+
+    def with_predictions_of(self, run: Run) -> Self:
+        """Return the rules for ``run``, which has other predictions, with the same caches."""
+        other = copy(self)
+        other._run = run
+        return other
+
+
+class NodeEvents:
+    """The possible events of a node: those that are due, premature timeouts, lies and a crash.
+
+    Two arguments recur.  ``losses`` is how many messages the network could still lose when the
+    round began.  ``signed`` is a bit mask of the statements that honest nodes have signed so far,
+    which liars can quote.  Both are 0 for the published protocol in reliable rounds.
+    """
+
+    def __init__(self, system: PoqiSystem, rules: SharedRules) -> None:
+        self.instance = system.instance
+        self.rules = rules
+        self._system = system
+        self._has_broadcast = self.instance.config.has_broadcast
+        self._signed: Numbering[Statement] = Numbering()
+        self._lies: dict[int, list[int]] = {}
+        """Node state -> the messages of faulty nodes that change it."""
+        self._left: dict[int, list[int]] = {}
+        """Node state -> the lies that may still have an effect in its current view or ballot."""
+
+    def possible(self, here: NodeInRound, losses: int = 0, signed: int = 0) -> Iterator[int]:
+        """Yield each event that can happen next to the node ``here``, except a crash."""
+        rules, events = self.rules, self.rules.events
+        if here.crashed or here.round_over or not rules.is_within_limits(here.state):
+            return
+        losses -= here.lost
+        for number in (*here.due, *here.uncertain):
+            effect, event = rules.effect(here.state, number), events.values[number]
+            # With broadcast, an event that has no effect now has none later in the round either, so
+            # skip it.
+            if effect.waits or (self._has_broadcast and effect.state == here.state):
+                continue
+            if isinstance(event, RoundEnded) and rules.pending(here, losses) != [number]:
+                continue
+            if isinstance(event, Sample) and rules.can_crash(here.state):
+                for label in range(self.instance.labels):
+                    yield events.number(Sample(event.index, label))
+            else:
+                yield number
+        if losses > 0:
+            for timer in rules.timers(here):
+                if isinstance(events.values[timer], TIME_OUTS) and timer not in here.due:
+                    yield timer
+        yield from self.lies(here.state, signed)
+
+    def can_crash(self, here: NodeInRound) -> bool:
+        """Return whether the node ``here`` can crash now."""
+        return not (here.crashed or here.round_over) and self.rules.can_crash(here.state)
+
+    def shown(self, state: int, event: int) -> Facts | None:
+        """Return what properties need to know about ``event`` in ``state``; None if nothing."""
+        if self.rules.can_crash(state):
+            return None
+        effect = self.rules.effect(state, event)
+        facts = observed_outputs(effect.outputs, self._system.observed_types)
+        return Facts(facts, self.rules.states.values[effect.state]) if facts else None
+
+    @cached_property
+    def byzantine(self) -> Mapping[int, int]:
+        """Event number of each possible lie -> bit mask of the honest statements that it quotes."""
+        return {
+            self.rules.events.number(received): self._signed.mask(quotes)
+            for received, quotes in byzantine_messages(self.instance)
+        }
+
+    def lies(self, state: int, signed: int) -> Iterator[int]:
+        """Yield the messages of faulty nodes that can arrive in ``state`` and change it."""
+        if state not in self._lies:
+            self._try_lies(state)
+        return (lie for lie in self._lies[state] if not self.byzantine[lie] & ~signed)
+
+    def _try_lies(self, state: int) -> None:
+        rules, lies = self.rules, self._lies_to_try(state)
+        before, events = rules.states.values[state], rules.events.values
+        changing, left = [], []
+        count_work(WORK_OF_AN_EVENT * len(lies))
+        for lie in lies:
+            # A node ignores most lies, which would fill the cache of ``rules.effect``.
+            after, outputs = rules.step(before, events[lie])
+            if after is not before and rules.changes(state, lie):
+                changing.append(lie)
+            if not self._system.ignores_until_next_stage(outputs[0]):
+                left.append(lie)
+        self._lies[state], self._left[state] = changing, left
+
+    def _lies_to_try(self, state: int) -> Collection[int]:
+        """Return the lies, except those that the node has ignored for the rest of its view.
+
+        :mod:`.premises` tests that such a lie stays ignored.  If the test fails, none is left out.
+        """
+        before, states = self.rules.came_from.get(state), self.rules.states.values
+        if before in self._left:
+            one, other = (self._system.stage(0, states[each]) for each in (before, state))
+            if one == other:
+                return self._left[before]
+        return self.byzantine

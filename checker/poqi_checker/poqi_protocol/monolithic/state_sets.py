@@ -1,0 +1,313 @@
+"""Search every run of the published protocol in reliable rounds, with a set of states per node.
+
+This is ``--engine full`` for safety properties.  The round is that of ``RoundRules``, which calls
+the protocol's ``step``.  A node's possible events, lies included, are those of :mod:`.node_events`.
+
+**Why sets.**  Lies that a node only counts give it hundreds of ways to end a round, which no other
+node can tell apart.  So a *global state* has a set of local states for each node, and stands for
+every *choice* of one member from each set.  A *local state* includes the node's *record*, such as
+its decisions, which is all that properties read.
+
+**Claim.**  The choices of the global states are exactly the ways in which a round can begin, before
+its timers.  That is true of the first global state, and each step below keeps it true.
+
+1. *Start the timers.*  Timers expire only if all nodes are idle, and then only the shortest.  So
+   each set is split by what its members wait for.  In a combination of such parts, the same nodes'
+   timers expire for every choice.  If nodes can only resend, each choice is taken by itself.
+2. *Play the round.*  A message arrives only in the next round.  A liar can send any lie to any node
+   at any time, since no message of this protocol quotes a signature.  So nodes are independent
+   within a round, and each runs alone: from every member of its set, in every order of events.
+3. *Deliver the mail.*  A node's ends of the round are grouped by the messages that it has sent.  In
+   a combination of such groups, every choice has sent the same mail.  So delivering that mail to
+   each member gives a next global state.
+4. *Join.*  Global states that differ in only one node's set become one, with the union of these
+   sets.  It stands for the same choices, since (A x C) | (B x C) = (A | B) x C.
+
+**Properties.**  By the independence in step 2, any records that the nodes can each have during a
+round occur together in some run.  The search yields all these combinations, and no other.
+
+**What is trusted.**  ``step`` is a pure function, and ``byzantine_messages`` lists every lie that
+matters.  A lie that a node has ignored, as stale for example, stays ignored within that view.
+
+A node stops at the bounds on samples and views, and the search ends when no global state is new.
+:mod:`.state_sets_engine` judges the records, and :mod:`.state_sets_run` rebuilds a violating run.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cache
+from itertools import product
+from math import inf
+from typing import NamedTuple, TypeAlias
+
+from poqi_checker.budget import Budget, ExhaustedError, check_budget
+from poqi_checker.poqi_protocol.monolithic.node_events import NodeEvents
+from poqi_core.history import Facet, Record, extend_record
+from poqi_core.interning import Numbering
+from poqi_core.messages.events import Crash, Received
+from poqi_core.protocols.running_timers import duration, time_out
+from poqi_core.runs.lock_step_rounds import NOTHING, NodeInRound
+from poqi_core.runs.run import Run
+
+LocalState: TypeAlias = tuple[NodeInRound, int]
+"""A node within a round, and the number of its record."""
+
+StateSet: TypeAlias = frozenset[int]
+"""Local states of one node, by their numbers."""
+
+GlobalState: TypeAlias = tuple[StateSet, ...]
+"""A set for each node of ``Run.running``.  A node's index there is its *place*."""
+
+# How long a node waits, unless that is the ``duration`` of a timer.  The shortest wait ends first.
+_BUSY = -inf  # A sample or a message has an effect.
+_RESENDS = 1e9  # Its timeout would only repeat messages, which comes after all other timers.
+_NEVER = inf
+
+_ANY_ROUND = 0
+"""The number of a round matters only to a partition."""
+
+_ABSENT = NodeInRound(0, crashed=True)
+"""A stand-in for another node, which does nothing."""
+
+
+class Mail(NamedTuple):
+    """Messages: those that arrive, and those that may, as their sender crashed while sending.
+
+    Sent messages are numbers in ``RoundRules.packets``, and arriving ones in ``RoundRules.events``.
+    """
+
+    certain: frozenset[int] = NOTHING
+    uncertain: frozenset[int] = NOTHING
+
+
+class NodeRound(NamedTuple):
+    """The records that a node can have during a round, and its ends, by the mail that it sends."""
+
+    records: frozenset[int]
+    ends: dict[Mail, StateSet]
+
+
+class NodeRounds:
+    """Step 2: what a node can do alone.  Cases with the same lies can share this object."""
+
+    def __init__(self, events: NodeEvents, facets: Facet) -> None:
+        self.events = events
+        self.locals: Numbering[LocalState] = Numbering()
+        self.records: Numbering[Record] = Numbering()
+        self._rules = events.rules
+        self._facets = facets
+        self._extended: dict[tuple[int, int, int], int] = {}
+        self._rounds: dict[StateSet, NodeRound] = {}
+        self._successors: dict[int, tuple[int, ...]] = {}
+        self._ends: dict[int, tuple[Mail, int] | None] = {}
+
+    def play(self, starts: StateSet) -> NodeRound:
+        """Try every order of events, from every member of ``starts``."""
+        if starts not in self._rounds:
+            reached = self._reach(starts)
+            groups = defaultdict(set)
+            for mail, end in filter(None, map(self._ends.get, reached)):
+                groups[mail].add(end)
+            self._rounds[starts] = NodeRound(
+                frozenset([self.locals.values[local][1] for local in reached]),
+                {mail: frozenset(ends) for mail, ends in groups.items()},
+            )
+        return self._rounds[starts]
+
+    def _reach(self, starts: StateSet) -> set[int]:
+        reached, frontier = set(starts), set(starts)
+        while frontier:
+            for local in frontier.difference(self._successors):
+                self._successors[local] = tuple([after for _, after in self.steps(local)])
+                self._ends[local] = self.end(local)
+            frontier = {after for local in frontier for after in self._successors[local]} - reached
+            reached |= frontier
+        return reached
+
+    def steps(self, local: int) -> Iterator[tuple[int, int]]:
+        """Yield each event that is possible in a local state, with the next local state."""
+        check_budget()
+        rules, (here, record) = self._rules, self.locals.values[local]
+        for event in self.events.possible(here):
+            after = rules.apply(here, event), self._extend_record(record, here.state, event)
+            yield event, self.locals.number(after)
+        if self.events.can_crash(here):
+            yield rules.events.number(Crash()), self.locals.number((rules.crash(here), record))
+
+    def _extend_record(self, record: int, state: int, event: int) -> int:
+        key = record, state, event
+        if key not in self._extended:
+            if (facts := self.events.shown(state, event)) is not None:
+                longer = extend_record(self.records.values[record], *facts, self._facets)
+                record = self.records.number(longer)
+            self._extended[key] = record
+        return self._extended[key]
+
+    def end(self, local: int) -> tuple[Mail, int] | None:
+        """End the round: return the node's mail, and the node without it; None if it must go on."""
+        here, record = self.locals.values[local]
+        if self._rules.pending(here, losses=0):
+            return None
+        end = self._rules.end(here)
+        rest = end._replace(sent=NOTHING, latest=NOTHING)
+        return Mail(end.sent, end.latest), self.locals.number((rest, record))
+
+
+class StateSetSearch:
+    """The search of one case.  ``run`` has its predictions and bounds, and no events.
+
+    Attributes:
+        came_from: global state -> the sets with which the round before it began; None for the first
+            state.  The states are in the order in which they were found.
+        states: the number of global states, after joining.
+        transitions: how many combinations of mail were delivered.
+    """
+
+    def __init__(self, nodes: NodeRounds, run: Run) -> None:
+        self.nodes = nodes
+        self.came_from: dict[GlobalState, GlobalState | None] = {}
+        self.states = self.transitions = 0
+        self._config = run.config
+        self._rules = nodes.events.rules.with_predictions_of(run)
+        self._locals = nodes.locals
+        self.inboxes = cache(self._sort_mail)
+        self.receive = cache(self._receive)
+        self._due_without_mail = cache(self._rules.due_without_mail)
+        self._wait = cache(self._find_wait)
+        self._lowest_view = cache(self._find_lowest_view)
+
+    def explore(self, budget: Budget) -> Iterator[tuple[GlobalState, tuple[int, ...]]]:
+        """Yield each reachable combination of records once, with the sets that begin its round.
+
+        Raises:
+            ExhaustedError: a limit was reached, or Ctrl-C was pressed.
+        """
+        empty = self.nodes.records.number(Record())
+        starts = [frozenset([self._locals.number((here, empty))]) for here in self._rules.start]
+        first = self._deliver([(Mail(), start) for start in starts])
+        self.came_from[first] = None
+        # Any order would do.  States in low views go first, so that more states wait to be joined.
+        waiting = defaultdict(list, {0: [first]})
+        yielded: set[tuple[int, ...]] = set()
+        while waiting:
+            joined = join(waiting.pop(min(waiting)))
+            wave = [begun for state in joined for begun in join(self._start_timers(state))]
+            self.states += len(wave)
+            if not budget.spend(len(wave), depth=0):
+                raise ExhaustedError
+            for begun in wave:
+                rounds = [self.nodes.play(members) for members in begun]
+                for records in product(*(one.records for one in rounds)):
+                    check_budget()
+                    if records not in yielded:
+                        yielded.add(records)
+                        yield begun, records
+                for groups in product(*(one.ends.items() for one in rounds)):
+                    self.transitions += 1
+                    after = self._deliver(groups)
+                    if after not in self.came_from:
+                        self.came_from[after] = begun
+                        waiting[sum(map(self._lowest_view, after))].append(after)
+
+    def _find_lowest_view(self, members: StateSet) -> int:
+        return min(self._rules.states.values[self._node(local).state].view for local in members)
+
+    # Step 1: start the timers
+
+    def _start_timers(self, state: GlobalState) -> Iterator[GlobalState]:
+        """Yield global states with the choices of ``state``, and the expiring timers due."""
+        for parts in product(*map(self._split_by_wait, state)):
+            check_budget()
+            shortest = min(wait for wait, _ in parts)
+            if shortest in (_BUSY, _NEVER):
+                yield tuple(members for _, members in parts)
+            elif shortest == _RESENDS:
+                # Only edited rules resend.  That depends on the recipients, so no set stays whole.
+                yield from map(self._begin_together, product(*(members for _, members in parts)))
+            else:
+                yield tuple(
+                    frozenset(self._begin_alone(place, local) for local in members)
+                    if wait == shortest
+                    else members
+                    for place, (wait, members) in enumerate(parts)
+                )
+
+    def _split_by_wait(self, members: StateSet) -> list[tuple[float, StateSet]]:
+        parts = defaultdict(set)
+        for local in members:
+            parts[self._wait(local)].add(local)
+        return [(wait, frozenset(part)) for wait, part in parts.items()]
+
+    def _find_wait(self, local: int) -> float:
+        """Return how long a node at the beginning of a round waits before it acts."""
+        check_budget()
+        rules, here = self._rules, self._node(local)
+        if rules.are_busy([here]):
+            return _BUSY
+        if timers := rules.timers(here):
+            return min(duration(rules.events.values[timer]) for timer in timers)
+        timeout = time_out(self._config, rules.states.values[here.state])
+        return _RESENDS if rules.effective(here, [rules.events.number(timeout)]) else _NEVER
+
+    def _begin_alone(self, place: int, local: int) -> int:
+        """Return a local state with the timers due that expire if no other node acts first."""
+        nodes = [_ABSENT] * len(self._rules.start)
+        nodes[place] = self._node(local)
+        return self._with_node(local, self._rules.begin(_ANY_ROUND, nodes)[place])
+
+    def _begin_together(self, choice: Sequence[int]) -> GlobalState:
+        check_budget()
+        begun = self._rules.begin(_ANY_ROUND, [self._node(local) for local in choice])
+        return tuple(frozenset([local]) for local in map(self._with_node, choice, begun))
+
+    # Step 3: deliver the mail
+
+    def _deliver(self, groups: Sequence[tuple[Mail, StateSet]]) -> GlobalState:
+        """Return the global state after a round that each node has ended in one of its groups."""
+        check_budget()
+        sent, ends = zip(*groups, strict=True)
+        return tuple(map(self.receive, ends, self.inboxes(sent)))
+
+    def _sort_mail(self, sent: tuple[Mail, ...]) -> list[Mail]:
+        """Return what arrives at each node, as events, if each has ``sent`` that mail."""
+        rules = self._rules
+        senders = [
+            here._replace(sent=mail.certain, latest=mail.uncertain)
+            for here, mail in zip(rules.start, sent, strict=True)
+        ]
+        return [
+            Mail(frozenset(filter(self._is_message, here.due)), here.uncertain)
+            for here in rules.begin(_ANY_ROUND, senders)
+        ]
+
+    def _receive(self, ends: StateSet, inbox: Mail) -> StateSet:
+        """Return ``ends`` with the ``inbox`` due, and the sample that each waits for."""
+        received = set()
+        for end in ends:
+            here, record = self._locals.values[end]
+            if not here.crashed and self._rules.is_within_limits(here.state):
+                due = self._due_without_mail(here) | inbox.certain
+                here = NodeInRound(here.state, due, (here.uncertain | inbox.uncertain) - due)
+            received.add(self._locals.number((here, record)))
+        return frozenset(received)
+
+    def _is_message(self, event: int) -> bool:
+        return isinstance(self._rules.events.values[event], Received)
+
+    def _node(self, local: int) -> NodeInRound:
+        return self._locals.values[local][0]
+
+    def _with_node(self, local: int, node: NodeInRound) -> int:
+        return self._locals.number((node, self._locals.values[local][1]))
+
+
+def join(states: Iterable[GlobalState]) -> list[GlobalState]:
+    """Step 4: replace global states that differ in one node's set by one that has the union."""
+    joined = list(states)
+    for place in range(len(joined[0])):
+        alike = defaultdict(list)
+        for state in joined:
+            check_budget()
+            alike[state[:place], state[place + 1 :]].append(state[place])
+        joined = [(*left, NOTHING.union(*sets), *right) for (left, right), sets in alike.items()]
+    return joined

@@ -1,0 +1,68 @@
+"""Judge the properties on the records that :mod:`.state_sets` reaches, case by case."""
+
+from collections.abc import Hashable, Sequence
+from dataclasses import replace
+
+from poqi_checker.budget import Budget, ExhaustedError, bounded_by
+from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.monolithic.node_events import NodeEvents, SharedRules
+from poqi_checker.poqi_protocol.monolithic.observers import RecordObserver
+from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
+from poqi_checker.poqi_protocol.monolithic.state_sets import GlobalState, NodeRounds, StateSetSearch
+from poqi_checker.poqi_protocol.monolithic.state_sets_run import rebuild_deliveries
+from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
+from poqi_checker.poqi_protocol.results.verdicts import Finding, SearchResult, Status
+from poqi_core.history import Facet
+from poqi_core.properties import Property
+
+MOST_LOCAL_STATES = 1_000_000
+"""With more local states than this, the next case begins anew, to bound the memory."""
+
+
+class StateSetEngine:
+    """The searches of consecutive cases, which share the rounds of single nodes.
+
+    A prediction reaches a node as an event.  So a node's round depends on the case only through the
+    faulty nodes and the labels that they can use.
+    """
+
+    def __init__(self) -> None:
+        self._known: dict[Hashable, NodeRounds] = {}
+
+    def build_search(self, instance: Instance, facets: Facet) -> StateSetSearch:
+        """Return the search of a case, whose records have these ``facets``."""
+        if sum(len(nodes.locals) for nodes in self._known.values()) > MOST_LOCAL_STATES:
+            self._known.clear()
+        run = instance.run("rounds", ())
+        setting = replace(instance, predicted=()), instance.byzantine, instance.labels, facets
+        if setting not in self._known:
+            tries_everything = not ignored_events_have_no_effect(instance.config)
+            system = PoqiSystem(instance, tries_everything=tries_everything)
+            self._known[setting] = NodeRounds(NodeEvents(system, SharedRules(run)), facets)
+        return StateSetSearch(self._known[setting], run)
+
+    def answer(
+        self, instance: Instance, properties: Sequence[Property], budget: Budget
+    ) -> SearchResult:
+        """Search a case to its end, or until each of the safety ``properties`` is violated."""
+        observer = RecordObserver(instance, properties)
+        search = self.build_search(instance, observer.facets)
+        run = instance.run("rounds", ())
+        violations: dict[str, tuple[GlobalState, tuple[int, ...]]] = {}
+        findings: dict[str, Finding]
+        try:
+            with bounded_by(budget):
+                for begun, numbers in search.explore(budget):
+                    records = [search.nodes.records.values[number] for number in numbers]
+                    for name in observer.broken(records, stuck=False):
+                        violations.setdefault(name, (begun, numbers))
+                    if violations.keys() == set(observer.properties):
+                        break
+            findings = dict.fromkeys(observer.properties, Status.VACUOUS)
+            findings |= dict.fromkeys(observer.could_fail, Status.HOLDS)
+        except ExhaustedError:
+            findings = dict.fromkeys(observer.properties, Status.UNFINISHED)
+        for name, (begun, numbers) in violations.items():
+            deliveries = rebuild_deliveries(search, run.running, begun, numbers)
+            findings[name] = replace(run, deliveries=deliveries)
+        return SearchResult(findings, search.states, search.transitions)

@@ -1,0 +1,230 @@
+"""The search with sets of states reaches what searches without sets reach, and nothing else."""
+
+from collections import Counter
+from dataclasses import replace
+from itertools import count, product
+from math import prod
+from random import Random
+
+import pytest
+
+from poqi_checker.budget import Budget
+from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.monolithic import state_sets_engine
+from poqi_checker.poqi_protocol.monolithic.state_sets import StateSetSearch, join
+from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
+from poqi_checker.poqi_protocol.monolithic.state_sets_run import rebuild_deliveries
+from poqi_checker.question import Question
+from poqi_core.config import ConfigError
+from poqi_core.history import EVERY_FACET, Facet, Record
+from poqi_core.messages.events import Timer
+from poqi_core.protocols import published
+from poqi_core.readings import PAPER
+from poqi_core.runs.faults_and_networks import BYZANTINE, CRASH, FAULTS, NONE, SILENCE
+from poqi_core.runs.possible_events import Execution
+from tests.checker.helpers.edited_functions import edit
+from tests.checker.helpers.partial_answers import asked
+from tests.checker.helpers.plain_rounds import PlainRounds
+from tests.checker.helpers.published_readings import random_published_readings
+from tests.soaking import scaled, seed_range
+
+TIMERS = replace(PAPER, timeout="vote", collect="round")
+
+FIELDS = {
+    Facet.HISTORY: "history",
+    Facet.CONFLICTS: "conflicts",
+    Facet.OUTCOMES: "outcomes",
+    Facet.REWARDS: "rewards",
+}
+
+
+def case_of(pattern: str, readings=PAPER, faults=0, **options) -> Instance:
+    nodes = len(pattern.split(",")[0])
+    question = asked("agreement", readings, nodes, faults, pattern, network="rounds", **options)
+    return next(question.instances())
+
+
+def draw_case(random: Random, fault) -> Instance:
+    while True:
+        nodes = random.choice((2, 3, 3) if fault.forges or fault.crashes else (2, 3, 4))
+        faulty = None if fault == NONE else random.randrange(nodes)
+        patterns = tuple(
+            tuple(None if node == faulty else random.choice((0, 0, 1, 2)) for node in range(nodes))
+            for _ in range(random.choice((1, 1, 2)))
+        )
+        try:
+            question = Question(
+                nodes,
+                random.choice((0, 1)),
+                random_published_readings(random),
+                "rounds",
+                predictions=patterns,
+                samples=len(patterns),
+                views=random.choice((1, 1, 2) if fault.forges else (1, 2, 3)),
+                start_view=random.randrange(nodes),
+                adversary_labels=random.choice((1, 1, 2, None)) if fault.forges else None,
+                fault=fault,
+            )
+        except ConfigError:
+            continue
+        return next(question.instances())
+
+
+def list_records(search: StateSetSearch, case: Instance, numbers) -> tuple[Record, ...]:
+    return tuple(search.nodes.records.values[number] for number in numbers[: len(case.honest)])
+
+
+def reach(engine: StateSetEngine, case: Instance, facets=EVERY_FACET) -> set[tuple[Record, ...]]:
+    search = engine.build_search(case, facets)
+    return {list_records(search, case, numbers) for _, numbers in search.explore(Budget())}
+
+
+def list_beginnings(search: StateSetSearch, case: Instance) -> set[tuple[int, ...]]:
+    """Return how rounds begin, before timers, if ``RoundRules.begin`` gets each choice alone."""
+    nodes = search.nodes
+    rules = nodes.events.rules.with_predictions_of(case.run("rounds", ()))
+
+    def begin(ended):
+        begun = rules.begin(0, [here for here, _ in ended])
+        return tuple(zip(begun, (record for _, record in ended), strict=True))
+
+    def list_ends(local):
+        for mail, ends in nodes.play(frozenset([nodes.locals.number(local)])).ends.items():
+            for here, record in (nodes.locals.values[end] for end in ends):
+                yield here._replace(sent=mail.certain, latest=mail.uncertain), record
+
+    def without_timers(local):
+        here, record = local
+        due = frozenset(one for one in here.due if not isinstance(rules.events.values[one], Timer))
+        return nodes.locals.number((here._replace(due=due), record))
+
+    queue = [begin([(here, nodes.records.number(Record())) for here in rules.start])]
+    seen = set(queue)
+    for choice in queue:
+        new = set(map(begin, product(*map(list_ends, choice)))) - seen
+        seen |= new
+        queue += new
+    return {tuple(map(without_timers, choice)) for choice in seen}
+
+
+def check_claim(case: Instance) -> set[tuple[Record, ...]]:
+    """Compare the global states with single choices, replay a run to all records; return these."""
+    search = StateSetEngine().build_search(case, EVERY_FACET)
+    run, reached = case.run("rounds", ()), set()
+    for begun, numbers in list(search.explore(Budget())):
+        execution = Execution(run)
+        for delivery in rebuild_deliveries(search, run.running, begun, numbers):
+            execution.perform(delivery)
+        records = list_records(search, case, numbers)
+        assert tuple(execution.records[node] for node in case.honest) == records, case
+        reached.add(records)
+    choices = {choice for state in search.came_from for choice in product(*state)}
+    assert choices == list_beginnings(search, case), case
+    return reached
+
+
+def assert_as_plain(case: Instance) -> set[tuple[Record, ...]]:
+    plain = PlainRounds(case, 20_000)
+    assert plain.complete
+    assert check_claim(case) == plain.records
+    return plain.records
+
+
+def test_a_small_case_with_timers_and_a_crash() -> None:
+    assert len(assert_as_plain(case_of("A?", TIMERS, fault=CRASH, views=2))) > 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fault", FAULTS.values(), ids=FAULTS)
+def test_drawn_cases_reach_the_records_of_the_plain_search(fault, monkeypatch) -> None:
+    # The comparison itself tests that premise, whose own test would take most of the time.
+    monkeypatch.setattr(state_sets_engine, "ignored_events_have_no_effect", lambda _: True)
+    seeds, met = seed_range(ci=16, soak=150), Counter()
+    for seed in count(seeds.start):
+        case = draw_case(Random(f"{fault.name} {seed}"), fault)
+        plain = PlainRounds(case, scaled(ci=700, soak=4_000))
+        if not plain.complete:
+            continue
+        assert check_claim(case) == plain.records, case
+        engine = StateSetEngine()
+        for facet, field in FIELDS.items():
+            expected = {
+                tuple(Record(**{field: getattr(record, field)}) for record in records)
+                for records in plain.records
+            }
+            assert reach(engine, case, facet) == expected, (facet, case)
+            met[field] += len(expected) > 1
+        met["timers"] += case.config.has_timers
+        met["own votes"] += case.config.own_votes_return
+        met["three labels"] += any(2 in pattern for pattern in case.predicted)
+        met["two samples"] += len(case.predicted) == 2
+        met["cases"] += 1
+        if met["cases"] == len(seeds):
+            break
+    assert all(met.values()), met
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("pattern", "fault", "options"),
+    [
+        ("AA?", BYZANTINE, {"views": 1, "adversary_labels": 1}),
+        ("?AB", BYZANTINE, {"views": 2, "adversary_labels": 1}),
+        ("AB?A", CRASH, {"views": 3}),
+        ("?AB,?CC", CRASH, {}),
+    ],
+)
+def test_sets_stand_for_single_choices_in_cases_too_large_for_that(pattern, fault, options) -> None:
+    assert len(check_claim(case_of(pattern, TIMERS, 1, fault=fault, **options))) > 2
+
+
+@pytest.mark.slow
+def test_edited_rules_can_send_on_a_timeout_that_changes_nothing(monkeypatch) -> None:
+    case = case_of("?AA", replace(PAPER, timeout="vote"), 1, fault=SILENCE, views=1)
+    monkeypatch.setattr(state_sets_engine, "ignored_events_have_no_effect", lambda _: False)
+    edit(monkeypatch, published, "_vote_against_primary", "node.send(vote,", "dict(vote=vote,")
+    assert assert_as_plain(case) == {(Record(), Record())}
+    repeat = "return node.send(ViewChange(node.id, node.state.view + 1, True, node.reward))"
+    edit(monkeypatch, published, "on_time_out", "return Reason.DUPLICATE", repeat)
+    assert len(assert_as_plain(case)) == 4
+
+
+@pytest.mark.slow
+def test_ignored_lies_are_tried_again_if_edited_rules_heed_them_later(monkeypatch) -> None:
+    late = "in log.decided or not log.heard:"
+    edit(monkeypatch, published, "on_commit", "in log.decided:", late)
+    monkeypatch.setattr(state_sets_engine, "ignored_events_have_no_effect", lambda _: False)
+    assert_as_plain(case_of("?A", views=1))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fault", [BYZANTINE, CRASH], ids=lambda fault: fault.name)
+def test_earlier_cases_change_no_records(fault) -> None:
+    engine = StateSetEngine()
+    for pattern, views in product(("?A,?A", "?A,?B", "?B,?A", "?C,?A", "A?,B?"), (1, 2)):
+        case = case_of(pattern, fault=fault, views=views)
+        assert reach(engine, case) == reach(StateSetEngine(), case), case
+
+
+def test_cases_share_their_rounds_until_these_are_too_many(monkeypatch) -> None:
+    engine = StateSetEngine()
+    reach(engine, case_of("AB", TIMERS))
+    nodes = engine.build_search(case_of("AB", TIMERS), EVERY_FACET).nodes
+    for spare in 0, -1:
+        monkeypatch.setattr(state_sets_engine, "MOST_LOCAL_STATES", len(nodes.locals) + spare)
+        search = engine.build_search(case_of("BA", TIMERS), EVERY_FACET)
+        assert (search.nodes is nodes) == (spare == 0)
+
+
+def test_joined_states_stand_for_the_same_choices() -> None:
+    random, saved = Random(0), 0
+    for _ in range(100):
+        sizes = ([random.randint(1, 2) for _ in range(3)] for _ in range(8))
+        states = {tuple(frozenset(random.sample(range(3), n)) for n in some) for some in sizes}
+        joined = join(states)
+        before, after = ({c for one in some for c in product(*one)} for some in (states, joined))
+        assert before == after
+        saved += len(states) - len(joined)
+    assert saved
+    (whole,) = join(product([frozenset([0]), frozenset([1])], repeat=3))
+    assert prod(map(len, whole)) == 8
