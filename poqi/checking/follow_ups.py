@@ -5,20 +5,23 @@ from dataclasses import replace
 from typing import NamedTuple, TypedDict
 
 from poqi.checking.requests import QuestionRequest
-from poqi.checking.spelling import build_request, spell_check
+from poqi.checking.scope import Scope
+from poqi.checking.spelling import build_request, chosen_engine, spell_check
 from poqi_checker.instance import MOST_LABELS
 from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_checker.poqi_protocol.planner.delivery import delivery_assumption
+from poqi_checker.poqi_protocol.planner.searches import suits_state_sets
 from poqi_checker.poqi_protocol.results.deciding_bounds import (
     is_bound_by_labels,
     is_bound_by_samples,
 )
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.provable import obstacle_to_termination
-from poqi_checker.question import Question
+from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_common.arguments import spell_argument, spell_either
+from poqi_common.errors import CommandError
 from poqi_common.words import joined
-from poqi_core.properties import OF_THE_PAPER
+from poqi_core.properties import EVERY_PROPERTY, OF_THE_PAPER
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
 
 
@@ -29,17 +32,19 @@ class FollowUp(NamedTuple):
         runs: the request, without the property.
         change: how it differs from the question, such as "with two samples"; may be empty.
         expects_verdict: False if no method is likely to say ``holds``.
+        engine: the engine that the command names; None for the default.
     """
 
     name: str
     runs: QuestionRequest
     change: str = ""
     expects_verdict: bool = True
+    engine: str | None = None
 
     @property
     def command(self) -> str:
         """The whole command."""
-        return spell_check(replace(self.runs, properties=(self.name,)))
+        return spell_check(replace(self.runs, properties=(self.name,)), engine=self.engine)
 
 
 class JsonFollowUp(TypedDict):
@@ -53,6 +58,22 @@ class JsonFollowUp(TypedDict):
 
 def suggest_check(profile: str, question: Question, name: str, change: str = "") -> FollowUp:
     """Return the check of a property in the runs of ``question``, or one that can end."""
+    return _with_chosen_engine(question, _choose_check(profile, question, name, change))
+
+
+def _with_chosen_engine(question: Question, check: FollowUp) -> FollowUp:
+    """Return ``check`` with the user's engine; if that would refuse it, say that it is left out."""
+    engine = chosen_engine(question)
+    if engine is None:
+        return check
+    try:
+        replace(check.runs, properties=(check.name,)).build_question(engine)
+    except CommandError:
+        return check._replace(change=f"{check.change} without the engine {engine}".lstrip())
+    return check._replace(engine=engine)
+
+
+def _choose_check(profile: str, question: Question, name: str, change: str) -> FollowUp:
     runs = build_request(profile, question)
     if name == "termination" and question.needs_partial_synchrony:
         timely = replace(runs, network=PARTIALLY_SYNCHRONOUS, losses=0, partition=None)
@@ -92,6 +113,26 @@ def advise_on_edits(question: Question) -> list[str]:
     return [f"To test a holds of edited rules, check it with {' and with '.join(options)}."]
 
 
+def find_second_opinions(scope: Scope, *, is_verbose: bool = False) -> list[FollowUp]:
+    """Return the check of each ``holds`` by the engine ``full``, where that keeps sets of states.
+
+    The shipped rules get these checks only in a verbose answer.
+    """
+    question = scope.question
+    if question.engine == "full" or question.instances_count > MOST_INSTANCES:
+        return []
+    if not (is_verbose or is_edited(question.config)):
+        return []
+    runs = build_request(scope.profile, question)
+    return [
+        FollowUp(entry.name, runs, "by the plain search, as a second opinion", engine="full")
+        for entry, result in zip(question.properties, scope.answer.results, strict=True)
+        if result and not result.vacuous
+        # No command can name a user's own property.
+        if entry in EVERY_PROPERTY and suits_state_sets(question, entry)
+    ]
+
+
 def find_follow_ups(profile: str, question: Question, result: PropertyResult) -> list[FollowUp]:
     """Return the checks that go one step beyond the samples and labels that limit ``result``."""
     follow_ups = []
@@ -105,18 +146,18 @@ def find_follow_ups(profile: str, question: Question, result: PropertyResult) ->
     if is_limited and is_bound_by_labels(question, result) and question.labels < MOST_LABELS:
         wider = replace(runs, labels=question.labels + 1)
         follow_ups.append(FollowUp(result.name, wider, f"with {wider.labels} labels"))
-    return follow_ups
+    return [_with_chosen_engine(question, check) for check in follow_ups]
 
 
 def group_follow_ups(follow_ups: Iterable[FollowUp]) -> list[JsonFollowUp]:
     """Return one command for the properties with the same options; the paper's come first."""
-    together: dict[tuple[QuestionRequest, str, bool], list[str]] = {}
+    together: dict[tuple[QuestionRequest, str, bool, str | None], list[str]] = {}
     for follow_up in sorted(follow_ups, key=lambda check: find_place_in_paper(check.name)):
-        key = follow_up.runs, follow_up.change, follow_up.expects_verdict
+        key = follow_up.runs, follow_up.change, follow_up.expects_verdict, follow_up.engine
         together.setdefault(key, []).append(follow_up.name)
     groups: list[JsonFollowUp] = []
-    for (runs, change, expects_verdict), names in together.items():
-        command = spell_check(replace(runs, properties=tuple(names)))
+    for (runs, change, expects_verdict, engine), names in together.items():
+        command = spell_check(replace(runs, properties=tuple(names)), engine=engine)
         groups.append(
             {
                 "properties": names,

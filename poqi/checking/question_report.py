@@ -11,6 +11,7 @@ from poqi.checking.follow_ups import (
     advise_on_edits,
     find_follow_ups,
     find_place_in_paper,
+    find_second_opinions,
     group_follow_ups,
     spell_follow_ups,
     suggest_check,
@@ -76,8 +77,9 @@ class QuestionReport(TableReport):
 
     @property
     def follow_ups(self) -> list[FollowUp]:
-        """The checks that go beyond the samples and labels which limit a verdict."""
-        return [follow_up for entry in self.verdicts for follow_up in entry.follow_ups]
+        """The checks that go beyond the samples and labels of a verdict, and second opinions."""
+        wider = [follow_up for entry in self.verdicts for follow_up in entry.follow_ups]
+        return [*wider, *find_second_opinions(self.scope)]
 
     @property
     def in_order(self) -> list[SearchVerdict]:
@@ -151,6 +153,7 @@ class QuestionReport(TableReport):
                 follow_ups.append(suggest_check(profile, question, entry.name, "without a limit"))
             elif is_verbose or (entry.is_vacuous and not entry.fails_with_two_samples):
                 follow_ups += entry.follow_ups
+        follow_ups += find_second_opinions(self.scope, is_verbose=is_verbose)
         yield from spell_follow_ups(group_follow_ups(follow_ups))
         if too_large := [entry.name for entry in entries if entry.stopped_by is Resource.CASES]:
             yield f"to try {joined(too_large)} in random runs:"

@@ -4,6 +4,7 @@ import json
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
+from poqi.checking.follow_ups import find_second_opinions, group_follow_ups, spell_follow_ups
 from poqi.checking.question_report import QuestionReport, spell_notes
 from poqi.checking.scope import Scope
 from poqi.checking.scope_text import describe_any_size, describe_bounds, describe_premises
@@ -42,6 +43,7 @@ def print_sizes(
         for report in reports:
             print(f"\n{fitted(format_table(report.build_table(is_verbose=True)))}")
     else:
+        lines += _point_to_second_opinion(results)
         premises = describe_premises([report.scope for report in reports])
         lines.append(" ".join([*premises, *QuestionReport.offers]))
     print(fitted("\n".join(["", *lines, *_point_to_first_violation(results)])))
@@ -138,6 +140,14 @@ def _list_remarks(result: SizeResult) -> Iterator[str]:
     ):
         yield describe_bounds(scope)
     yield from spell_notes([report], is_verbose=False)
+
+
+def _point_to_second_opinion(results: Sequence[SizeResult]) -> list[str]:
+    """Return the second opinion for the first size that has one, since that is the quickest."""
+    for _, report, _ in results:
+        if report is not None and (checks := find_second_opinions(report.scope)):
+            return list(spell_follow_ups(group_follow_ups(checks)))
+    return []
 
 
 def _point_to_first_violation(results: Sequence[SizeResult]) -> list[str]:

@@ -53,7 +53,13 @@ def spell_violation(profile: str, question: Question, result: PropertyResult) ->
         return None
     request = build_request(profile, question, result.name)
     request = replace(request, samples=None, labels=None, faulty_nodes=None)
-    return spell_check(replace(request, predictions=",".join(result.predictions)), first=True)
+    request = replace(request, predictions=",".join(result.predictions))
+    return spell_check(request, engine=chosen_engine(question), first=True)
+
+
+def chosen_engine(question: Question) -> str | None:
+    """Return the engine that the user has chosen for a search; None for the default."""
+    return None if question.drawn or question.named_engine is None else question.engine
 
 
 def build_request(profile: str, question: Question, *properties: str) -> QuestionRequest:

@@ -73,15 +73,18 @@ def format_table(table: VerdictTable) -> str:
     explained: dict[str, list[str]] = defaultdict(list)
     for bounds, rows in table.groups:
         lines += [""] if has_title else ["", bounds]
-        head, cells = _align_verdicts(rows, verdicts)
-        lines += [" " * (names + 2) + head] if head else []
-        for row, cell in zip(rows, cells, strict=True):
-            line = _add_details(f"{row.name:<{names}}  {cell}  ", row.details)
+        has_two_columns = any(row.fails_with_two_samples for row in rows)
+        width = WIDTH - len(f"  {_TWO}") if has_two_columns else WIDTH
+        group = []
+        for row in rows:
+            start = f"{row.name:<{names}}  {row.verdict:<{verdicts}}  "
+            line = _add_details(start, row.details, width)
             reason = f"; {row.reason}" if row.details and row.reason else row.reason
-            if reason and len(line + reason) > WIDTH:
+            if reason and len(line + reason) > width:
                 explained[row.reason].append(row.name)
                 reason = ""
-            lines.append((line + reason).rstrip())
+            group.append((line + reason).rstrip())
+        lines += _add_second_column(rows, group, names + 2) if has_two_columns else group
     lines.append("")
     lines += [f"{joined(some)}: {reason}" for reason, some in explained.items()]
     lines += filter(None, [*table.notes, " ".join(table.premises)])
@@ -89,21 +92,22 @@ def format_table(table: VerdictTable) -> str:
     return "\n".join(part for line in lines for part in wrapped(line, columns()))
 
 
-def _align_verdicts(rows: Sequence[Row], width: int) -> tuple[str, list[str]]:
-    """Return the head and the cells of the verdicts; a single column has no head."""
-    if not any(row.fails_with_two_samples for row in rows):
-        return "", [row.verdict.ljust(width) for row in rows]
-    width = max(len(_ONE), *(len(row.verdict) for row in rows))
+def _add_second_column(rows: Sequence[Row], lines: Sequence[str], indent: int) -> list[str]:
+    """Return the ``lines`` for one sample under a head, with the verdicts for two at their ends."""
+    lines = [" " * indent + _ONE, *lines]
+    width = max(map(len, lines)) + 2
+    violated = "violated  random run"
+    if width + len(violated) > WIDTH:  # The table's last line names that method too.
+        violated = "violated"
     # Random runs cannot show that a property holds, so the other cells stay empty.
-    second = {True: "violated".ljust(len(_TWO)), False: " " * len(_TWO)}
-    cells = [f"{row.verdict:<{width}}  {second[row.fails_with_two_samples]}" for row in rows]
-    return f"{_ONE:<{width}}  {_TWO}", cells
+    cells = [_TWO, *(violated if row.fails_with_two_samples else "" for row in rows)]
+    return [f"{line:<{width}}{cell}".rstrip() for line, cell in zip(lines, cells, strict=True)]
 
 
-def _add_details(start: str, details: Sequence[str]) -> str:
+def _add_details(start: str, details: Sequence[str], width: int) -> str:
     """Return ``start`` with the first of the ``details``, and as many more as fit."""
     for count in range(len(details), 1, -1):
-        if len(line := start + ", ".join(details[:count])) <= WIDTH:
+        if len(line := start + ", ".join(details[:count])) <= width:
             return line
     return start + "".join(details[:1])
 

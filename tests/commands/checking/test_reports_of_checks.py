@@ -107,7 +107,7 @@ def test_a_random_violation_is_shown_unless_the_four_have_one(two: str, is_shown
     runs = made_up("agreement=violated", samples=2).scope.answer
     usual = build_report(made_up("agreement=holds unanimity=holds").scope, (), runs)
     report = plain(made_up(f"agreement={two}", samples=2), usual)
-    line = "1 sample  2 samples\nagreement  holds     violated\nunanimity  holds\n"
+    line = "1 sample  2 samples\nagreement  holds     violated  random run\nunanimity  holds\n"
     assert (line in report.as_text(is_verbose=False)) == is_shown
     assert report.overturned == ["agreement"]
 
@@ -235,7 +235,7 @@ def test_a_vacuous_property_that_a_second_sample_violates_needs_no_advice() -> N
     usual = build_report(made_up("acceptance=vacuous unanimity=holds").scope, (), runs)
     for report in usual, plain(made_up("agreement=holds", 2), usual):
         text = report.as_text(is_verbose=False)
-        assert "acceptance  vacuous   violated" in text
+        assert "acceptance  vacuous  too few  violated" in text
         assert "for a verdict" not in text
 
 

@@ -106,7 +106,7 @@ def test_python_prints_the_table_of_the_command_and_json_has_its_states(check) -
 def test_a_pass_that_a_second_sample_overturns_gets_a_second_column(name, check) -> None:
     question = f"-n 4 -f 1 --property {name}"
     status, out, err = check(f"{question} --trace run.json")
-    assert re.search(rf"1 sample  2 samples\n{name}  (holds  |vacuous)   violated ", out)
+    assert re.search(rf"1 sample +2 samples\n{name}  (holds|vacuous)  \w.* states  violated", out)
     assert (status, "(status 0)" in out.splitlines()[-1]) == (0, True)
     assert f"with --samples 2, {name} is violated" in err
     assert ("JSON" in err, "exit status" in err) == (False, True)

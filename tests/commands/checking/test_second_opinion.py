@@ -1,0 +1,115 @@
+"""A ``holds`` leads to the engine ``full``, hints keep an engine, and methods follow verdicts."""
+
+from dataclasses import replace
+
+import pytest
+
+from poqi.checking import follow_ups, question_report
+from poqi.checking.question_report import QuestionReport, build_report
+from poqi.checking.scope import Scope
+from poqi.checking.spelling import spell_violation
+from poqi.checking.verdict_table import Row, VerdictTable, format_table
+from poqi.main import main
+from poqi_checker.budget import Resource
+from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
+from poqi_checker.verdict import Verdict
+from poqi_core.readings import HARDENED
+from tests.checker.helpers.check_command import report
+from tests.checker.helpers.partial_answers import asked, found, holding
+
+
+@pytest.fixture(autouse=True)
+def _without_notes(monkeypatch) -> None:
+    monkeypatch.setattr(question_report, "failure_notes", lambda *_: ())  # They test the rules.
+
+
+def made_up(question, *exceptions: PropertyResult) -> QuestionReport:
+    results = {entry.name: holding(entry.name) for entry in question.properties}
+    results |= {result.name: result for result in exceptions}
+    return build_report(Scope("paper", question, found(question, results=(*results.values(),))))
+
+
+def commands_in(lines) -> list[str]:
+    return [line.strip() for line in lines if line.startswith("  poqi check")]
+
+
+@pytest.mark.parametrize("is_verbose", [False, True])
+@pytest.mark.parametrize("is_edited", [False, True])
+def test_the_command_names_the_safety_that_holds(is_edited, is_verbose, monkeypatch) -> None:
+    monkeypatch.setattr(follow_ups, "is_edited", lambda _: is_edited)
+    names = "validity,agreement,integrity,unanimity,total-order,termination,participation"
+    answer = made_up(
+        asked(names, network="rounds", views=2),
+        holding("integrity", vacuous=True),
+        PropertyResult("total-order", Verdict.VIOLATED),
+    )
+    command = (
+        "poqi check -n 4 -f 1 --views 2 --network rounds --property agreement,unanimity "
+        "--engine full"
+    )
+    assert (command in commands_in(answer.advise(is_verbose))) == (is_edited or is_verbose)
+    in_json = [one["command"] for one in answer.list_fields(None)["follow_ups"]]
+    assert (command in in_json) == is_edited
+
+
+ROUNDS = asked(network="rounds")
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        {"engine": "full"},
+        {"network": "asynchronous"},
+        {"network": "lossy", "losses": 1},
+        {"readings": HARDENED},
+        {"nodes": 13, "faults": 4},
+        {"properties": (ROUNDS.properties[0]._replace(name="mine"),)},
+    ],
+    ids=lambda change: next(iter(change)),
+)
+def test_no_second_opinion_where_that_search_gives_none(change) -> None:
+    scope = made_up(replace(ROUNDS, **change)).scope
+    assert follow_ups.find_second_opinions(scope, is_verbose=True) == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("nodes", ["3", "3-4"])
+def test_the_printed_command_answers(nodes, monkeypatch, capsys) -> None:
+    monkeypatch.setattr(follow_ups, "is_edited", lambda _: True)
+    options = "-f 1 --samples 1 --views 1 --network rounds --property agreement --workers 1"
+    main(["check", "-n", nodes, *options.split()])
+    (command,) = commands_in(capsys.readouterr().out.splitlines())
+    (result,) = report(command.removeprefix("poqi check"))["results"]
+    assert (result["verdict"], result["engine"]) == ("holds", "full")
+
+
+@pytest.mark.parametrize("engine", ["auto", "full", "reduced", "composed"])
+def test_every_hint_keeps_the_engine(engine: str) -> None:
+    question = asked(engine=engine)
+    stopped = build_report(Scope("paper", question, found(question, Resource.STATES)))
+    (without_limit,) = commands_in(stopped.advise(False))
+    wider = made_up(question, holding("agreement", needs_samples=True)).follow_ups[0].command
+    violation = PropertyResult("agreement", Verdict.VIOLATED, predictions=("?AAB",))
+    for command in without_limit, wider, spell_violation("paper", question, violation):
+        assert (f"--engine {engine}" in command) == (engine != "auto"), command
+    assert "--engine" not in spell_violation("paper", replace(question, drawn=True), violation)
+
+
+def test_a_hint_says_so_if_the_engine_would_refuse_it() -> None:
+    question = asked(engine="composed", network="rounds", samples=2)
+    check = follow_ups.suggest_check("paper", question, "termination")
+    assert (check.change, "--engine" in check.command) == ("without the engine composed", False)
+
+
+@pytest.mark.parametrize(("length", "second"), [(40, "violated  random run"), (41, "violated")])
+def test_a_method_stands_beside_its_verdict(length: int, second: str) -> None:
+    method = "m" * length
+    rows = [
+        Row("agreement", "holds", [method], fails_with_two_samples=True),
+        Row("unanimity", "holds", ["search", "d" * 44], "r" * 44),
+    ]
+    assert format_table(VerdictTable("", "", [("", rows)])).splitlines()[3:6] == [
+        f"           1 sample{' ' * length} 2 samples",
+        f"agreement  holds  {method}  {second}",
+        "unanimity  holds  search",
+    ]
