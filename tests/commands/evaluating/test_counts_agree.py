@@ -92,7 +92,10 @@ def compare_counts(evaluate, options: str, votes: pd.DataFrame) -> set[str]:
         assert count("# are undecided, without votes", report) >= is_unanswered.sum()
         assert count("# ha(?:s|ve) different labels", report) == ends["disagreement"]
         assert count("# (?:is a tie|are ties)", report) == agreed.tied.sum()
-        assert count("# ha(?:s|ve) the answer of only one", report) == fields["single_voter"]
+        assert (
+            count("# ha(?:s|ve) the answer of (?:only|at most) one", report)
+            == fields["single_voter"]
+        )
     assert count("stays the same on # of", page) == agreed.holds_if_one_lies.sum()
     if is_counted:
         assert count(f"decided # of {SAMPLES} samples", text) == has_label.sum()
