@@ -131,7 +131,7 @@ def test_adjacent_counts_are_a_group_once_their_sum_cannot_be_chance(total, rows
         ("votes in files", "in a file of its own"),
         ("scores in columns", "in a file of its own"),
         ("two layouts", "in a file of its own"),
-        ("columns of files", "in a file of its own"),
+        ("listed columns", "in a file of its own"),
     ],
 )
 def test_a_turned_schema_is_advised_only_if_it_can_name_the_models(layout, advice, tmp_path):
@@ -140,9 +140,9 @@ def test_a_turned_schema_is_advised_only_if_it_can_name_the_models(layout, advic
         TURNED.to_csv(tmp_path / "all.csv", index=False)
     elif layout == "scores in columns":
         np.savez(tmp_path / "all.npz", **dict.fromkeys(TURNED, scores.to_numpy()))
-    elif layout == "columns of files":
-        for name in "day", "night":
-            TURNED.add_prefix(name).to_csv(tmp_path / f"{name}.csv")
+    elif layout == "listed columns":
+        others = {f"n{number}": [number + 0.5, number + 0.25] for number in range(45)}
+        TURNED.assign(**others).to_csv(tmp_path / "all.csv")
     else:
         for name, votes in TURNED.items():
             has_votes = layout != "two layouts" or name != "x9"
