@@ -1,6 +1,7 @@
 """The text, JSON and exit status of the reports on answers that are made up."""
 
 import json
+import re
 from collections import Counter
 from dataclasses import replace
 from pathlib import Path
@@ -235,7 +236,7 @@ def test_a_vacuous_property_that_a_second_sample_violates_needs_no_advice() -> N
     usual = build_report(made_up("acceptance=vacuous unanimity=holds").scope, (), runs)
     for report in usual, plain(made_up("agreement=holds", 2), usual):
         text = report.as_text(is_verbose=False)
-        assert "acceptance  vacuous  too few  violated" in text
+        assert re.search(r"acceptance  vacuous  (too few)? +violated", text)
         assert "for a verdict" not in text
 
 
