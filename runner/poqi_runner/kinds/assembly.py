@@ -131,9 +131,11 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
     )
     reading = _first(reading, count)
     reading = _with_origin(reading, selected, chosen, schema)
-    complaints.warn(*repetitions.warnings(files.authors.keys()))
-    complaints.warn(*warnings_about_twins(files.twins, search.models))
-    complaints.warn(*_warnings_about_true_voters(selected, search))
+    crashed = reading.find_models(request.crashed)
+    running = [model for model in search.models if model.name not in crashed]
+    complaints.warn(*repetitions.warnings(files.authors.keys(), crashed))
+    complaints.warn(*warnings_about_twins(files.twins, running))
+    complaints.warn(*_warnings_about_true_voters(selected, search, crashed))
     complaints.warn(*_warnings_about_fields(selected, models, schema, request))
     if classes or request.options:
         complaints.warn(*_warnings_about_extracted(reading, sum(model.unread for model in models)))
@@ -279,14 +281,16 @@ def _warnings_about_extracted(reading: LoadedAnswers, unread: int) -> Iterator[s
         )
 
 
-def _warnings_about_true_voters(selected: Found, search: TruthSearch) -> Iterator[str]:
+def _warnings_about_true_voters(
+    selected: Found, search: TruthSearch, crashed: set[str]
+) -> Iterator[str]:
     """Yield a warning for each voter that is called like true labels, unless the user names it."""
     request, models = search.request, search.models
     suspects = [one for one in models if has_word_for_truth(one.name)]
     if len(suspects) == len(models):  # The word belongs to the task, as in true_or_false_gpt.
         return
     paths = [path for part in request.parts for path in part.values]
-    named = {*paths, *request.usecols, *(request.wanted or ()), *request.voters}
+    named = {*paths, *request.usecols, *(request.wanted or ()), *request.voters, *crashed}
     named |= selected.files.authors.keys()  # PoQI has asked these models itself.
     for model in suspects[:_MOST_TRUE_VOTERS]:
         field = model.alias or model.name
@@ -325,7 +329,9 @@ def _with_findings(
     files = selected.files
     # A model was asked about a sample if its own list or file has a place for it.
     were_asked = most(at is None for at in search.axis.positions.values())
-    authors = {model.name: files.authors.get(model.name, []) for model in search.models}
+    crashed = reading.find_models(search.request.crashed)
+    running = [model.name for model in search.models if model.name not in crashed]
+    authors = {name: files.authors.get(name, []) for name in running}
     caveats = (*warnings_about_authors(authors),)
     answers = reading.answers._replace(
         warnings=(*caveats, *files.warnings, *complaints.warnings, *reading.answers.warnings),
