@@ -1,5 +1,6 @@
 """The further checks that a report suggests for what its answer leaves open."""
 
+import math
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import NamedTuple, TypedDict
@@ -17,12 +18,15 @@ from poqi_checker.poqi_protocol.results.deciding_bounds import (
 )
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.provable import obstacle_to_termination
-from poqi_checker.question import MOST_INSTANCES, Question
+from poqi_checker.question import MOST_INSTANCES, ORDERED, Question
 from poqi_common.arguments import spell_argument, spell_either
 from poqi_common.errors import CommandError
 from poqi_common.words import joined
 from poqi_core.properties import EVERY_PROPERTY, OF_THE_PAPER
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
+
+WITHOUT_A_LIMIT = "without a limit"
+"""The change of a check that repeats a question which a limit has left open."""
 
 
 class FollowUp(NamedTuple):
@@ -44,7 +48,13 @@ class FollowUp(NamedTuple):
     @property
     def command(self) -> str:
         """The whole command."""
-        return spell_check(replace(self.runs, properties=(self.name,)), engine=self.engine)
+        return _spell(replace(self.runs, properties=(self.name,)), self.change, self.engine)
+
+
+def _spell(runs: QuestionRequest, change: str, engine: str | None) -> str:
+    # The search of ordered runs has a limit of its own, unless the command states one.
+    lifts_limit = runs.network == ORDERED and change == WITHOUT_A_LIMIT
+    return spell_check(runs, engine=engine, max_seconds=math.inf if lifts_limit else None)
 
 
 class JsonFollowUp(TypedDict):
@@ -157,7 +167,7 @@ def group_follow_ups(follow_ups: Iterable[FollowUp]) -> list[JsonFollowUp]:
         together.setdefault(key, []).append(follow_up.name)
     groups: list[JsonFollowUp] = []
     for (runs, change, expects_verdict, engine), names in together.items():
-        command = spell_check(replace(runs, properties=tuple(names)), engine=engine)
+        command = _spell(replace(runs, properties=tuple(names)), change, engine)
         groups.append(
             {
                 "properties": names,

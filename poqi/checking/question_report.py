@@ -7,6 +7,7 @@ from pathlib import Path
 
 import poqi_traces
 from poqi.checking.follow_ups import (
+    WITHOUT_A_LIMIT,
     FollowUp,
     advise_on_edits,
     find_follow_ups,
@@ -150,7 +151,7 @@ class QuestionReport(TableReport):
             if entry.is_unchecked and entry.stopped_by is None:
                 follow_ups.append(suggest_check(profile, question, entry.name))
             elif entry.stopped_by in _USERS_LIMITS:
-                follow_ups.append(suggest_check(profile, question, entry.name, "without a limit"))
+                follow_ups.append(suggest_check(profile, question, entry.name, WITHOUT_A_LIMIT))
             elif is_verbose or (entry.is_vacuous and not entry.fails_with_two_samples):
                 follow_ups += entry.follow_ups
         follow_ups += find_second_opinions(self.scope, is_verbose=is_verbose)

@@ -10,7 +10,7 @@ from random import Random
 import pytest
 
 import poqi_traces
-from poqi_checker.poqi_protocol.adversary.simulation import random_run
+from poqi_checker.poqi_protocol.adversary.simulation import cut_at_violation, random_run
 from poqi_core import Config, Received, Sample
 from poqi_core.messages.message_types import Prepare, PrePrepare, ViewChange
 from poqi_core.runs.run import Delivery, Run
@@ -31,7 +31,7 @@ def to(nodes: str, event, number: int = 0) -> list[Delivery]:
 
 
 def vote(node: int) -> Received:
-    return Received(node, ViewChange(node, 1, True, 0))
+    return Received(node, ViewChange(node, 1, True, 1))
 
 
 @pytest.mark.parametrize(
@@ -93,6 +93,39 @@ def test_runs_with_a_lying_primary(steps, disorder) -> None:
     run = Run(Config(4, 1, samples=1), "rounds", 0, (1, 2, 3), ({1: 0, 2: 0, 3: 0},), tuple(steps))
     assert find_disorder(run) == (disorder and f"step {disorder}")
     assert find_disorder(replace(run, network="lossy")) == "the network is lossy"
+
+
+@pytest.mark.parametrize(
+    ("steps", "active"),
+    [
+        (to("12", PROPOSAL), 3),
+        (to("123", PROPOSAL) + to("1", OTHER), None),
+        (to("12", PREPARE), None),
+        (to("123", PREPARE) + to("123", PROPOSAL), 1),
+    ],
+)
+def test_a_deadlock_leaves_no_lie_to_handle(steps, active) -> None:
+    predicted = ({1: 0, 2: 0, 3: 0},)
+    run = Run(Config(4, 1, samples=1), "rounds", 0, (1, 2, 3), predicted, (*SAMPLES, *steps))
+    assert find_disorder(run) is None
+    expected = active and f"after the last step, node {active} still has a message to handle"
+    assert find_disorder(run, is_deadlock=True) == expected
+
+
+@pytest.mark.slow
+def test_each_violation_of_a_drawn_run_becomes_an_ordered_trace() -> None:
+    names = set()
+    for seed in seed_range(ci=80, soak=800):
+        random = Random(seed)
+        views = random.choice([None, None, 2])
+        question = draw_question(random, random.choice([3, 4, 5]), samples=2, views=views)
+        drawn = random_run(question, seed, 1)
+        for entry in question.properties:
+            if entry.name in drawn.violated:
+                trace = poqi_traces.record(cut_at_violation(question, drawn.run, entry), entry)
+                assert find_disorder(trace.run, is_deadlock=entry.when_stuck) is None, seed
+        names |= drawn.violated
+    assert names >= {"agreement", "view-consistency", "termination"}
 
 
 @pytest.mark.parametrize(

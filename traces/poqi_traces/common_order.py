@@ -20,7 +20,7 @@ MAY_HAVE_LOST_ORDER = "The shorter run may have lost the common order."
 """What shrinking adds to such a scope."""
 
 
-def find_disorder(run: Run) -> str | None:
+def find_disorder(run: Run, *, is_deadlock: bool = False) -> str | None:
     """Return the first step at which ``run`` has no common order, in words; None if it has one.
 
     In an ordered run:
@@ -30,8 +30,9 @@ def find_disorder(run: Run) -> str | None:
     - the messages of an honest sender arrive in the next round, in the order of sending;
     - a node handles the messages that were too early as soon as it can, oldest first.
 
-    The run may end within its last message.  It may leave out an honest message that all recipients
-    would ignore.  A node beyond the run's bounds gets nothing.
+    The run may leave out an honest message that all recipients would ignore.  A node beyond the
+    run's bounds gets nothing.  The run may end within its last message.  With ``is_deadlock``, no
+    node may then have a message left to act on: rounds could drop a lie, but this network cannot.
 
     Raises:
         DepartureError: the run is not possible in rounds.
@@ -43,6 +44,8 @@ def find_disorder(run: Run) -> str | None:
         if (reason := audit.check(delivery)) is not None:
             return f"step {number}: {reason}"
         audit.perform(delivery)
+    if is_deadlock and (node := audit.find_active_node()) is not None:
+        return f"after the last step, node {node} still has a message to handle"
     return None
 
 
@@ -88,6 +91,15 @@ class _Audit:
             held[:] = [one for one in held if one != event and not self._ignores(node, one)]
         elif isinstance(event, Received) and event not in held:
             held.append(event)
+
+    def find_active_node(self) -> int | None:
+        """Return a node that would act on the latest message, or on one that has waited."""
+        for node in filter(self._takes_steps, self._held):
+            latest = [self._arriving] if self._arriving and node in self._lacking else []
+            for event in *latest, *self._held[node]:
+                if not isinstance(self._try(node, event)[0], IgnoredEvent):
+                    return node
+        return None
 
     def _begin_message(self, node: int, event: Received) -> str | None:
         recipients = self._run.honest

@@ -44,7 +44,8 @@ def reach(cases, **options) -> tuple[set, int]:
 @pytest.mark.parametrize(
     ("case", "readings", "options"),
     [
-        ("?AB,?AA", PAPER, {"adversary_labels": 2}),
+        ("AA?,BB?", PAPER, {}),
+        ("AB?,AA?", PAPER, {}),
         ("AAB?", PAPER, {"views": 1}),
         ("?AAB", RETURNED, {"views": 1, "adversary_labels": 2}),
         *in_soak(("A?B,A?A", PAPER, {}), ("?AB,?AA", RETURNED, {})),
@@ -56,7 +57,7 @@ def test_the_reduction_loses_no_records(case: str, readings, options) -> None:
     (reduced, fewer), (plain, more) = reach(cases), reach(cases, reduces=False)
     assert reduced == plain
     assert fewer < more
-    assert any(len(first.history) == 1 + case.count(",") for _, _, first, *_ in plain)
+    assert any(first.outcomes for _, _, first, *_ in plain)
 
 
 @pytest.mark.parametrize("seed", seed_range(ci=6, soak=40))

@@ -9,7 +9,9 @@ import pytest
 import poqi
 import poqi_traces
 from poqi.main import main
+from poqi_checker.poqi_protocol.adversary import ordered_runs
 from poqi_checker.poqi_protocol.adversary.ordered_runs import up_to_ordered_violation
+from poqi_checker.poqi_protocol.monolithic import ordered_search
 from poqi_checker.poqi_protocol.planner import common_order
 from poqi_checker.poqi_protocol.results.counterexamples import CheckerError
 from poqi_core.history import Facet
@@ -143,6 +145,17 @@ def test_the_default_limit_and_the_command_without_it(run, monkeypatch) -> None:
     assert run(f"{command} --max-states 100000")[0] == 0
     status, text = run(f"{command} --max-states 100")
     assert (status, "the state limit was reached" in text, hint in text) == (3, True, True)
+
+
+@pytest.mark.slow
+def test_a_deadlock_without_a_trace_gives_no_holds(monkeypatch, tmp_path) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    for module in ordered_runs, ordered_search:
+        monkeypatch.setattr(module, "fits_a_trace", lambda run, entry: False)
+    options = "-n 3 -f 1 --network ordered --predictions ?CC --property termination"
+    (result,) = report(options)["results"]
+    assert result["verdict"] == "undetermined"
+    assert "a deadlock that no trace" in result["reason"]
 
 
 NAMES, TIMERS, RETURNS = "name_sample=yes", "timeout=vote", "own_vote=returned"

@@ -69,7 +69,8 @@ class _CheckedRules(RoundRules):
 def play_in_order(instance: Instance, properties: Sequence[Property], random: Random) -> RandomRun:
     """Draw an ordered run of ``instance``, and judge ``properties`` between its moves.
 
-    The run also lists the deliveries that a node ignores.
+    The run also lists the deliveries that a node ignores.  A violation counts only if
+    it :func:`fits_a_trace`.
     """
     run = instance.run("rounds", ())
     player = Player(run, properties)
@@ -91,17 +92,39 @@ def play_in_order(instance: Instance, properties: Sequence[Property], random: Ra
             if rounds.is_within_limits(world):
                 player.judge_end()
             break
-    return player.result()
+    played = player.result()
+    violated = [entry for entry in properties if entry.name in played.violated]
+    shown = frozenset(entry.name for entry in violated if fits_a_trace(played.run, entry))
+    return played._replace(violated=shown)
 
 
 def up_to_ordered_violation(run: Run, entry: Property) -> Run:
     """Return the ordered ``run`` up to its first violation of ``entry``, after testing both claims.
 
-    A trace ends with its violation, even within a broadcast.  So the node that completes the
-    violation gets that message last.
-
     Raises:
         CheckerError: the run does not violate ``entry``, or has no common order.
+    """
+    cut = _cut(run, entry)
+    confirm(cut, entry)
+    if (disorder := find_disorder(cut, is_deadlock=entry.when_stuck)) is not None:
+        raise CheckerError(f"the counterexample to {entry.name} has no common order: {disorder}")
+    return cut
+
+
+def fits_a_trace(run: Run, entry: Property) -> bool:
+    """Return whether a trace can show how the ordered ``run`` violates ``entry``.
+
+    A trace ends at its first deadlock in rounds.  If a lie is still to be handled then, the ordered
+    run goes on, and no trace reaches its real deadlock.
+    """
+    return not entry.when_stuck or find_disorder(_cut(run, entry), is_deadlock=True) is None
+
+
+def _cut(run: Run, entry: Property) -> Run:
+    """Return ``run`` up to its first violation of ``entry``.
+
+    A trace ends with its violation, even within a broadcast.  So the node that completes the
+    violation gets that message last.
     """
     postponed = set[Delivery]()
     cut = up_to_violation(run, entry)
@@ -109,9 +132,6 @@ def up_to_ordered_violation(run: Run, entry: Property) -> Run:
         postponed.add(cut.deliveries[-1])
         run = _postpone(run, len(cut.deliveries) - 1)
         cut = up_to_violation(run, entry)
-    confirm(cut, entry)
-    if (disorder := find_disorder(cut)) is not None:
-        raise CheckerError(f"the counterexample to {entry.name} has no common order: {disorder}")
     return cut
 
 

@@ -206,6 +206,9 @@ def up_to_violation(run: Run, entry: Property) -> Run:
             # run cannot end here.
             sender = delivery.event.sender if isinstance(delivery.event, Received) else None
             asked = run.losses > 0 or not {delivery.node, sender} <= {None, *run.honest}
+            # An ordered run also lists events that change nothing, even after its deadlock.
+            if run.has_rounds and execution.effect(delivery)[0] == execution.states[delivery.node]:
+                asked = True
         if asked and is_violated(execution, entry):
             if not entry.when_stuck or violation_in_the_end(execution, entry) is not None:
                 return replace(run, deliveries=run.deliveries[:steps])

@@ -23,25 +23,22 @@ from poqi_checker.engine.transition_table import acyclic
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.byzantine import label_messages
 from poqi_checker.poqi_protocol.adversary.ordered_rounds import Move, OrderedRounds, Packet, World
+from poqi_checker.poqi_protocol.adversary.ordered_runs import fits_a_trace
 from poqi_checker.poqi_protocol.assumptions.other_views import heeds_other_views
+from poqi_checker.poqi_protocol.monolithic.node_events import WORK_OF_AN_EVENT, SharedRules
 from poqi_checker.poqi_protocol.monolithic.observers import RecordObserver
 from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
-from poqi_checker.poqi_protocol.monolithic.rounds import SharedRules
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_core.history import Record, extend_record
 from poqi_core.interning import Numbering
-from poqi_core.messages.events import Received
+from poqi_core.messages.events import Event, Received
 from poqi_core.messages.message_types import LABEL_MESSAGES, Commit, Prepare, view_of
 from poqi_core.messages.prediction import label_of
 from poqi_core.node.counted_messages import senders
-from poqi_core.node.state import awaited_sample
-from poqi_core.node.step_outputs import AppliedRule
+from poqi_core.node.state import NodeState, awaited_sample
+from poqi_core.node.step_outputs import AppliedRule, IgnoredEvent, Output
 from poqi_core.properties import Property
-from poqi_core.runs.lock_step_rounds import NodeInRound
 from poqi_core.runs.run import Delivery, Run
-
-_WORK_OF_A_STEP = 10
-"""The work of one event at one node."""
 
 
 class _State(NamedTuple):
@@ -81,7 +78,10 @@ class OrderedSearch:
         """State -> some cases, and the state from which these have first reached it."""
         self._judged: dict[tuple[tuple[int, ...], bool], int] = defaultdict(int)
         self._is_cut_off = False
+        self._without_trace: set[Property] = set()
         self._all_lies = list(label_messages(first)) if first.fault.forges else []
+        self._lies_left: dict[tuple[int | None, int], list[int]] = {}
+        """A node's state and view -> the lies that may still have an effect in that view."""
         self._lies_of_view = cache(self._list_lies_of_view)
         self._lies = cache(self._list_lies)
         self._split = cache(self._split_cases)
@@ -104,7 +104,7 @@ class OrderedSearch:
             for move, some in self._list_moves(state, cases):
                 after = self._state_after(state, move)
                 self.transitions += 1
-                count_work(_WORK_OF_A_STEP * len(after.records))
+                count_work(WORK_OF_AN_EVENT * len(after.records))
                 if move.begins_round and after == state:
                     self._judge_rest(state, some)
                 elif new := some & ~reached.get(after, 0):
@@ -117,6 +117,8 @@ class OrderedSearch:
 
     def list_findings(self, entry: Property) -> dict[Instance, Status]:
         """Return the result of each case, for a property that a whole search has not violated."""
+        if entry in self._without_trace:
+            return dict.fromkeys(self._cases, Status.UNFINISHED)
         if entry.when_stuck and (self._is_cut_off or not acyclic(self._rules.transitions())):
             return dict.fromkeys(self._cases, Status.BEYOND)
         findings = {}
@@ -161,10 +163,28 @@ class OrderedSearch:
 
     def _list_lies(self, state: int) -> list[int]:
         """Return the lies that are broadcast for the sake of a node in ``state``."""
-        tried = self._lies_of_view(self._rules.states.values[state].view)
-        count_work(_WORK_OF_A_STEP * len(tried))
-        lies = self._rules.effective(NodeInRound(state), tried)
-        return [lie for lie in lies if not (self._reduces and self._can_come_later(state, lie))]
+        rules, before = self._rules, self._rules.states.values[state]
+        tried = self._list_lies_to_try(state) if rules.is_within_limits(state) else []
+        count_work(WORK_OF_AN_EVENT * len(tried))
+        lies, left = [], []
+        for lie in tried:
+            event = rules.events.values[lie]
+            _, outputs = rules.step(before, event)
+            reason = outputs[0].reason if isinstance(outputs[0], IgnoredEvent) else None
+            if reason is None and not self._can_come_later(before, event, outputs):
+                lies.append(lie)
+            if reason is None or not reason.lasts:
+                left.append(lie)
+        self._lies_left[state, before.view] = left
+        return lies
+
+    def _list_lies_to_try(self, state: int) -> list[int]:
+        """Return the lies of the node's view, except those that it has ignored for good."""
+        view = self._rules.states.values[state].view
+        earlier = self._rules.came_from.get(state), view
+        if self._skips_ignored and earlier in self._lies_left:
+            return self._lies_left[earlier]
+        return self._lies_of_view(view)
 
     def _list_lies_of_view(self, view: int) -> list[int]:
         tries_all = not self._skips_ignored or heeds_other_views(self._cases[0].config)
@@ -175,10 +195,10 @@ class OrderedSearch:
                 lies.append(self._rules.events.number(lie))
         return lies
 
-    def _can_come_later(self, state: int, lie: int) -> bool:
+    def _can_come_later(self, state: NodeState, lie: Event, outputs: Sequence[Output]) -> bool:
         """Return whether the node only counts ``lie``, in a tally without an honest node."""
-        event, log = self._rules.events.values[lie], self._rules.states.values[state].log
-        match event:
+        log = state.log
+        match lie:
             case Received(message=Prepare(label=label, final=final)):
                 tally = senders(log.prepares, label, label_of(final))
             case Received(message=Commit(final=final)):
@@ -187,7 +207,7 @@ class OrderedSearch:
                 return False
         if any(tally >> node & 1 for node in self._cases[0].honest):
             return False
-        return all(isinstance(one, AppliedRule) for one in self._rules.effect(state, lie).outputs)
+        return self._reduces and all(isinstance(output, AppliedRule) for output in outputs)
 
     def _state_after(self, state: _State, move: Move) -> _State:
         world, records = move.world, list(state.records)
@@ -236,7 +256,11 @@ class OrderedSearch:
             }
             for entry in self._properties:
                 if entry.name in broken and entry.premise(case.predicted_by_honest):
-                    self.violations[entry.name] = case, self._rebuild_run(state, index)
+                    run = self._rebuild_run(state, index)
+                    if fits_a_trace(run, entry):
+                        self.violations[entry.name] = case, run
+                    else:
+                        self._without_trace.add(entry)
 
     def _rebuild_run(self, state: _State, index: int) -> Run:
         """Return the run in which the case with this ``index`` has reached ``state``."""

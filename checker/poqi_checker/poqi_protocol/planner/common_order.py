@@ -34,7 +34,7 @@ from poqi_core.history import FACETS_OF_VIEWS
 from poqi_core.properties import Property
 from poqi_core.runs.run import Run
 
-USUAL_WORK = 60_000_000
+USUAL_WORK = 20_000_000
 """The work after which the search ends if the user has limited neither time nor states."""
 
 _STATES_IN_ROUNDS = 20_000
@@ -165,6 +165,9 @@ class _Sweep:
             case, run = self._violations[entry.name]
             run = up_to_ordered_violation(run, entry)
             return violated(self._question, entry.name, case, run, method, shortest=False)
+        if Status.UNFINISHED in findings.values():
+            reason = "the search met a deadlock that no trace in rounds can show"
+            return PropertyResult(entry.name, Verdict.UNDETERMINED, method=method, reason=reason)
         is_whole = self._finished == len(self._cases)
         if is_whole and Status.BEYOND not in findings.values():
             return holds(entry, findings, method)

@@ -83,8 +83,8 @@ class Effort:
 
     def _count_unlimited_runs(self, entry: Property) -> int:
         question = self.question
-        if question.is_ordered:  # With few nodes or no liar, its search is quick.
-            return self.usual_runs if self._has_many_lies else _FEWEST_RUNS
+        if question.is_ordered:  # With five nodes and a liar, its search rarely ends.
+            return self.usual_runs if question.has_liars and question.nodes > 4 else self.first_runs
         size = _estimate_size(question)
         if size >= self.most_runs:
             return self.most_runs  # This spares the tests of the rules.
