@@ -4,42 +4,45 @@ A violation seldom needs every arrival of such a *broadcast*, and some nodes may
 and drawings must not make it look like a message to some nodes only.
 """
 
-from itertools import pairwise
-
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import PrePrepare
+from poqi_core.runs.possible_events import DepartureError
 from poqi_core.runs.run import Run
+from poqi_traces.common_order import COMMON_ORDER, find_disorder
 from poqi_traces.trace import Trace
 
 
 def find_broadcast_lies(trace: Trace) -> frozenset[Received]:
     """Return the messages of liars that arrive at every honest node, with or without effect.
 
-    A trace ends with its violation, even within a broadcast.  So the last lie counts too, if the
-    trace is seen to list whole broadcasts: all other lies arrive everywhere, and one is ignored.
+    In a run with a common order, that is every lie.  Yet the trace can lack some arrivals: it ends
+    with its violation, even within a broadcast, and a node beyond its bounds takes no step.
     """
     run = trace.run
     receivers: dict[Received, set[int]] = {}
-    lists_ignored, last_begins = False, 0
-    for index, (before, after) in enumerate(pairwise(trace.snapshots)):
-        node, event, _ = run.deliveries[index]
-        if isinstance(event, Received) and event.sender not in before.nodes:
-            if event not in receivers:
-                last_begins = index
+    for node, event, _ in run.deliveries:
+        if isinstance(event, Received) and event.sender not in trace.snapshots[0].nodes:
             receivers.setdefault(event, set()).add(node)
-            lists_ignored |= before.nodes[node] == after.nodes[node]
-    partial = [
+    complete = frozenset(
         lie
         for lie, nodes in receivers.items()
-        if not nodes.issuperset(run.honest) or _is_sent_apart(run, lie)
-    ]
-    if run.has_rounds and lists_ignored and partial == [*receivers][-1:]:
-        # Until the next node gets the lie, a receiver can handle messages that have waited.
-        ending = run.deliveries[last_begins:]
-        is_one_round = ending[0].round == ending[-1].round
-        if is_one_round and {delivery.node for delivery in ending} == receivers[partial[0]]:
-            return frozenset(receivers)
-    return frozenset(receivers).difference(partial)
+        if nodes.issuperset(run.honest) and not _is_sent_apart(run, lie)
+    )
+    if len(complete) < len(receivers) and _is_ordered(trace, has_broadcast=bool(complete)):
+        return frozenset(receivers)
+    return complete
+
+
+def _is_ordered(trace: Trace, *, has_broadcast: bool) -> bool:
+    """Return whether the run has a common order, and not only by ending early."""
+    # A single lie to one node passes the test too.  So does a deadlock by a withheld last lie.
+    is_deadlock = trace.breach is not None and trace.breach.property == "termination"
+    if COMMON_ORDER not in trace.origin.scope and (is_deadlock or not has_broadcast):
+        return False
+    try:
+        return find_disorder(trace.run) is None
+    except DepartureError:  # The trace was recorded under other rules.
+        return False
 
 
 def _is_sent_apart(run: Run, lie: Received) -> bool:

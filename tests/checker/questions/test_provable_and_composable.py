@@ -61,3 +61,18 @@ def test_the_options_and_properties_of_a_search_by_views(question, reason) -> No
     said = obstacle_in_options(question) or obstacle_in_property(question, entry)
     assert said is None if reason is None else reason in said
     assert "pairwise" in obstacle_in_property(question, entry._replace(pairwise=False))
+
+
+@pytest.mark.parametrize(
+    ("readings", "differing"),
+    [
+        (replace(HARDENED, name_sample="yes", outcome="median"), "name_sample=yes must be no"),
+        (
+            replace(SYNCHRONOUS, check_final="no", name_sample="yes"),
+            "check_final=no must be yes, name_sample=yes must be no",
+        ),
+    ],
+)
+def test_the_proof_names_the_readings_that_differ(readings, differing) -> None:
+    said = obstacle_to_agreement(asked(readings=readings, network="rounds"))
+    assert said.partition(": ")[2] == differing

@@ -216,5 +216,5 @@ class _Tests:
         cause, tests = self._cause, self._missing
         if not any(map(tests.is_overtaken, group)):
             cause.timers_before_primary = tests.timers_before_primary(group[0])
-            # Only in an evaluation is it certain that no timer or lie has passed them either.
+            # In other runs, a timer can expire while they are on their way, which is a delay.
             cause.is_in_order = self._run.excerpt is not None
