@@ -50,6 +50,7 @@ def with_majority_of_others(votes: pd.DataFrame) -> pd.DataFrame:
 
 
 def wrong_in_differences(text: str, votes: pd.DataFrame) -> Iterator[str]:
+    text = text.replace(" (faulty)", "")
     rows = re.findall(r"^(w\d+) +([\d.]+) % +(\w+) instead of (\w+): (\d+) of (\d+)$", text, re.M)
     assert len(rows) == votes.worker.nunique()
     for worker, share, given, instead, times, of in rows:
@@ -134,7 +135,8 @@ def test_terminal_json_and_page_count_only_what_a_voter_answered(
         right, answered = own.right.sum(), len(own)
         (row,) = re.findall(rf"^ ?{node}  {name} +([\d.]+).* answers +([\d.]+) %", text, re.M)
         assert row == (rounded(right, answered, 2), rounded(answered, samples, 2))
-        (bar,) = re.findall(rf"{name}</bdi></th><td><svg.*?>([\d.]+) %<.*?>answers (\d+) %", page)
+        title = rf"{name} \(faulty\)" if node in fields["configuration"]["faulty_nodes"] else name
+        (bar,) = re.findall(rf"{title}</bdi></th><td><svg.*?>([\d.]+) %<.*?>answers (\d+) %", page)
         assert bar == (rounded(right, answered, 2), rounded(answered, samples, 0))
         if has_truth:
             assert fields["accuracy"]["nodes_on_answered"][node] == right / answered

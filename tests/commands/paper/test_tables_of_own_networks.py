@@ -177,7 +177,7 @@ def test_three_liars_are_the_first_the_middle_and_the_last_node(poqi) -> None:
     save_outputs("a", "svhn", 4)
     rows = rows_of(poqi(f"{TABLES} --outputs a.npz --samples 2"))
     assert ["", "", "", "N1", "N2", "N3", "N4"] in rows
-    *_, last = (row[3:] for row in rows if row[:2] == ["PoQI", "here"])
+    *_, last = (row[3:] for row in rows if row[:2] == ["PoQI", "here †"])
     assert [cell == "-" for cell in last] == [True, False, True, True]
 
 
