@@ -67,7 +67,7 @@ def test_a_drawn_run_is_saved_shrunk_and_told(network: str, fault: str, tmp_path
         assert len(poqi_traces.replay(shrunk)) <= trace.steps
         assert shrunk.violation.property == trace.violation.property
         assert not {one.node for one in poqi_traces.blame(trace)} & {*trace.run.honest}
-        text = poqi_traces.show(trace)
+        text = poqi_traces.show(trace, everything=True)
         for node, *_ in filter(is_own, trace.run.deliveries):
             own_messages += 1
             assert re.search(rf"node {node}( \(.*\))? -> node {node}", text)

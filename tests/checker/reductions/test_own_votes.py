@@ -35,7 +35,9 @@ RETURNED = replace(PAPER, own_vote="returned")
 def with_returns(questions: Iterable[Question]) -> Iterator[Question]:
     for question in questions:
         if not question.config.uses_evidence:
-            yield replace(question, readings=replace(question.readings, own_vote="returned"))
+            # Two or three nodes seldom reach a larger quorum.
+            rules = replace(question.readings, own_vote="returned", quorum="majority")
+            yield replace(question, readings=rules)
 
 
 @pytest.mark.slow
@@ -49,7 +51,7 @@ def test_composed_views_have_the_verdicts_of_a_full_search() -> None:
 
 @pytest.mark.slow
 def test_composed_views_have_the_records_of_two_samples() -> None:
-    number, states = scaled(ci=(5, 400), soak=(50, 3_000))
+    number, states = scaled(ci=(8, 400), soak=(50, 3_000))
     decisions = set()
     questions = with_returns(composable_questions_of_two_samples(0))
     for flat in islice(unreduced(questions, states), number):

@@ -67,7 +67,7 @@ def test_a_profile_is_a_reading_a_line(capsys: pytest.CaptureFixture[str], profi
 
 @pytest.mark.parametrize(
     ("profile", "unaffected"),
-    [("paper", 3), ("literal", 3), ("experiments", 3), ("hardened", 13), ("synchronous", 16)],
+    [("paper", 3), ("literal", 3), ("experiments", 3), ("hardened", 14), ("synchronous", 17)],
 )
 def test_a_reading_that_is_left_out_is_refused_or_changes_no_step(profile, unaffected) -> None:
     readings = PROFILES[profile]
