@@ -126,3 +126,9 @@ def test_no_ordered_counterexample_has_a_lie_to_some_nodes() -> None:
                 assert not re.search("withheld|had proposed|never gets", words)
     assert any("it sent" in words for words in texts)
     assert any("omitted or mistimed broadcasts" in words for words in texts)
+
+
+@pytest.mark.slow
+def test_a_broadcast_is_not_repeated_in_the_view_of_a_node_that_ignores_it() -> None:
+    words = said(poqi_traces.read(FOLDER / "same-order.itf.json"))
+    assert words.count("vote against the primary to 0, 1, 2") == 1

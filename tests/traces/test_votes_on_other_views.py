@@ -44,7 +44,7 @@ def test_the_attack_fails_if_only_the_current_primary_counts(example, monkeypatc
 def test_text_and_table_name_the_view_of_the_proposal(example) -> None:
     text, table = " ".join(poqi_traces.show(example).split()), poqi_traces.svg(example)
     assert "for view 3 made nodes 0, 1 and 2 vote against the primary in views 0, 1, 2, 4" in text
-    assert "view 0, primary 0: node 3 sent pre-prepare B for view 3 to nodes 1 and 2" in text
+    assert "view 0, primary 0: node 3 sent pre-prepare B for view 3 to nodes 0, 1 and 2" in text
     assert "view 3, primary 3 (Byzantine): node 3 sent pre-prepare B to nodes" in text
     assert text.count("objects to the label in another view's proposal") == 12
     words = " ".join(" ".join(fromstring(table).itertext()).split())
