@@ -97,10 +97,11 @@ def test_each_engine_finds_a_violation_that_needs_own_votes(engine: str) -> None
     ("function", "old", "new"),
     [
         ("_count_commit", "if has_quorum and", "if has_quorum and sender == node.id and"),
+        ("_count_commit", "if has_quorum and", "if has_quorum and sender != node.id and"),
         ("on_view_change", "not node.log.objected", "(node.state.view or not node.log.objected)"),
         ("_vote_against_primary", "None if hears", "(node.id if view > 1 else None) if hears"),
     ],
-    ids=["the own commit must be last", "later views ignore the vote", "it does not return there"],
+    ids=["commit last", "commit not last", "later views ignore the vote", "later votes stay away"],
 )
 def test_views_are_not_composed_if_an_edit_treats_own_votes_apart(
     function: str, old: str, new: str, monkeypatch
