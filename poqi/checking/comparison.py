@@ -221,7 +221,9 @@ def _summary(result: JsonResult) -> str:
     if "summary" in result:
         return str(result["summary"])
     steps = result.get("steps")
-    return read_verdict(result) + (f" in {steps} steps" if steps else "")
+    return read_verdict(result) + (
+        f" in {counted(steps, 'step')}" if steps and isinstance(steps, int) else ""
+    )
 
 
 def _is_checked_holds(result: JsonResult) -> bool:

@@ -104,7 +104,10 @@ class CoverageReport(CheckReport):
         others = [name for name in counts if not counts[name]]
         head, *rows = _format_rules({name: counts[name] for name in (*reached, *others)})
         runs = counted(coverage.runs, "random run")
-        title = f"Coverage: honest nodes apply {len(reached)} of {len(counts)} rules in {runs}"
+        title = (
+            f"Coverage: honest nodes apply {len(reached)} of {counted(len(counts), 'rule')} in "
+            f"{runs}"
+        )
         lines = [fitted(f"{title}\n{describe_bounds(self.scope)}"), "", head, *rows[: len(reached)]]
         if others:
             lines += ["", f"not reached in {counted(coverage.runs, 'run')}:", *rows[len(reached) :]]

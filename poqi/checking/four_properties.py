@@ -40,7 +40,7 @@ from poqi_common.errors import CommandError, Exit
 from poqi_common.interrupt import ctrl_c_ends_searches
 from poqi_common.parallel import in_background
 from poqi_common.terminal import fitted, table
-from poqi_common.words import joined
+from poqi_common.words import counted, joined
 from poqi_core.config import ConfigError
 from poqi_core.properties import OF_THE_PAPER, Property
 from poqi_core.readings import PROFILES
@@ -124,7 +124,7 @@ class PaperComparison:
         question = self.published.question
         title = (
             f"The paper's four properties: N={question.nodes}, f={question.faults}, lock-step "
-            f"rounds; {SAMPLES} samples, {question.labels} labels"
+            f"rounds; {SAMPLES} samples, {counted(question.labels, 'label')}"
         )
         rows = [["", *self._columns, ""]]
         rows.append(["--profile", self.published.profile, self.repaired.profile, ""])
@@ -174,7 +174,7 @@ class PaperComparison:
                     names = joined([_spell_out(result.name) for result in results])
                     bounds = "" if results[0].vacuous else results[0].bounds
                     parts.append(f"{names} {verbs[len(results) > 1]} {bounds}".rstrip())
-            case = f"With {scope.question.nodes} nodes" if sentences else _IF_NAMED
+            case = f"With {counted(scope.question.nodes, 'node')}" if sentences else _IF_NAMED
             sentences.append(f"{case}, {'; '.join(parts)}.")
         return " ".join(sentences)
 

@@ -10,7 +10,7 @@ from poqi_checker.provable import count_nodes_needed, obstacle_to_termination
 from poqi_checker.question import Question
 from poqi_common.arguments import spell_argument, spell_either
 from poqi_common.terminal import print_message
-from poqi_common.words import counted, joined
+from poqi_common.words import counted, inflected, joined
 
 ALREADY_WARNED = "POQI_ALREADY_WARNED"
 """The environment variable by which ``poqi compare`` keeps its further checks from warning again.
@@ -37,8 +37,9 @@ def find_warnings(question: Question) -> Iterator[str]:
         )
     elif question.faulty_count > question.faults:
         yield (
-            f"{question.faulty_count} nodes are faulty, but the quorums tolerate only "
-            f"{question.faults}: the protocol promises nothing then"
+            f"{counted(question.faulty_count, 'node')} "
+            f"{inflected(question.faulty_count, 'is', 'are')} faulty, but the quorums tolerate "
+            f"only {question.faults}: the protocol promises nothing then"
         )
     least = count_nodes_needed(config)
     if config.uses_evidence and question.nodes < least:

@@ -171,7 +171,7 @@ def describe_effort(
     if isinstance(search, QuestionResult) and search.finished > 1 and search.is_at_once:
         parts.append(f"{search.instances:,} initial configurations")
     elif search.instances > 1:
-        parts.append(f"{search.finished} of {search.instances} cases searched")
+        parts.append(f"{search.finished} of {counted(search.instances, 'case')} searched")
     if search.states:
         parts += [counted(search.states, "state"), counted(search.transitions, "transition")]
     if engines:

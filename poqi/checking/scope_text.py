@@ -21,7 +21,7 @@ from poqi_checker.poqi_protocol.results.verdicts import (
 )
 from poqi_checker.question import ORDERED, Question
 from poqi_checker.verdict import Verdict
-from poqi_common.words import counted, joined
+from poqi_common.words import counted, inflected, joined
 from poqi_core.readings import PROFILES
 from poqi_core.runs.faults_and_networks import NONE, has_rounds
 from poqi_traces.common_order import COMMON_ORDER
@@ -165,7 +165,9 @@ def _list_premises(scopes: Sequence[Scope]) -> list[tuple[str, str]]:
     assumed, tested = [], []
     for scope in scopes:
         if scope.assumes_agreement:
-            assumed.append(f"that the code follows its proof with {scope.question.nodes} nodes too")
+            assumed.append(
+                f"that the code follows its proof with {counted(scope.question.nodes, 'node')} too"
+            )
         if any(scope.timely_results):
             assumed.append(
                 "for termination, partial synchrony, common inputs, running timers, and the prose "
@@ -303,7 +305,10 @@ def _describe_random_runs(scope: Scope) -> str:
         return "no random run in this check"
     runs = counted(answer.random_runs, "random run")
     if answer.rests_on_proof and scope.question.config.has_ballots:
-        runs += f", with up to {replace(scope.question, drawn=True).ballots_a_sample} ballots,"
+        runs += (
+            ", with up to "
+            f"{counted(replace(scope.question, drawn=True).ballots_a_sample, 'ballot')},"
+        )
     runs += " found no violation"
     if answer.verdict is Verdict.VIOLATED:
         runs += " of what holds"
@@ -373,9 +378,10 @@ def _describe_network(question: Question, *, is_short: bool = False) -> str:
 
 def _describe_progress(answer: QuestionResult, limit: Resource) -> str:
     """Say how far a search got that has stopped at ``limit``."""
-    reached = f", every run of fewer than {answer.covered} steps was checked"
+    reached = f", every run of fewer than {counted(answer.covered, 'step')} was checked"
     progress = (
-        f"{answer.finished} of {answer.instances} cases were finished when "
+        f"{answer.finished} of {counted(answer.instances, 'case')} "
+        f"{inflected(answer.finished, 'was', 'were')} finished when "
         f"{STOP_REASONS[limit]}{reached if answer.covered else ''}"
     )
     holding = [result.name for result in answer.results if result.verdict is Verdict.HOLDS]
@@ -389,7 +395,7 @@ def _describe_predictions(scope: Scope) -> str:
     if question.predictions is not None:
         return ", ".join(map(pattern_text, question.predictions))
     every = "random" if question.drawn else "all"
-    labels = f"up to {question.labels} labels"
+    labels = f"up to {counted(question.labels, 'label')}"
     if question.limits_lies:
         labels = _describe_lowest_labels(question.labels)
     return f"{every} predictions of {labels}{_describe_abstentions(scope)}"

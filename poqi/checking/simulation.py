@@ -51,7 +51,7 @@ class SimulationVerdict(PropertyVerdict):
         if result.run is not None:
             return (
                 f"violated in {result.violated:,} of {self.runs:,} runs, first in run "
-                f"{result.number} after {len(result.run.deliveries):,} steps, predictions "
+                f"{result.number} after {counted(len(result.run.deliveries), 'step')}, predictions "
                 f"{_spell_predictions(result.run)}"
             )
         if self.runs and result.vacuous == self.runs:
@@ -166,8 +166,8 @@ class SimulationReport(TableReport):
         scope, simulated = self.scope, self.simulated
         speed = simulated.runs / max(simulated.seconds, 0.001)
         effort = (
-            f"{self._name_runs()}: {simulated.steps:,} steps; "
-            f"{simulated.decided:,} samples decided by every honest node; "
+            f"{self._name_runs()}: {counted(simulated.steps, 'step')}; "
+            f"{counted(simulated.decided, 'sample')} decided by every honest node; "
             f"{simulated.seconds:.1f} s, {speed:,.1f} runs/s"
         )
         entries = sorted(self.verdicts, key=lambda entry: find_place_in_paper(entry.name))

@@ -20,7 +20,7 @@ from poqi.evaluating.robustness import Robustness
 from poqi.evaluating.rule_certificates import load_rule
 from poqi.evaluating.source import AnswerOptions, build_source, list_names
 from poqi.evaluating.witness import SampleWitness, Witnesses
-from poqi_common.words import joined, percent_at_least
+from poqi_common.words import counted, joined, percent_at_least
 from poqi_runner.agreement.export import Results, save
 from poqi_runner.kinds.classes.numbering import GivenClasses
 from poqi_runner.load import Networks
@@ -96,7 +96,7 @@ class Certification:
         return vote_report(self.vote).with_analysis(self._answer(), *scope)
 
     def _answer(self) -> ShortAnswer:
-        liars, who = self.faults, f"any {self.faults} of {self.nodes} models"
+        liars, who = self.faults, f"any {self.faults} of {counted(self.nodes, 'model')}"
         if self.faulty_nodes is not None:
             liars, who = len(self.faulty_nodes), joined(self.faulty_nodes) or "no models"
         remark = about_other_f(self.faults, self.nodes, is_crowd=self.is_crowd)

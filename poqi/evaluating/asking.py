@@ -11,7 +11,7 @@ from poqi.evaluating.source import ONLY_FOR_EVALUATE, AnswerSource, ModelsToAsk
 from poqi_common.errors import CommandError, Exit, install_hint
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_message, print_warnings, printable
-from poqi_common.words import listed
+from poqi_common.words import counted, inflected, listed
 from poqi_runner.errors import DataError
 from poqi_runner.models.cache.order import record_order
 from poqi_runner.models.names import CACHE
@@ -189,7 +189,7 @@ def _read_inputs(
         with TaskProgress("reading the inputs"):
             inputs = read_input_set(list(source.inputs or ()), columns, request.settings.dialect)
     inputs = inputs.first(source.samples)
-    _say(f"{len(inputs):,} inputs: {inputs.meaning}")
+    _say(f"{counted(len(inputs), 'input')}: {inputs.meaning}")
     return inputs
 
 
@@ -207,8 +207,9 @@ def _read_as_trial(
     if classes is not None:
         return replace(source, answers=replace(asked, classes=classes))
     problem = (
-        f"{len(asked.inputs):,} inputs do not show which classes the numbers of the true labels "
-        "mean; name the classes in their order with --classes"
+        f"{counted(len(asked.inputs), 'input')} {inflected(len(asked.inputs), 'does', 'do')} not "
+        "show which classes the numbers of the true labels mean; name the classes in their order "
+        "with --classes"
     )
     if needs_truth:
         raise CommandError(problem)
@@ -248,7 +249,7 @@ def _sum_up(asked: "AskedModels", cache: Path) -> None:
     cached = sum(asked.cached.values())
     total = len(asked.inputs) * len(asked.files)
     hint = "; --fresh runs the models again" if cached else ""
-    _say(f"{cached:,} of {total:,} answers from the cache in {cache}{hint}")
+    _say(f"{cached:,} of {counted(total, 'answer')} from the cache in {cache}{hint}")
 
 
 def _say_folders(asked: "AskedModels") -> None:

@@ -21,6 +21,7 @@ from poqi.evaluating.certification import (
 )
 from poqi.evaluating.harm import number_of
 from poqi.evaluating.remarks import remarks
+from poqi_common.words import counted
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.report.charts import figure_table
 from poqi_runner.report.markup import tag
@@ -65,7 +66,7 @@ def _answer_briefly(certificates: Certificates, reading: LoadedAnswers) -> Short
     if isinstance(figures, str):
         return ShortAnswer("Undetermined", f"{name_protocol(profile)}: {figures}")
     lying = number_of(scenario.liars)
-    who = f"any {lying} of {scenario.outputs.nodes} models"
+    who = f"any {lying} of {counted(scenario.outputs.nodes, 'model')}"
     if len(scenario.placements) == 1 and lying:
         who = _name_liars(scenario, 0)
     harm = figures.harm

@@ -15,7 +15,7 @@ from poqi.evaluating.certification import (
 from poqi.evaluating.harm import number_of
 from poqi.evaluating.remarks import remarks
 from poqi_common.terminal import columns
-from poqi_common.words import percent_at_least, percent_at_most
+from poqi_common.words import counted, percent_at_least, percent_at_most
 from poqi_runner.kinds.outputs import LoadedAnswers
 
 LEGEND = {
@@ -107,7 +107,7 @@ def _describe_liars(scenario: AttackScenario) -> str:
     if len(scenario.placements) == 1:
         names = (f"{node} {scenario.outputs.names[node]}" for node in scenario.placements[0])
         return f"faulty nodes: {', '.join(names) or 'none'}"
-    choices = f" ({len(scenario.placements)} choices)" if scenario.placements else ""
+    choices = f" ({counted(len(scenario.placements), 'choice')})" if scenario.placements else ""
     return f"any {number_of(scenario.liars)} of them faulty{choices}"
 
 
@@ -132,10 +132,10 @@ def describe_scope(certificates: Certificates) -> str:
     scenario = certificates.scenario
     proofs = _describe_proofs(certificates)
     return (
-        f"Scope: {scenario.outputs.samples:,} samples of {scenario.outputs.nodes} nodes with "
-        f"quorums for f={scenario.faults}; {_describe_liars(scenario)}; one sample after the "
-        f"other, from every view to begin with; {_describe_network(certificates)}"
-        f"{proofs and f'; code proved: {proofs}'}."
+        f"Scope: {counted(scenario.outputs.samples, 'sample')} of "
+        f"{counted(scenario.outputs.nodes, 'node')} with quorums for f={scenario.faults}; "
+        f"{_describe_liars(scenario)}; one sample after the other, from every view to begin with; "
+        f"{_describe_network(certificates)}{proofs and f'; code proved: {proofs}'}."
     )
 
 
@@ -145,10 +145,14 @@ def format_scope_table(certificates: Certificates) -> str:
     samples = scenario.outputs.samples
     return scope_table(
         [
-            ("protocol", f"N={scenario.outputs.nodes} nodes, with quorums for f={scenario.faults}"),
+            (
+                "protocol",
+                f"N={counted(scenario.outputs.nodes, 'node')}, with quorums for "
+                f"f={scenario.faults}",
+            ),
             ("faults", _describe_liars(scenario)),
             ("network", _describe_network(certificates)),
-            ("bounds", f"{samples:,} samples, one after the other, from every start view"),
+            ("bounds", f"{counted(samples, 'sample')}, one after the other, from every start view"),
             ("code proved", _describe_proofs(certificates)),
         ]
     )

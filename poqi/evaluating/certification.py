@@ -32,7 +32,7 @@ from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_common.core_edits import edited_rules
 from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress, TaskProgress
-from poqi_common.words import percent_at_least, percent_at_most
+from poqi_common.words import counted, inflected, percent_at_least, percent_at_most
 from poqi_core import Config
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.protocols.rules import most_faults
@@ -166,8 +166,8 @@ def certified_answer(
     damage = percent_at_most(float(breakable.mean()))
     return ShortAnswer(
         f"{share} %",
-        f"If {who} {'lies' if liars == 1 else 'lie'}, {share}% of {len(certified):,} samples "
-        f"{promise}, and {bound}{damage}% can get a wrong one. "
+        f"If {who} {'lies' if liars == 1 else 'lie'}, {share}% of "
+        f"{counted(len(certified), 'sample')} {promise}, and {bound}{damage}% can get a wrong one. "
         f"{describe_setting(profile, faults)}{remark}",
         question="" if liars == 1 else f"What if {liars} lie?",
     )
@@ -193,7 +193,10 @@ def certify_protocol(
         _check_size(nodes, placements)
         return _searched(scenario, protocol, scenario.outputs.votes, placements)
     if (faulty := max(map(len, placements), default=0)) > faults:
-        raise QuestionError(f"{faulty} nodes are faulty, more than f = {faults}")
+        raise QuestionError(
+            f"{counted(faulty, 'node')} {inflected(faulty, 'is', 'are')} faulty, more than f = "
+            f"{faults}"
+        )
     # In a broadcast, an absent liar lowers the support by the one vote that it could have given.
     # In ballots the proof lets f answers be late, whatever the rules say of the size of evidence.
     late = 0 if config.has_broadcast else faults

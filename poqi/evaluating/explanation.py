@@ -110,7 +110,7 @@ def _headline(sample: EvaluatedSample) -> str:
     if waiting := _list_undecided(sample):
         if breach is None:
             return f"{name} was given up by the simulation, though nodes could still go on."
-        some = f"{len(waiting)} of {len(sample.run.honest)} honest nodes"
+        some = f"{len(waiting)} of {counted(len(sample.run.honest), 'honest node')}"
         who = some if decided else "all honest nodes"
         why = "a deadlock" if stuck_states(sample) else "a conflict"
         return f"{name} violates termination: {why} leaves {who} undecided."

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from poqi.evaluating.inputs import load_labelled_answers
 from poqi.evaluating.requests import RobustnessRequest
 from poqi.evaluating.robustness import MOST_LIARS, Robustness, robustness
+from poqi_common.words import counted, inflected
 from poqi_runner.kinds.outputs import LoadedAnswers
 
 
@@ -25,7 +26,9 @@ def remarks_on_few_models(answer: Robustness) -> Iterator[str]:
     """
     if answer.faults < MOST_LIARS:
         yield (
-            f"{len(answer.names)} models tolerate {'one liar' if answer.faults else 'no liar'}; "
-            f"if more lie than the quorum assumes (f = {answer.faults}), nothing is guaranteed; "
-            "tolerating one liar needs 4 models, and two liars 7"
+            f"{counted(len(answer.names), 'model')} "
+            f"{inflected(len(answer.names), 'tolerates', 'tolerate')} "
+            f"{'one liar' if answer.faults else 'no liar'}; if more lie than the quorum assumes (f "
+            f"= {answer.faults}), nothing is guaranteed; tolerating one liar needs 4 models, and "
+            "two liars 7"
         )

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from poqi.evaluating.certificates import Certificates, Certified
 from poqi.evaluating.certification import AttackScenario
 from poqi.evaluating.whole_run import WholeRun
-from poqi_common.words import counted, joined, percent
+from poqi_common.words import counted, inflected, joined, percent
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.voting.premises import describe_late_votes
 
@@ -29,7 +29,9 @@ def remarks(certificates: Certificates, reading: LoadedAnswers) -> Iterator[str]
             certified[profile] = figures
     if (paper := certified.get("paper")) is not None:
         of_all = (
-            f"of {nodes} nodes" if (paper.quorum or 0) <= nodes else "nodes, more than there are"
+            f"of {counted(nodes, 'node')}"
+            if (paper.quorum or 0) <= nodes
+            else "nodes, more than there are"
         )
         yield (
             f"paper: -f {faults} also sets the quorum, 2f+1 = {paper.quorum} {of_all}. "
@@ -37,8 +39,8 @@ def remarks(certificates: Certificates, reading: LoadedAnswers) -> Iterator[str]
         )
     if (hardened := certified.get("hardened")) is not None:
         yield (
-            f"hardened: the quorum is {hardened.quorum} of {nodes} nodes. It is never blocked, but "
-            f"between machines, {describe_late_votes(faults)}."
+            f"hardened: the quorum is {hardened.quorum} of {counted(nodes, 'node')}. It is never "
+            f"blocked, but between machines, {describe_late_votes(faults)}."
         )
     if "synchronous" in certified:
         cost = " The difference to hardened is the cost of an asynchronous network."
@@ -83,7 +85,7 @@ def _about_steps(
         "paper's messages name no sample."
     )
     share = f"({percent(float(known.mean()), 2)} % of all)"
-    damage = f"{known.sum():,} are known to break {share}"
+    damage = f"{known.sum():,} {inflected(known.sum(), 'is', 'are')} known to break {share}"
     if paper.run is not None and paper.run.broken.any():
         yield _about_run(scenario, paper.run)
         if paper.counts_one_run:

@@ -26,7 +26,7 @@ from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress
 from poqi_common.resources import cores
 from poqi_common.terminal import fitted
-from poqi_common.words import percent, percent_at_least
+from poqi_common.words import counted, percent, percent_at_least
 from poqi_core.readings import HARDENED, Readings
 from poqi_runner.agreement.export import Results, save
 from poqi_runner.errors import DataError
@@ -106,7 +106,7 @@ class Robustness:
     def _promise(self) -> str:
         share = self._with_one_liar
         pair = self.rows[-1]
-        begin = f"If one of your {len(self.names)} models lies, "
+        begin = f"If one of your {counted(len(self.names), 'model')} lies, "
         if not share:
             return f"{begin}no sample is guaranteed to get the right label."
         return (
@@ -157,10 +157,10 @@ class Robustness:
         """Sentence that states which samples, rules and liars the figures cover."""
         proved = f"; code proved {self.code_proved}" if self.code_proved else ""
         return (
-            f"Scope: {self.samples:,} samples, {_protocol_of(self)}; random lies: one run each; "
-            "guaranteed: against every lie and every order of messages; one machine: guaranteed "
-            "by a majority vote on one trusted machine; ties and undecided samples count as "
-            f"wrong; pair: {_worst_pair_of(self)}{proved}."
+            f"Scope: {counted(self.samples, 'sample')}, {_protocol_of(self)}; random lies: one run "
+            "each; guaranteed: against every lie and every order of messages; one machine: "
+            "guaranteed by a majority vote on one trusted machine; ties and undecided samples "
+            f"count as wrong; pair: {_worst_pair_of(self)}{proved}."
         )
 
 
@@ -299,7 +299,10 @@ def as_text(answer: Robustness) -> str:
         rows.append([who, *map(str.rjust, shares, map(len, _HEADER[1:]))])
     scope = [
         ("protocol", _protocol_of(answer)),
-        ("bounds", f"{answer.samples:,} samples; ties and undecided samples count as wrong"),
+        (
+            "bounds",
+            f"{counted(answer.samples, 'sample')}; ties and undecided samples count as wrong",
+        ),
         ("random lies", "one run each"),
         ("guaranteed", "against every lie and every order of messages"),
         ("one machine", "guaranteed by a majority vote on one trusted machine"),

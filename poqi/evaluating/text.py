@@ -204,11 +204,14 @@ def _what_was_run(vote: VoteFindings, rules: Rules, reading: LoadedAnswers) -> I
     nodes = len(reading.sources)
     if vote.edited_rules:
         yield describe_edits(vote.edited_rules)
-    size = f"{reading.samples:,} samples of {reading.classes} classes, {nodes} nodes"
+    size = (
+        f"{counted(reading.samples, 'sample')} of {counted(reading.classes, 'class')}, "
+        f"{counted(nodes, 'node')}"
+    )
     if vote.run is None:
         is_weighted = vote.evidence and vote.evidence.is_weighted
         rule = "the weights choose" if is_weighted else "most votes win"
-        yield f"{size}, {votes_of_models(vote.votes).sum():,} votes"
+        yield f"{size}, {counted(votes_of_models(vote.votes).sum(), 'vote')}"
         yield f"{rule}; profile {rules.profile}; votes counted, no messages simulated"
         return
     config = rules.config(nodes)
@@ -226,7 +229,7 @@ def _describe_thresholds(config: Config, protocol: str) -> Iterator[str]:
     setting = f"for f = {counted(config.faults, 'fault')}; profile {protocol}"
     if not config.has_broadcast:
         formula = config.readings.quorum
-        yield f"quorum {config.quorum} of {config.nodes} nodes ({formula}), {setting}"
+        yield f"quorum {config.quorum} of {counted(config.nodes, 'node')} ({formula}), {setting}"
         return
     needed = config.support(config.nodes)
     yield f"an answer needs {counted(needed, 'vote')}, {setting}"
@@ -245,7 +248,7 @@ def _what_was_read(
     if reading.renumbering:
         yield reading.renumbering
     if truth and 0 < (labelled := (truth.values >= 0).sum()) < reading.samples:
-        yield f"accuracy is measured on the {labelled:,} samples with a true label"
+        yield f"accuracy is measured on the {counted(labelled, 'sample')} with a true label"
     if unused := reading.describe_unused_labels():
         yield unused
     files = [source.path.name for source in reading.sources]

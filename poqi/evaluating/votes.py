@@ -55,8 +55,9 @@ def warnings_about_long_simulation(
         faults = {"faulty_nodes": rules.faulty, "crashed_nodes": rules.crashed}
         options = " and ".join(spell_argument(name) for name, given in faults.items() if given)
         yield (
-            f"simulating the messages of {nodes:,} models for {counted(samples, 'sample')} can "
-            f"take minutes; {spell_argument('profile', 'hardened')} counts their votes in seconds"
+            f"simulating the messages of {counted(nodes, 'model')} for "
+            f"{counted(samples, 'sample')} can take minutes; "
+            f"{spell_argument('profile', 'hardened')} counts their votes in seconds"
             + (f", if you leave out {options}" if options else "")
         )
 
@@ -72,9 +73,13 @@ def warnings_about_first(first: int | None, reading: LoadedAnswers) -> Iterator[
         return
     present = len(np.unique(reading.truth.values))
     if present < max(reading.classes, 2):
-        of_all = f" of the {reading.classes:,} classes" if present < reading.classes else " class"
+        of_all = (
+            f" of the {counted(reading.classes, 'class')}"
+            if present < reading.classes
+            else " class"
+        )
         yield (
-            f"the true labels of the first {first:,} samples have only {present:,}{of_all}, and "
-            "the figures say nothing about others; for all samples, leave out "
-            + spell_argument("samples")
+            f"the true labels of the first {counted(first, 'sample')} have only "
+            f"{present:,}{of_all}, and the figures say nothing about others; for all samples, "
+            "leave out " + spell_argument("samples")
         )

@@ -102,7 +102,8 @@ def _state_premises(design: Design, shares: CertifiedShares) -> Iterator[str]:
 
 def _explain(title: str, reason: str, numbers_of_liars: Sequence[str]) -> str:
     *others, last = dict.fromkeys(numbers_of_liars)
-    liars = f"{', '.join(others)} or {last} liars" if others else counted(int(last), "liar")
+    liars = f"{', '.join(others)} or " if others else ""
+    liars += counted(int(last), "liar")
     return f"{title} has no certificate for {liars}: {reason}."
 
 

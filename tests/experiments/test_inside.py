@@ -130,7 +130,7 @@ def test_a_learning_rule_runs_without_a_certificate_and_notes_say_why(run):
     assert [row.certified for row in result.rows][1::2] == [None, None]
     assert result.rows[1].accuracy == 1
     no_certificate, about_adaptive = result.caveats
-    assert no_certificate.startswith("hardened+learning has no certificate for 0 or 1 liars: the")
+    assert no_certificate.startswith("hardened+learning has no certificate for 0 or 1 liar: the")
     assert about_adaptive.startswith("hardened+learning: adaptive attacks each sample alone,")
 
 

@@ -300,7 +300,7 @@ def test_a_liar_among_three_can_make_the_others_disagree() -> None:
     random = np.random.default_rng(0)
     truth = random.integers(10, size=100)
     networks = [2.5 * np.eye(10)[truth] + random.normal(size=(100, 10)) for _ in range(3)]
-    with pytest.warns(UserWarning, match="1 of 3 models are faulty"):
+    with pytest.warns(UserWarning, match="1 of 3 models is faulty"):
         result = poqi.agree(networks, faulty=[1], attack="equivocating")
     assert result.disagreements.size
     assert set(result.disagreements) == set(result.undecided)

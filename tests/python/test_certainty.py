@@ -238,7 +238,7 @@ def test_a_result_of_an_earlier_release_loads_and_can_be_built() -> None:
     empty = b"\x80\x02cpoqi.agreed_labels\nAgreement\n)\x81"
     stored = empty + pickle.dumps(fields, 2)[2:-1] + b"b."
     for result in pickle.loads(stored), poqi.Agreement(**fields):
-        assert repr(result).startswith("2 nodes agree on 1 of 1 samples")
+        assert repr(result).startswith("2 nodes agree on 1 of 1 sample;")
         assert result.predictions.tolist() == [[1], [1]]
 
 

@@ -166,7 +166,7 @@ def test_with_the_suggested_timeout_the_protocol_goes_on():
     [("hardened", 3, 1, 3), ("hardened", 6, 2, 5), ("paper", 4, 2, 3)],
 )
 def test_a_protocol_with_too_few_nodes_says_so(profile, nodes, down, needed):
-    with pytest.warns(UserWarning, match=f"{down} of {nodes} models are faulty, but the protocol"):
+    with pytest.warns(UserWarning, match=f"{down} of {nodes} models (is|are) faulty, but the"):
         result = unanimous(nodes, range(down), profile)
     why = f"a decision needs {needed} nodes, but {nodes - down} of {nodes} are running"
     assert f"The protocol cannot decide: {why}" in text_of(result)

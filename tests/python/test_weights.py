@@ -40,7 +40,7 @@ def test_weights_count_the_probabilities() -> None:
     [
         ({"weights": "learnt"}, "must be 'learned' or a number for each model, not 'learnt'"),
         ({"weights": 3}, "must be 'learned' or a number for each model"),
-        ({"weights": [1]}, "1 weights for 2 models"),
+        ({"weights": [1]}, "is 1 weight for 2 models"),
         ({"weights": [1, -1]}, "weight of bob must be a number from 0, not -1"),
         ({"weights": [float("nan"), 1]}, "weight of ann must be a number"),
         ({"weights": ["1", "2"]}, "weight of ann must be a number"),

@@ -5,7 +5,7 @@ from functools import partial
 
 import numpy as np
 
-from poqi_common.words import joined
+from poqi_common.words import counted, joined
 from poqi_runner.experiments.adaptive import MOST_RIVALS, has_too_many_lies
 from poqi_runner.experiments.design import Design
 from poqi_runner.experiments.enumeration import Enumeration
@@ -35,9 +35,9 @@ def warn_of_repeated_samples(reading: LoadedAnswers) -> Iterator[str]:
     different = len(set(names))
     if different < len(names):
         yield (
-            f"names repeat: {len(names):,} samples have only {different:,} different ones; "
-            "intervals and p-values take all samples as independent, and may be far too small; "
-            "keep one row for each name"
+            f"names repeat: {len(names):,} samples have only "
+            f"{counted(different, 'different one')}; intervals and p-values take all samples as "
+            "independent, and may be far too small; keep one row for each name"
         )
 
 
@@ -48,7 +48,7 @@ def warn_of_design(ensemble: Ensemble, design: Design) -> Iterator[str]:
         is_trimmed = isinstance(method, BaselineMethod) and method.name == "trimmed_mean"
         if is_trimmed and ensemble.faults >= most_trimmed(outputs.nodes):
             yield (
-                f"with {outputs.nodes} models and f={ensemble.faults}, the trimmed mean "
+                f"with {counted(outputs.nodes, 'model')} and f={ensemble.faults}, the trimmed mean "
                 f"({method.title}) keeps only the middle scores, and is the median"
             )
     partly_blind = [

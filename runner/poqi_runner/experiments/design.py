@@ -6,6 +6,7 @@ from numbers import Integral
 from typing import NamedTuple
 
 from poqi_common.terminal import printable
+from poqi_common.words import counted, inflected
 from poqi_core.readings import PROFILES, ReadingError, with_changes
 from poqi_runner.experiments.inside import RuleInside
 from poqi_runner.experiments.lying import ADAPTIVE, Attacker
@@ -195,14 +196,15 @@ def _placement(choice: object, names: Sequence[str], aliases: Mapping[str, str])
             f"the liars {as_list(choice)!r:.80} have a model twice; leave one out"
         )
     if len(liars) == nodes:
-        raise ExperimentError(f"all {nodes} models lie, so none is left to decide; leave one out")
+        everyone = inflected(nodes, "the only model lies", f"all {nodes:,} models lie")
+        raise ExperimentError(f"{everyone}, so none is left to decide; leave one out")
     return (*sorted(liars),)
 
 
 def _number_below(nodes: int, given: object, what: str) -> int:
     if isinstance(given, bool) or not isinstance(given, Integral) or not 0 <= int(given) < nodes:
         raise ExperimentError(
-            f"with {nodes} models, a {what} is a whole number from 0 to {nodes - 1}, not "
-            f"{given!r:.80}"
+            f"with {counted(nodes, 'model')}, a {what} is a whole number from 0 to {nodes - 1}, "
+            f"not {given!r:.80}"
         )
     return int(given)

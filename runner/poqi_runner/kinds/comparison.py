@@ -7,7 +7,7 @@ from typing import Generic, NamedTuple, TypeAlias, TypeVar
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_common.words import percent
+from poqi_common.words import counted, percent
 from poqi_runner.arrays import AnyArray
 from poqi_runner.voting.accuracy import VoterRecords
 from poqi_runner.voting.findings import VoteFindings
@@ -50,7 +50,7 @@ def true_like(agreed: "AnyArray | NDArray[np.int64]", truth: object) -> NDArray[
 def on_samples(is_known: NDArray[np.bool_]) -> str:
     """Return the end of a header that counts the samples with a true answer, if some lack it."""
     known = is_known.reshape(len(is_known), -1).any(axis=1).sum()
-    return "" if is_known.all() else f" on the {known:,} samples with a true answer"
+    return "" if is_known.all() else f" on the {counted(known, 'sample')} with a true answer"
 
 
 def figure_rows(

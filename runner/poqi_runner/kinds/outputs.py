@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.arguments import spell_either
-from poqi_common.words import counted
+from poqi_common.words import counted, inflected
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.errors import DataError, setting
 from poqi_runner.kinds.boxes.tables import not_for_boxes
@@ -265,8 +265,8 @@ class LoadedAnswers:
         after_gaps = tuple(np.flatnonzero(np.diff(kept, prepend=-1) > 1).tolist())
         labelled = replace(self.of_samples(kept), after_gaps=after_gaps, was_crowd=self.is_crowd)
         return labelled.with_warning(
-            f"only {len(kept):,} of {self.samples:,} samples have a true label; the others are "
-            "left out"
+            f"only {len(kept):,} of {self.samples:,} samples {inflected(len(kept), 'has', 'have')} "
+            "a true label; the others are left out"
         )
 
     def scores(self) -> VoteScores:

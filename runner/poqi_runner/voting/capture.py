@@ -12,7 +12,7 @@ from typing import Literal, NamedTuple
 
 import numpy as np
 
-from poqi_common.words import first_of, percent
+from poqi_common.words import counted, first_of, percent
 from poqi_runner.errors import setting
 from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.blocs import Cohesion, grown_blocs, without_models
@@ -76,8 +76,8 @@ class DecidingBloc(NamedTuple):
         where = " in an excerpt" if self.is_excerpt else ""
         return (
             f"They vote as one: {self.cohesion.clause()}.  Without them, {self.changed:,} of "
-            f"{self.samples:,} samples{where} ({percent(self.changed / self.samples)} %) would get "
-            "another answer."
+            f"{counted(self.samples, 'sample')}{where} ({percent(self.changed / self.samples)} %) "
+            "would get another answer."
         )
 
     def sentences(self, nodes: Sequence[str]) -> Iterator[str]:

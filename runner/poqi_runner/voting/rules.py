@@ -5,6 +5,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from poqi_common.arguments import spell_argument
+from poqi_common.words import counted, inflected
 from poqi_core import Config
 from poqi_core.protocols.rules import most_faults
 from poqi_core.readings import Readings, profile_named
@@ -154,7 +155,8 @@ class Rules(NamedTuple):
         for node in self.faulty:
             if not 0 <= node < nodes:
                 raise RulesError(
-                    f"faulty node {node} does not exist; the {nodes} nodes are 0 to {nodes - 1}"
+                    f"faulty node {node} does not exist; the {counted(nodes, 'node')} "
+                    f"{inflected(nodes, 'is', 'are')} 0 to {nodes - 1}"
                 )
         if both := {*self.faulty} & {*self.crashed}:
             raise RulesError(
@@ -162,9 +164,8 @@ class Rules(NamedTuple):
                 f"{spell_argument('crashed_nodes')}, but a crashed node cannot lie; name it once"
             )
         if not self.roles(nodes).honest:
-            raise RulesError(
-                f"all {nodes} nodes are faulty, so none is left to decide; leave one honest"
-            )
+            everyone = inflected(nodes, "the only node is", f"all {nodes:,} nodes are")
+            raise RulesError(f"{everyone} faulty, so none is left to decide; leave one honest")
         if not 0 < self.amplitude < float("inf"):
             raise RulesError(f"the amplitude must be a positive number, not {self.amplitude}")
         if self.seed < 0:
@@ -184,9 +185,9 @@ class Rules(NamedTuple):
         faulty = len(self.roles(nodes).faulty)
         if faulty > faults:
             yield (
-                f"{faulty} of {nodes} models are faulty, but the protocol tolerates only "
-                f"{faults}: honest ones may decide wrong or different labels, or none; "
-                + self._advise_on_faults(nodes, faulty)
+                f"{faulty} of {nodes} models {inflected(faulty, 'is', 'are')} faulty, but the "
+                f"protocol tolerates only {faults}: honest ones may decide wrong or different "
+                "labels, or none; " + self._advise_on_faults(nodes, faulty)
             )
 
     def _advise_on_faults(self, nodes: int, faulty: int) -> str:

@@ -154,8 +154,8 @@ def summary_of(agreement: VoteFindings) -> Iterator[str]:
         f"; {holding:,} {'answer holds' if holding == 1 else 'answers hold'} if any one node lies"
     )
     yield (
-        f"{counted(nodes, 'node')} {outcome} of {total:,} "
-        f"{'samples' if agreement.labels.ndim == 1 else 'places'}"
+        f"{counted(nodes, 'node')} {outcome} of "
+        f"{counted(total, 'sample' if agreement.labels.ndim == 1 else 'place')}"
         f"{holds if agreement.known is None else ''}."
     )
     if agreement.known is None and agreement.evidence is not None:

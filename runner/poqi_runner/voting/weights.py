@@ -18,6 +18,7 @@ from typing import Literal, NamedTuple, TypeAlias
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.words import counted, inflected
 from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.tally import (
     Integers,
@@ -159,7 +160,10 @@ def weights_of(given: GivenWeights, table: VoteTable, names: Sequence[str]) -> W
     if isinstance(numbers, str) or not isinstance(numbers, Sequence):
         raise ValueError(f"weights must be 'learned' or a number for each model, not {given!r}")
     if len(numbers) != len(names):
-        raise ValueError(f"there are {len(numbers)} weights for {len(names)} models; give one each")
+        raise ValueError(
+            f"there {inflected(len(numbers), 'is', 'are')} {counted(len(numbers), 'weight')} for "
+            f"{counted(len(names), 'model')}; give one each"
+        )
     for name, weight in zip(names, numbers, strict=True):
         if not isinstance(weight, Real) or not 0 <= float(weight) < np.inf:
             raise ValueError(f"the weight of {name} must be a number from 0, not {weight!r}")

@@ -158,7 +158,7 @@ def test_an_invalid_character_is_reported_with_its_place(text: str, place: int) 
         ("--byzantine 0,1,2,3", "every node is Byzantine, so there is nothing to check"),
         ("--predictions ?AA", "pattern ?AA has 3 letters for 4 nodes"),
         ("--predictions ????", "pattern ???? has no honest node"),
-        ("--predictions ?AAB,?AAB --samples 1", "there are 2 patterns for 1 samples"),
+        ("--predictions ?AAB,?AAB --samples 1", "there are 2 patterns for 1 sample;"),
         ("--predictions ?AAB,A?AB", "patterns ?AAB and A?AB have ? for different nodes"),
         (
             "--predictions ?AAB --byzantine 1",

@@ -79,7 +79,7 @@ def test_ctrl_c_ends_with_what_is_known(command: str, monkeypatch: pytest.Monkey
     if command in CHECKS:
         assert process.returncode == 3
         assert re.search(r"  undetermined(  .*|  .*\n\n.*)Ctrl-C was pressed\n", out)
-        assert " cases were finished when Ctrl-C was pressed" in out.partition("searched    in")[2]
+        assert " finished when Ctrl-C was pressed" in out.partition("searched    in")[2]
         assert shown.endswith("\r\x1b[K")
     else:
         assert process.returncode == 130

@@ -51,7 +51,7 @@ def test_nodes_out_of_step_have_no_guarantee_and_a_run_is_told_if_it_harms(run, 
     _, in_step, later, *harm, known = paper.split(". ")
     assert in_step == "The nodes stay in step for 2 samples"
     assert later.startswith("From sample y on, the nodes may be out of step")
-    assert known.endswith("1 are known to break (25.00 % of all).")
+    assert known.endswith("1 is known to break (25.00 % of all).")
     assert len(harm) == bool(where)
     for sentence in harm:
         assert sentence.startswith(where)

@@ -5,7 +5,7 @@ Each sentence says what the steps of the loop show: where nodes stay, and how fa
 
 from collections.abc import Iterator, Sequence
 
-from poqi_common.words import counted, joined
+from poqi_common.words import counted, inflected, joined
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import (
     BallotChange,
@@ -141,7 +141,10 @@ def _failure(run: Run, sample: int, ballot: int, executed: Sequence[ExecutedStep
     if committed:
         return f"the commits of {counted(committed, 'honest node')} lead to no decision"
     if prepared >= quorum:
-        return f"{prepared} honest nodes prepare, but none commits"
+        return (
+            f"{counted(prepared, 'honest node')} {inflected(prepared, 'prepares', 'prepare')}, but "
+            "none commits"
+        )
     if run.config.leader(sample, ballot) not in run.honest:
         return "the leader is faulty"
     if not _senders(executed, Proposal, sample, ballot):

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple, assert_never
 
-from poqi_common.words import briefly, counted
+from poqi_common.words import briefly, counted, inflected
 from poqi_core.bit_masks import nodes_of
 from poqi_core.config import Config
 from poqi_core.history import Record
@@ -523,7 +523,8 @@ def _changed(config: Config, log: BallotLog) -> Iterator[str]:
         binding = ballot == log.ballot and config.readings.lock != "none"
         wanted = f" of {config.ballot_changes}" if binding else ""
         nodes = node_names([change.node for change in heard])
-        yield f"knows of {len(heard)}{wanted} changes to ballot {ballot} ({nodes}{''.join(locked)})"
+        noun = inflected(config.ballot_changes if binding else len(heard), "change", "changes")
+        yield f"knows of {len(heard)}{wanted} {noun} to ballot {ballot} ({nodes}{''.join(locked)})"
 
 
 def _prepared(config: Config, log: BallotLog, then: Candidate | None) -> Iterator[str]:

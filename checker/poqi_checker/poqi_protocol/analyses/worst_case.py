@@ -37,6 +37,7 @@ from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
 from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.question import Question
+from poqi_common.words import counted, inflected
 from poqi_core.config import Config
 from poqi_core.messages.prediction import ABSTAINS, Label
 from poqi_core.readings import HARDENED, PAPER, Readings
@@ -295,7 +296,10 @@ class RepairedProtocol:
         """
         faulty = pattern.count(None)
         if faulty > self._config.faults:
-            raise QuestionError(f"{faulty} nodes are faulty, more than f = {self._config.faults}")
+            raise QuestionError(
+                f"{counted(faulty, 'node')} {inflected(faulty, 'is', 'are')} faulty, more than f = "
+                f"{self._config.faults}"
+            )
         predicted = _predicted(pattern)
         decided: set[Label] = set()
         conflict = False

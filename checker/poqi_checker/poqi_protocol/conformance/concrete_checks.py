@@ -8,6 +8,7 @@ from poqi_checker.poqi_protocol.conformance.summaries import of_first_state
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_checker.symbolic.purity import function_in, impurity_of
 from poqi_checker.symbolic.remedies import cannot_be_followed
+from poqi_common.words import counted
 from poqi_core.config import Config
 from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.messages.prediction import Batch
@@ -74,6 +75,9 @@ def _wrong_thresholds(config: Config) -> Iterator[str]:
         if found < least:
             yield f"waits for {found} {name}, where the proof needs {least}"
     if config.has_ballots and is_quorum(config, (1 << quorum - 1) - 1):
-        yield f"takes {quorum - 1} signers for a proof or a lock, where the proof needs {quorum}"
+        yield (
+            f"takes {counted(quorum - 1, 'signer')} for a proof or a lock, where the proof needs "
+            f"{quorum}"
+        )
     if config.next_sample(0, 1) != 1:
         yield "skips a sample"

@@ -9,6 +9,7 @@ from poqi_checker.poqi_protocol.conformance.explanation import proved_of_the_cod
 from poqi_checker.poqi_protocol.conformance.layout import MOST_PROOFS
 from poqi_checker.poqi_protocol.proofs.solver import LemmaResult, ProofVerdict, Theorem
 from poqi_common.resources import cores
+from poqi_common.words import counted
 from poqi_core.config import Config
 from poqi_core.readings import HARDENED
 
@@ -22,7 +23,7 @@ class ConformanceLemma:
     @property
     def name(self) -> str:
         """The size of the system."""
-        return f"{self.config.nodes} nodes"
+        return counted(self.config.nodes, "node")
 
     def answer(self, seconds: float | None) -> LemmaResult:
         """Run the check of :mod:`..conformance`, which ``poqi check`` also runs."""

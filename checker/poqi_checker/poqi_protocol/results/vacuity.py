@@ -11,6 +11,7 @@ from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Finding, PropertyResult, Status
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
+from poqi_common.words import counted
 from poqi_core.config import Config
 from poqi_core.properties import EVERY_PROPERTY, Property
 
@@ -148,7 +149,7 @@ def by_bounds(instance: Instance, entry: Property) -> Vacuity | None:
     if (vacuity := by_protocol(config, samples, entry)) is not None:
         return vacuity
     if name == "acceptance" and not config.uses_evidence and instance.views < config.conflict_after:
-        return Vacuity(f"a conflict needs {config.conflict_after} views")
+        return Vacuity(f"a conflict needs {counted(config.conflict_after, 'view')}")
     forges = instance.fault.forges and instance.byzantine
     # A node that crashes has a prediction of its own until then.
     if instance.byzantine and instance.fault.crashes:
