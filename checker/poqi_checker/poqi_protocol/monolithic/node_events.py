@@ -123,10 +123,16 @@ class NodeEvents:
         before, events = rules.states.values[state], rules.events.values
         changing, left = [], []
         count_work(WORK_OF_AN_EVENT * len(lies))
+        # A node ignores most lies, which would fill the cache of ``rules.effect``.  So a lie goes
+        # through that cache at once only if it has changed the state before this one.
+        likely = set(self._lies.get(rules.came_from.get(state, state), ()))
         for lie in lies:
-            # A node ignores most lies, which would fill the cache of ``rules.effect``.
-            after, outputs = rules.step(before, events[lie])
-            if after is not before and rules.changes(state, lie):
+            if lie in likely:
+                outputs, may_change = rules.effect(state, lie).outputs, True
+            else:
+                after, outputs = rules.step(before, events[lie])
+                may_change = after is not before
+            if may_change and rules.changes(state, lie):
                 changing.append(lie)
             if not self._system.ignores_until_next_stage(outputs[0]):
                 left.append(lie)
