@@ -206,6 +206,16 @@ def test_earlier_cases_change_no_records(fault) -> None:
         assert reach(engine, case) == reach(StateSetEngine(), case), case
 
 
+def test_a_node_gets_every_lie_that_changes_it() -> None:
+    search = StateSetEngine().build_search(case_of("?AB", faults=1, views=1), EVERY_FACET)
+    list(search.explore(Budget()))
+    events, rules = search.nodes.events, search.nodes.events.rules
+    assert len(rules.states) > 100
+    for state in range(len(rules.states)):
+        changing = [lie for lie in events.byzantine if rules.changes(state, lie)]
+        assert list(events.lies(state, signed=0)) == changing
+
+
 def test_cases_share_their_rounds_until_these_are_too_many(monkeypatch) -> None:
     engine = StateSetEngine()
     reach(engine, case_of("AB", TIMERS))

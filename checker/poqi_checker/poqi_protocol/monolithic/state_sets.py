@@ -29,6 +29,8 @@ round occur together in some run.  The search yields all these combinations, and
 **What is trusted.**  ``step`` is a pure function, and ``byzantine_messages`` lists every lie that
 matters.  A lie that a node has ignored, as stale for example, stays ignored within that view.
 
+Begin to read at :meth:`StateSetSearch.explore`, the loop over these four steps.
+
 A node stops at the bounds on samples and views, and the search ends when no global state is new.
 :mod:`.state_sets_engine` judges the records, and :mod:`.state_sets_run` rebuilds a violating run.
 """
@@ -96,6 +98,7 @@ class NodeRounds:
         self.records: Numbering[Record] = Numbering()
         self._rules = events.rules
         self._facets = facets
+        # The known results of ``_extend_record``, ``play``, ``steps`` and ``end``.
         self._extended: dict[tuple[int, int, int], int] = {}
         self._rounds: dict[StateSet, NodeRound] = {}
         self._successors: dict[int, tuple[int, ...]] = {}
@@ -170,7 +173,8 @@ class StateSetSearch:
         self._config = run.config
         self._rules = nodes.events.rules.with_predictions_of(run)
         self._locals = nodes.locals
-        self.inboxes = cache(self._sort_mail)
+        # The same sets and mail recur in many global states, so these methods keep their results.
+        self.inboxes = cache(self._find_inboxes)
         self.receive = cache(self._receive)
         self._due_without_mail = cache(self._rules.due_without_mail)
         self._wait = cache(self._find_wait)
@@ -191,6 +195,7 @@ class StateSetSearch:
         yielded: set[tuple[int, ...]] = set()
         while waiting:
             joined = join(waiting.pop(min(waiting)))
+            # Parts in which no timer expires are joined again at once.
             wave = [begun for state in joined for begun in join(self._start_timers(state))]
             self.states += len(wave)
             if not budget.spend(len(wave), depth=0):
@@ -256,6 +261,7 @@ class StateSetSearch:
         return self._with_node(local, self._rules.begin(_ANY_ROUND, nodes)[place])
 
     def _begin_together(self, choice: Sequence[int]) -> GlobalState:
+        """Return a single choice with its timers due, as a global state."""
         check_budget()
         begun = self._rules.begin(_ANY_ROUND, [self._node(local) for local in choice])
         return tuple(frozenset([local]) for local in map(self._with_node, choice, begun))
@@ -268,9 +274,10 @@ class StateSetSearch:
         sent, ends = zip(*groups, strict=True)
         return tuple(map(self.receive, ends, self.inboxes(sent)))
 
-    def _sort_mail(self, sent: tuple[Mail, ...]) -> list[Mail]:
+    def _find_inboxes(self, sent: tuple[Mail, ...]) -> list[Mail]:
         """Return what arrives at each node, as events, if each has ``sent`` that mail."""
         rules = self._rules
+        # Who gets a message does not depend on any state, so the first states can stand in.
         senders = [
             here._replace(sent=mail.certain, latest=mail.uncertain)
             for here, mail in zip(rules.start, sent, strict=True)
