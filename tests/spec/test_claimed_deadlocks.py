@@ -10,9 +10,9 @@ from tests.spec.helpers.cut_runs import draw_cut
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(bool(tlc.missing()), reason=tlc.missing())]
 
 CUTS = [
-    "hardened lossy: repetition",
+    "hardened lossy: repetition after silence",
     "hardened lossy keeps: early message",
-    "hardened asynchronous: bound",
+    "paper asynchronous: bound",
     "experiments lossy crash: stuck",
     "experiments lossy crash: faulty node",
     "paper lossy: message",
@@ -24,6 +24,7 @@ CUTS = [
     "paper excerpt other_view=vote: proposal",
     "paper excerpt other_view=vote: stuck beside a duplicate",
     *in_soak(
+        "hardened lossy: repetition",
         "hardened lossy keeps: stuck",
         "hardened lossy crash: timer",
         "hardened asynchronous: stuck",

@@ -13,6 +13,7 @@ import poqi_traces
 from poqi_core.config import Config
 from poqi_core.messages.events import Crash, NextSample, Received, Sample
 from poqi_core.messages.message_types import PrePrepare
+from poqi_core.node.step_outputs import Send
 from poqi_core.properties import property_named
 from poqi_core.protocols.running_timers import time_out
 from poqi_core.readings import PROFILES
@@ -112,10 +113,19 @@ def _name_step(ongoing: PoqiRun, step: Delivery) -> str:
     if isinstance(step.event, Sample):
         return "sample"
     if not isinstance(step.event, Received):
-        return "timer" if _changes(ongoing, step) else "repetition"
+        if _changes(ongoing, step):
+            return "timer"
+        return "repetition after silence" if _is_silent_before(ongoing, step) else "repetition"
     if step.event in ongoing.effect(step)[0].early:
         return "early message"
     return "proposal" if isinstance(step.event.message, PrePrepare) else "message"
+
+
+def _is_silent_before(ongoing: PoqiRun, step: Delivery) -> bool:
+    """Return whether ``step`` is not due yet, nothing is on its way, and no partition will end."""
+    last = (one for one in ongoing.executed_steps if one.delivery.round == ongoing.last_round)
+    has_sent = any(isinstance(output, Send) for one in last for output in one.outputs)
+    return step.round > ongoing.last_round and not has_sent and ongoing.run.partition is None
 
 
 def list_cuts(random: Random, setting: str) -> Iterator[tuple[str, Run]]:
