@@ -6,6 +6,7 @@
     python benchmarks/check.py --validate --repeats 3
     python benchmarks/check.py --lost-message
     python benchmarks/check.py --state-sets
+    python benchmarks/check.py --ordered
     python benchmarks/check.py --nearby --beside OLD/.venv/bin/python
 
 The first table includes Python's start-up time.  The second compares the ``full`` and ``reduced``
@@ -19,6 +20,7 @@ that end with all verdicts within 3.5 times its CPU time; with ``--beside``, its
 does so for TLC's validation of README's trace, and fails above 2.
 ``--lost-message`` does so for the table of ``synchronous`` with one lost message.
 ``--state-sets`` does so for ``--engine full`` in rounds, and fails if a question exceeds its bound.
+``--ordered`` does the same for ``--network ordered``.
 """
 
 import argparse
@@ -118,6 +120,14 @@ STATE_SETS = (
 )
 """Questions for ``--engine full`` in rounds: the options, the verdict, and the most CPU time in
 units of README's check."""
+
+FOUR = "validity,agreement,integrity,total-order"
+
+ORDERED = (
+    ("-n 4 --reading name_sample=yes --property agreement", "violated", 3),
+    (f"-n 4 --reading own_vote=returned --property {FOUR}", "holds", 10),
+)
+"""The same for ``--network ordered``, with two samples."""
 
 COMPARED = (("AAA?", 1),)
 """Test cases for the ``full`` and ``reduced`` engines: ``(pattern, number of views)``."""
@@ -227,13 +237,13 @@ def time_table_of_sizes(command: str) -> None:
     print(f"poqi {command}: {table:.1f} s, {table / unit:.1f} times README's check ({unit:.1f} s)")
 
 
-def time_state_sets(words: str) -> None:
-    """Print the CPU time of ``--engine full`` in rounds, with an empty cache and 2 GB of memory."""
+def time_questions(shared: str, questions: Sequence[tuple[str, str, int]], words: str) -> None:
+    """Print the CPU time of each question beside its bound, with an empty cache and 2 GB."""
     print(f"{'unit, s':>8}{'ratio':>7}{'bound':>7}{'states':>8}  {'verdict':<14}options")
-    common = "check -f 1 --network rounds --engine full --workers 1 --max-memory 1900 --json"
+    common = f"check -f 1 {shared} --workers 1 --max-memory 1900 --json"
     before, _ = measure_first_time(sys.executable, README)
     missed = []
-    for options, verdict, bound in STATE_SETS:
+    for options, verdict, bound in questions:
         if words not in options:
             continue
         with TemporaryDirectory() as folder:
@@ -299,10 +309,14 @@ def main() -> None:
     parser.add_argument("--lost-message", action="store_true", help="time a table with one loss")
     parser.add_argument("--validate", action="store_true", help="time TLC on README's trace")
     parser.add_argument("--state-sets", action="store_true", help="time the engine full in rounds")
+    parser.add_argument("--ordered", action="store_true", help="time the network ordered")
     options = parser.parse_args()
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     if options.state_sets:
-        time_state_sets(options.only)
+        time_questions("--network rounds --engine full", STATE_SETS, options.only)
+        return
+    if options.ordered:
+        time_questions("--network ordered --samples 2", ORDERED, options.only)
         return
     if options.validate:
         time_validation(options.repeats)

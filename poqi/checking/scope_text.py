@@ -21,7 +21,7 @@ from poqi_checker.poqi_protocol.results.verdicts import (
 )
 from poqi_checker.question import ORDERED, Question
 from poqi_checker.verdict import Verdict
-from poqi_common.words import counted, inflected, joined
+from poqi_common.words import counted, joined
 from poqi_core.readings import PROFILES
 from poqi_core.runs.faults_and_networks import NONE, has_rounds
 from poqi_traces.common_order import COMMON_ORDER
@@ -379,9 +379,10 @@ def _describe_network(question: Question, *, is_short: bool = False) -> str:
 def _describe_progress(answer: QuestionResult, limit: Resource) -> str:
     """Say how far a search got that has stopped at ``limit``."""
     reached = f", every run of fewer than {counted(answer.covered, 'step')} was checked"
+    verb = "was" if 1 in (answer.finished, answer.instances) else "were"
     progress = (
         f"{answer.finished} of {counted(answer.instances, 'case')} "
-        f"{inflected(answer.finished, 'was', 'were')} finished when "
+        f"{verb} finished when "
         f"{STOP_REASONS[limit]}{reached if answer.covered else ''}"
     )
     holding = [result.name for result in answer.results if result.verdict is Verdict.HOLDS]

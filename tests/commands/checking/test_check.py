@@ -125,7 +125,7 @@ def test_a_budget_that_runs_out_is_neither_success_nor_failure(
     assert answer["verdict"] == "undetermined"
     assert resource in str(answer["exhausted"])
     assert answer["instances_finished"] == 0
-    assert "0 of 1 case were finished when" in answer["scope"]
+    assert "0 of 1 case was finished when" in answer["scope"]
 
 
 @pytest.mark.slow  # Runs a search.
@@ -156,7 +156,7 @@ def test_ctrl_c_ends_with_what_is_known(monkeypatch: pytest.MonkeyPatch, capsys:
 
     monkeypatch.setattr("poqi_checker.progress.SearchProgress.report", interrupted)
     question = "-n 4 -f 1 --property agreement --workers 1 --predictions A?AB"
-    assert "0 of 1 case were finished when Ctrl-C" in ask(capsys, question, 3)["scope"]
+    assert "0 of 1 case was finished when Ctrl-C" in ask(capsys, question, 3)["scope"]
 
 
 @pytest.mark.slow  # Runs a search.
