@@ -30,7 +30,6 @@ from poqi_checker.question import MOST_INSTANCES, Question, TooManyInstancesErro
 from poqi_checker.verdict import Verdict
 from poqi_common.garbage import collector_paused
 from poqi_common.resources import occupied_kibibytes
-from poqi_core.history import FACETS_OF_VIEWS
 from poqi_core.properties import Property
 from poqi_core.runs.run import Run
 
@@ -83,18 +82,13 @@ def by_ordered_search(answer: PartialAnswer, question: Question) -> str | None:
         answer.give_up(question.properties, Resource.CASES, cases=question.instances_count)
         return f"there are more than {MOST_INSTANCES:,} cases"
     budget = _build_budget(answer.limits_left())
-    # Records of views multiply the states, so the properties of decisions are searched without.
-    of_views = [entry for entry in question.properties if entry.facets & FACETS_OF_VIEWS]
-    of_decisions = [entry for entry in question.properties if entry not in of_views]
-    for properties in of_decisions, of_views:
-        if answer.open(properties):
-            answer.take_sweep(_Sweep(question.about(properties), budget, answer.teller).answer())
+    answer.take_sweep(_Sweep(question, budget, answer.teller).answer())
     answer.close(question.properties)
     return None
 
 
 def _build_budget(limits: Limits) -> Budget:
-    """Return the budget of all passes; without a stated limit, it has :data:`USUAL_WORK`."""
+    """Return the budget of the search; without a stated limit, it has :data:`USUAL_WORK`."""
     kibibytes = limits.mebibytes and limits.mebibytes * 1024
     budget = Budget(limits.seconds, limits.states, kibibytes, memory=occupied_kibibytes)
     if limits.seconds is None and limits.states is None:
@@ -117,7 +111,7 @@ class _Sweep:
 
     def answer(self) -> QuestionResult:
         """Return the verdicts, as far as the budget lasts."""
-        budget, used_before = self._budget, self._budget.used
+        budget = self._budget
         groups: dict[object, list[Instance]] = defaultdict(list)
         for case in self._cases:
             groups[case.byzantine, case.labels].append(case)
@@ -129,7 +123,7 @@ class _Sweep:
         except KeyboardInterrupt:
             budget.stop(Resource.CTRL_C)
         limit = Resource.WORK if budget.exhausted is Resource.TURN else budget.exhausted
-        states = budget.used - used_before
+        states = budget.used
         return QuestionResult(
             tuple(replace(self._judge(one), states=states) for one in self._question.properties),
             states,
