@@ -355,3 +355,9 @@ def test_the_gaps_of_crashed_models_make_no_crowd(tmp_path):
 def test_the_chart_of_pairs_says_if_it_leaves_out_a_running_model(crashed, is_cut):
     vote = replace(poqi.agree([TRUTH] * 15), crashed=crashed)
     assert ("The models with most votes: 14 of 15" in page_of(vote)) == is_cut
+
+
+def test_with_f_of_zero_nodes_are_not_said_to_wait_for_fewer_votes():
+    text = text_of(unanimous(3, [0], "hardened", samples=1))
+    assert "Between machines" in text
+    assert "wait for only" not in text

@@ -1,5 +1,6 @@
 """Beside liars, a result counts the votes that the nodes had, and not the liars' own answers."""
 
+from dataclasses import replace
 from itertools import product
 
 import numpy as np
@@ -188,3 +189,21 @@ def test_no_further_liar_changes_a_label_that_is_said_to_hold(profile, attack):
         assert is_changed.any()
         assert vote.holds_if_one_lies.any()
         assert not (is_changed & vote.holds_if_one_lies).any()
+
+
+def test_a_card_names_an_honest_model_that_gives_no_answer():
+    assert "(no answer)" in page_of(poqi.agree([[0, 1], [0, 1], [1, 1], [None, 1]]))
+
+
+@pytest.mark.parametrize(("second", "is_listed"), [(None, False), (0, True)])
+def test_it_takes_two_votes_to_contradict_a_true_label(second, is_listed):
+    result = poqi.evaluate([[0, 1, 0], [0, 1, second], [0, 1, None]], [0, 1, 1])
+    assert ("All against the true label" in page_of(result)) == is_listed
+
+
+def test_nodes_that_only_stand_in_for_a_count_simulate_no_liar():
+    vote = vote_on_one_sample([0, 0, 0, 0], [3], "random", "paper")
+    counted = replace(vote, run=replace(vote.run, settings=None))
+    for phrase in OWN_FIGURES, "3 honest votes":
+        assert phrase in page_of(vote)
+        assert phrase not in page_of(counted)

@@ -1,5 +1,6 @@
 """True labels show a stuck model, even if the other models have no majority against it."""
 
+import numpy as np
 import pytest
 
 import poqi
@@ -38,3 +39,11 @@ def test_a_model_with_a_second_answer_is_not_stuck():
 def test_a_model_that_both_rules_find_is_named_once():
     (suspect,) = poqi.evaluate([STUCK, TRUTH, TRUTH, TRUTH], TRUTH).vote.suspects
     assert "the others clearly give another answer" in suspect.reason
+
+
+@pytest.mark.parametrize("shape", [(220,), (22, 10)])
+def test_examples_are_named_only_if_each_sample_has_one_answer(shape):
+    truth = (np.arange(220) < 20).astype(int).reshape(shape)
+    votes = [np.zeros_like(truth), truth, truth, truth]
+    (suspect,) = poqi.agree(votes, kind="votes").suspects
+    assert ("see the samples 0, 1, 2" in suspect.reason) == (len(shape) == 1)

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
+from poqi.evaluating.certificate_text import describe_scope
 from poqi.evaluating.certificates import Certificates, Certified
 from poqi.evaluating.remarks import remarks
 from poqi.evaluating.whole_run import WholeRun
@@ -64,3 +65,11 @@ def test_the_count_of_one_run_is_not_called_all_that_is_known() -> None:
     assert paper.endswith("that run breaks 1 (25.00 % of all); --verbose counts all attacks.")
     (harmless,) = paragraphs(paper=figures)
     assert "that run" not in harmless
+
+
+@pytest.mark.parametrize("sizes", ["", "at N=4"])
+def test_the_scope_ends_with_the_proofs_if_there_are_any(sizes: str) -> None:
+    scenario = SimpleNamespace(outputs=MODELS, faults=1, placements=[(0,)])
+    figures = {"hardened": FIGURES._replace(code_proved=sizes)}
+    scope = describe_scope(Certificates(scenario, figures, {}))
+    assert scope.endswith(f"; code proved: hardened {sizes}.") == bool(sizes)

@@ -75,3 +75,16 @@ def test_a_rare_class_with_a_longer_name_is_no_raw_text(rare):
     rows = np.arange(900)
     cameras = {f"cam{n}": np.where((rows < 40) | (rows % 120 == n), rare, "ok") for n in range(3)}
     assert doubts_on(pd.DataFrame(cameras)) == []
+
+
+def test_one_pair_that_differs_is_enough_for_seldom():
+    parsed = np.resize(["ant", "bee", "cat"], 300)
+    other = np.roll(parsed, 1)
+    frame = pd.DataFrame({"ann": parsed, "eve": other, **dict.fromkeys("xyz", np.roll(parsed, 2))})
+    frame["bob"], frame["joe"] = (
+        [f"{vote}!" if row % 7 == 0 else vote for row, vote in enumerate(votes)]
+        for votes in (parsed, other)
+    )
+    assert "never differ: ann and bob; eve and joe;" in " ".join(doubts_on(frame))
+    frame.loc[0, "bob"] = "bee!"
+    assert "seldom differ: ann and bob; eve and joe;" in " ".join(doubts_on(frame))

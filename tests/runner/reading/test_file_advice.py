@@ -9,6 +9,7 @@ import pytest
 
 import poqi
 from poqi_runner.load import python_request, read
+from poqi_runner.reading.file_advice import may_have_answers, spell_selection
 from tests.runner.helpers.read_files import refusal_of, screen_of, vote_and_warnings
 
 VOTES = np.arange(30) % 3
@@ -39,6 +40,7 @@ def save(folders, names, votes=VOTES):
         ({"a/x b/x c/x": "labels", "a/x b/x": "out"}, "{model}/x/labels.npy"),
         ({"a/x b/x": "acc labels"}, "{model}/x/acc.npy"),
         ({"x/y x/z": "ann bob labels"}, "x/y/{model}"),
+        ({"a/x b/x": "out", "a/.old b/.old c/.old": "out"}, "{model}/x/out.npy"),
     ],
 )
 def test_an_advised_schema_passes_over_true_labels_and_single_rows(contents, pattern):
@@ -133,3 +135,47 @@ def test_a_folder_of_labels_is_called_a_folder(name):
     save(".", "one two")
     Path(name).mkdir()
     assert refusal_of("runs", "--labels", name).endswith(f"{name}: it is a folder; name a file")
+
+
+@pytest.mark.parametrize(("size", "is_likely"), [(65_536, False), (65_537, True)])
+def test_a_large_file_is_taken_to_have_several_rows(size, is_likely):
+    Path("out.npy").write_bytes(bytes(size))
+    assert may_have_answers(Path("out.npy")) == is_likely
+
+
+def test_a_broken_link_has_no_answers():
+    Path("out.npy").symlink_to("lost.npy")
+    assert not may_have_answers(Path("out.npy"))
+
+
+@pytest.mark.parametrize(
+    ("parts", "limit", "needed"),
+    [(1, "_MOST_BYTES", 60), (2, "_MOST_BYTES", 120), (2, "_MOST_PARTS", 2)],
+)
+def test_rows_are_counted_up_to_a_limit(parts, limit, needed, monkeypatch):
+    save(".", "one two", VOTES[:10])
+    for folder in Path("runs/a"), Path("runs/b"):
+        folder.mkdir()
+        for part in range(parts):
+            np.savetxt(folder / f"part{part}.csv", VOTES, "%d")
+    for allowed in needed - 1, needed:
+        monkeypatch.setattr(f"poqi_runner.reading.file_advice.{limit}", allowed)
+        assert bool(advised_files()) == (allowed == needed)
+
+
+@pytest.mark.parametrize(
+    ("lengths", "others", "is_pattern"),
+    [((26, 27), "", False), ((27, 27), "", True), ((27, 27), "c", False), ((90,), "", False)],
+)
+def test_a_pattern_replaces_over_80_characters_if_it_matches_no_more(lengths, others, is_pattern):
+    folders = [letter * length for letter, length in zip("ab", lengths, strict=False)]
+    save(" ".join([*folders, others]), "out")
+    names = [f"runs/{folder}/out.npy" for folder in folders]
+    expected = "sorted(glob.glob('runs/*/out.npy'))" if is_pattern else repr(names)
+    assert spell_selection([*map(Path, names)]) == expected
+
+
+def test_a_pattern_is_quoted_for_the_shell_except_for_its_stars():
+    save(".", "one two", VOTES[:10])
+    save("a b c d e", "out(1)")
+    assert "use --outputs runs/*'/out(1).npy'" in screen_of("runs")

@@ -182,3 +182,142 @@ def test_the_index_of_answers_in_python_has_ids_too(index, column, tmp_path):
     answers = [truth.set_index(column)["price"].rename_axis(index)] * 3
     request = ReadRequest(settings=Schema(kind="numbers"), truth=tmp_path / "gold.csv")
     assert outcome(read(answers, request)) == (True, "")
+
+
+def test_ids_may_be_numbers_and_names_together(load):
+    ids = [*NAMES[:-1], "7"]
+    assert outcome(load(ids, prices(photo=ids)[::-1])) == (True, "")
+
+
+def labels(shift=0, **columns):
+    """Return true classes, which fit the models row by row unless they are shifted."""
+    frame = pd.DataFrame(columns)
+    return frame.assign(label=TAGS[(frame.index + shift) % 3])
+
+
+def true_classes(reading):
+    return [reading.answers.classes[one] if one >= 0 else None for one in reading.truth.values]
+
+
+@pytest.mark.parametrize(
+    ("key", "ids", "truth", "rows"),
+    [
+        # Ids count, although the models would fit better by position.
+        ("image_id", ROWS, labels(uid=MIXED), np.argsort(MIXED)),
+        ("image_id", ROWS + 1, labels(uid=MIXED + 1), np.argsort(MIXED)),
+        ("image_id", ROWS, labels(uid=[99, *ROWS]), ROWS + 1),
+        ("image_id", ROWS + 1, labels(image_id=range(25)), ROWS + 1),
+        # Numbers with another start may count the rows, so the models' accuracy decides.
+        ("image_id", ROWS + 1, labels(uid=range(25)), ROWS),
+        ("image_id", ROWS + 1, labels(-1, uid=range(25)), ROWS + 1),
+        ("index", ROWS + 1, labels(index=range(25)), ROWS),
+        # Only the position is left.
+        ("image_id", ROWS + 1, labels(file=NAMES), ROWS),
+        ("image_id", ROWS + 1, labels(1, index=ROWS, file=NAMES), ROWS),
+        ("image_id", NAMES, labels(uid=ROWS), ROWS),
+    ],
+)
+def test_the_row_that_has_the_class_of_each_sample(load, key, ids, truth, rows):
+    assert true_classes(load(ids, truth, "votes", key)) == [*truth["label"][rows]]
+
+
+@pytest.mark.parametrize(
+    ("ids", "truth", "reason"),
+    [
+        (NAMES, labels(file=[f"other{row}" for row in ROWS]), "has no sample 'p0.jpg'"),
+        (NAMES, labels(file=[*NAMES, NAMES[1]]), "has several rows for one sample"),
+        (NAMES, labels(file=[f"a-{name}" for name in [*NAMES, NAMES[1]]]), "has no sample"),
+        (NAMES, labels(uid=7 * ROWS), "has no sample 'p0.jpg'"),
+        (ROWS + 1, labels(index=ROWS[:-1]), "has no sample"),
+        (ROWS + 1, labels(1, file=NAMES), "gold.csv"),
+        (ROWS, labels(age=MIXED[:12]), "has 12 labels and the outputs have 24 samples"),
+    ],
+)
+def test_classes_of_other_samples_are_refused(load, ids, truth, reason):
+    with pytest.raises(DataError, match=reason):
+        load(ids, truth, "votes")
+
+
+@pytest.mark.parametrize(("ids", "column"), [(7 * ROWS, "uid"), (["7", *NAMES[1:]], "photo")])
+def test_classes_of_some_samples_go_by_ids_under_another_name(load, ids, column):
+    reading = load(ids, labels(**{column: ids})[11::-1], "votes")
+    assert true_classes(reading) == [*TAGS] * 4 + [None] * 12
+    assert (doubts_of(reading), reading.labels_without_output) == ("", 0)
+
+
+def test_unknown_ids_get_a_warning(load):
+    truth = labels(file=[*NAMES[:20], "other"])
+    reading = load(NAMES, truth, "votes")
+    assert "1 sample that the outputs lack, such as 'other', and lacks 4" in doubts_of(reading)
+    assert reading.labels_without_output == 1
+
+
+def test_a_class_can_be_missing_only_in_a_file_with_ids(load):
+    truth = labels(uid=ROWS)
+    truth.loc[0, "label"] = None
+    assert true_classes(load(NAMES, truth, "votes"))[:2] == [None, "rain"]
+    with pytest.raises(DataError, match="no label for 1 sample, the first in row 0"):
+        load(NAMES, truth.rename(columns={"uid": "age"}), "votes")
+
+
+@pytest.fixture
+def load_frames(tmp_path):
+    """Return a function that reads a frame for each of three models, and one of true answers."""
+
+    def load_frames(outputs, truth, **settings):
+        paths = [tmp_path / f"{name}.csv" for name in ("ann", "bob", "eve", "gold")]
+        for path, frame in zip(paths, [*outputs, truth], strict=True):
+            frame.to_csv(path, index=False)
+        return read(paths[:3], ReadRequest(settings=Schema(**settings), truth=paths[3]))
+
+    return load_frames
+
+
+def test_two_columns_match_the_rows_if_they_have_each_sample_once(load_frames):
+    truth = labels(query_id=ROWS // 4, doc_id=ROWS % 4)
+    outputs, keys = [truth.rename(columns={"label": "answer"})] * 3, ("query_id", "doc_id")
+    assert true_classes(load_frames(outputs, truth[::-1], sample=keys)) == [*truth["label"]]
+    for rows in ROWS[1:], [*ROWS, 0]:
+        with pytest.raises(DataError, match=r"gold\.csv has"):
+            load_frames(outputs, truth.iloc[rows], sample=keys)
+
+
+def test_outputs_in_different_orders_need_classes_with_ids(load_frames):
+    frame = pd.DataFrame({"file": NAMES, **ANSWERS["votes"]})
+    outputs, truth = [frame, frame[::-1], frame.iloc[MIXED]], labels(file=NAMES)
+    reading = load_frames(outputs, truth)
+    assert np.array_equal(reading.truth.values, reading.answers.votes[0])
+    with pytest.raises(DataError, match="does not say which sample is which"):
+        load_frames(outputs, truth[["label"]])
+
+
+def test_one_sample_of_each_class_does_not_turn_the_classes_into_ids(load_frames):
+    outputs = [pd.DataFrame({"answer": [2, 0, 1]})] * 3
+    reading = load_frames(outputs, pd.DataFrame({"label": [2, 0, 1]}))
+    assert reading.truth.values.tolist() == [2, 0, 1]
+
+
+def test_one_model_without_ids_does_not_stop_the_match_of_some_classes(load_frames):
+    frame = pd.DataFrame({"file": NAMES, **ANSWERS["votes"]})
+    reading = load_frames([frame, frame, frame[["answer"]]], labels(file=NAMES)[11::-1])
+    assert true_classes(reading) == [*TAGS] * 4 + [None] * 12
+
+
+def test_another_cell_with_the_id_of_a_sample_does_not_hide_an_unused_class(load_frames):
+    frame = pd.DataFrame({"file": NAMES, **ANSWERS["votes"]})
+    truth = labels(file=[*NAMES, "other"], neighbour=[*NAMES[1:], "other", NAMES[0]])
+    assert load_frames([frame, frame, frame[::-1]], truth).labels_without_output == 1
+
+
+def test_outputs_have_ids_if_one_of_their_columns_is_called_so(load_frames):
+    outputs = [prices(**{key: ROWS}) for key in ("image_id", "image_id", "index")]
+    assert outcome(load_frames(outputs, prices(uid=ROWS)[::-1], kind="numbers")) == (True, "")
+
+
+def test_a_file_that_is_only_guessed_to_be_the_truth_needs_all_samples(tmp_path):
+    for model in "ann", "bob", "eve":
+        scores = pd.DataFrame(0.1 + 0.7 * np.eye(3)[ROWS % 3], NAMES, TAGS)
+        scores.to_csv(tmp_path / f"{model}.csv", index_label="file")
+    for rows in 24, 23:
+        labels(file=NAMES)[:rows].to_csv(tmp_path / "checked.csv", index=False)
+        assert (read(tmp_path, ReadRequest()).truth is not None) == (rows == 24)

@@ -66,3 +66,12 @@ def test_the_keyword_names_the_nodes_that_are_down(kind):
     assert (attack.faulty, attack.seed, attack.amplitude, attack.crashed) == ((0,), 5, 2.0, (2,))
     assert replace(attack, seed=1).crashed == (2,)
     assert replace(attack, crashed=()) == kind((0,), 5, 2.0) != attack
+
+
+def test_an_own_constructor_passes_the_keyword_on():
+    class Recording(Attack):
+        def __init__(self, faulty, **keywords):
+            self.keywords = keywords
+            super().__init__(faulty, **keywords)
+
+    assert Recording((0,), crashed=(2,)).keywords == {"crashed": (2,)}
