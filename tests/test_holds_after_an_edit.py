@@ -14,7 +14,7 @@ from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
-from tests.changed_cores import run_with
+from tests.changed_cores import edit_file, run_with
 from tests.soaking import in_soak, scaled
 from tests.test_edited_rules import answered, copy_with, edit_file
 
@@ -86,6 +86,10 @@ def test_liars_speak_for_others_if_edited_rules_let_them(tmp_path: Path) -> None
     """Each quorum needs all three nodes, so the honest ones disagree only on forged votes."""
     anybody = "def reason_to_ignore", "author(message) != sender", "False"
     copy_with(tmp_path, "node/message_validity.py", anybody)
+    # The quorum also needs a commit in the receiver's name, against which a node has its own guard.
+    edit_file(
+        tmp_path, "protocols/published.py", ("def on_commit", "message.node == node.id", "False")
+    )
     found = answered(tmp_path, "-n 3 -f 1 --predictions ?AB --views 1 --property agreement")
     assert found["verdict"] == "violated"
     assert "nodes that may not send them" in found["notes"][0]
