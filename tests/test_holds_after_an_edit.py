@@ -14,7 +14,7 @@ from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
-from tests.changed_cores import edit_file, run_with
+from tests.changed_cores import run_with
 from tests.soaking import in_soak, scaled
 from tests.test_edited_rules import answered, copy_with, edit_file
 
