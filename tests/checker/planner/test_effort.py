@@ -82,3 +82,13 @@ def test_no_search_of_edited_rules_counts_as_quick(monkeypatch) -> None:
 )
 def test_the_known_attack_yields_to_a_search_for_a_shortest_run(work, case, is_played) -> None:
     assert Effort(asked(case=case), Limits(shortest_work=work)).plays_known_attack == is_played
+
+
+@pytest.mark.parametrize(
+    ("options", "is_long"),
+    [({"nodes": 4}, False), ({"nodes": 5}, True), ({"nodes": 5, "fault": SILENCE}, False)],
+)
+def test_only_a_long_ordered_search_comes_after_further_runs(options, is_long: bool) -> None:
+    effort = Effort(asked(network="ordered", samples=2, **options))
+    runs = effort.count_runs_before_search(effort.question.properties[0])
+    assert (runs > effort.first_runs) == is_long

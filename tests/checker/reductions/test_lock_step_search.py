@@ -8,10 +8,13 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
-from poqi_checker.instance import parse_patterns
+from poqi_checker.instance import Instance, parse_patterns
+from poqi_checker.poqi_protocol.monolithic.rounds import LockStepTables
+from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
 from poqi_checker.question import Question
+from poqi_core import Config
 from poqi_core.properties import PARTICIPATION, property_named
-from poqi_core.readings import PAPER, Readings
+from poqi_core.readings import HARDENED, PAPER, Readings
 from poqi_core.runs.faults_and_networks import CRASH, FAULTS, NONE, SILENCE
 from poqi_core.runs.possible_events import Execution
 from tests.checker.helpers.check_command import report
@@ -157,3 +160,13 @@ def test_in_rounds_signers_of_a_lock_are_anonymous() -> None:
         "--fault silence --predictions AAABB? --ballots 4 --property termination --max-states 100"
     )
     assert fields["verdict"] == "holds"
+
+
+@pytest.mark.parametrize(
+    ("case", "fault", "has_names"),
+    [("AAB?", "byzantine", True), ("AABB", "byzantine", False), ("AAB?", "silence", False)],
+)
+def test_certificates_keep_their_signers_only_beside_a_liar(case, fault, has_names) -> None:
+    instance = Instance(Config(4, 1, HARDENED, 1), parse_patterns(case), 1, fault=FAULTS[fault])
+    tables = LockStepTables(PoqiSystem(instance, name_signers=False), "rounds")
+    assert tables.names_signers == has_names
