@@ -10,13 +10,17 @@ from random import Random
 import pytest
 
 import poqi_traces
+from poqi_checker.poqi_protocol.adversary.ordered_runs import fits_a_trace, up_to_ordered_violation
 from poqi_checker.poqi_protocol.adversary.simulation import cut_at_violation, random_run
 from poqi_core import Config, Received, Sample
-from poqi_core.messages.message_types import Prepare, PrePrepare, ViewChange
+from poqi_core.messages.message_types import Decision, Prepare, PrePrepare, ViewChange
+from poqi_core.properties import property_named
+from poqi_core.readings import EXPERIMENTS
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces import DepartureError
 from poqi_traces.common_order import find_disorder
 from tests.checker.helpers.ordered_questions import draw_question
+from tests.checker.helpers.partial_answers import asked
 from tests.soaking import seed_range
 
 EXAMPLES = Path(__file__).parents[2] / "traces" / "examples"
@@ -157,3 +161,27 @@ def test_drawn_runs_are_ordered_until_two_messages_of_a_sender_change_places() -
                     )
                 break
     assert "step N: a message of node N overtakes an earlier one" in reasons
+
+
+def test_the_node_that_completes_a_violation_gets_the_lie_last() -> None:
+    predicted = ({1: 0, 2: 0, 3: 1},)
+    samples = [Delivery(node, Sample(0, label)) for node, label in predicted[0].items()]
+    decision = Received(0, Decision(0, 2, 0))
+    # Nodes 2 and 3 leave the view on the vote of node 1, so only node 1 obeys the decision.
+    steps = samples + to("123", Received(0, PrePrepare(0, 2, 0, 0))) + to("23", vote(1), 1)
+    steps += to("123", decision, 1)
+    run = Run(Config(4, 1, EXPERIMENTS, 1), "rounds", 0, (1, 2, 3), predicted, tuple(steps))
+    cut = up_to_ordered_violation(run, property_named("decided-validity"))
+    assert list(cut.deliveries[-3:]) == to("231", decision, 1)
+
+
+@pytest.mark.slow
+def test_a_run_whose_first_rest_leaves_a_lie_waiting_is_no_counterexample() -> None:
+    question = asked("termination", case="A?AA,B?BB", network="ordered")
+    (entry,) = question.properties
+    drawn = [random_run(question, 0, number) for number in range(150)]
+    stuck = [one for one in drawn if one.decided < question.samples]
+    assert {(fits_a_trace(one.run, entry), bool(one.violated)) for one in stuck} == {
+        (True, True),
+        (False, False),
+    }

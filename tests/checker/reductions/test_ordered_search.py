@@ -47,6 +47,7 @@ def reach(cases, **options) -> tuple[set, int]:
         ("AA?,BB?", PAPER, {}),
         ("AB?,AA?", PAPER, {}),
         ("AAB?", PAPER, {"views": 1}),
+        ("AB??", PAPER, {"views": 1, "adversary_labels": 1}),
         ("?AAB", RETURNED, {"views": 1, "adversary_labels": 2}),
         *in_soak(("A?B,A?A", PAPER, {}), ("?AB,?AA", RETURNED, {})),
     ],
