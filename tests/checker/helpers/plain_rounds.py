@@ -2,6 +2,9 @@
 
 The search tries every order of events, and has no optimisations.  It supports lost messages,
 partitions, crashes and Byzantine nodes.
+
+As in the specification, a message is lost when it is sent.  The checker loses it when it would
+arrive, so its timers wait for that round.  Only a temporary partition can tell these apart.
 """
 
 from collections.abc import Iterator, Sequence
@@ -50,6 +53,8 @@ class Node(NamedTuple):
     """Statements that the node has signed for the first time in this round."""
     sent: frozenset[Message] = frozenset()
     """All messages that the node has sent; empty unless a property needs them."""
+    lost: frozenset[Event] = frozenset()
+    """Messages that would have arrived in the next round; empty unless timers wait for them."""
 
 
 class World(NamedTuple):
@@ -86,9 +91,16 @@ class PlainRounds:
         records: each combination of the honest nodes' records that was reached.
     """
 
-    def __init__(self, instance: Instance, most: int, *, remembers_sends: bool = False) -> None:
+    def __init__(
+        self,
+        instance: Instance,
+        most: int,
+        *,
+        remembers_sends: bool = False,
+        loses_on_arrival: bool = False,
+    ) -> None:
         self._instance, self._config = instance, instance.config
-        self._remembers_sends = remembers_sends
+        self._remembers_sends, self._loses_on_arrival = remembers_sends, loses_on_arrival
         self._run = instance.run("lossy", ())
         self._running = self._run.running
         self._index_of = {node: index for index, node in enumerate(self._running)}
@@ -234,12 +246,16 @@ class PlainRounds:
         """Yield the global states after a node has sent messages, one for each choice of losses."""
         sends = [output for output in outputs if isinstance(output, Send)]
         for chosen in product(*(self._choices_of_losses(world, index, send) for send in sends)):
-            losses = world.losses - len(set(chain.from_iterable(lost for lost, _ in chosen)))
+            lost = set(chain.from_iterable(copies for copies, _ in chosen))
+            losses = world.losses - (0 if world.nodes[index].crashing else len(lost))
             if losses >= 0:
                 nodes = list(world.nodes)
                 for recipient, received in chain.from_iterable(arrive for _, arrive in chosen):
                     node = nodes[recipient]
                     nodes[recipient] = node._replace(next_round=node.next_round | {received})
+                for recipient, received in lost if self._loses_on_arrival else ():
+                    node = nodes[recipient]
+                    nodes[recipient] = node._replace(lost=node.lost | {received})
                 yield World(tuple(nodes), losses, world.round)
 
     def _choices_of_losses(
@@ -261,7 +277,7 @@ class PlainRounds:
         for arrives in product((True, False), repeat=len(copies)):
             lost = tuple(compress(copies, (not one for one in arrives)))
             if crashing or len(lost) <= world.losses:
-                yield () if crashing else lost, tuple(compress(copies, arrives))
+                yield lost, tuple(compress(copies, arrives))
 
     def _begin_round(self, world: World) -> World:
         nodes = []
@@ -276,12 +292,16 @@ class PlainRounds:
                 due = node.next_round.union(held, self._sample(node.state))
             signed, none = node.signed | node.signing, frozenset[Statement]()
             node = node._replace(due=due, next_round=frozenset(), signed=signed, signing=none)
-            nodes.append(node._replace(ended=False))
+            nodes.append(node._replace(ended=False, lost=frozenset()))
         partition, clock = self._instance.partition, 0
         if partition is not None and partition.first is not None:
             clock = min(world.round + 1, partition.last + 1)
         begun = World(tuple(nodes), world.losses, clock)
-        if not any(map(self._is_busy, nodes)):
+        without_losses = (
+            node._replace(due=node.due | before.lost)
+            for node, before in zip(nodes, world.nodes, strict=True)
+        )
+        if not any(map(self._is_busy, without_losses)):
             for timer, runs_out in (
                 (collection_timer, self._changes),
                 (time_out, self._changes),

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import replace
 from itertools import chain
+from random import Random
 
 import pytest
 
@@ -15,7 +16,14 @@ from poqi_checker.question import Question
 from poqi_core import Config
 from poqi_core.properties import PARTICIPATION, property_named
 from poqi_core.readings import HARDENED, PAPER, Readings
-from poqi_core.runs.faults_and_networks import CRASH, FAULTS, NONE, SILENCE
+from poqi_core.runs.faults_and_networks import (
+    CRASH,
+    FAULTS,
+    NONE,
+    SILENCE,
+    Partition,
+    parse_partition,
+)
 from poqi_core.runs.possible_events import Execution
 from tests.checker.helpers.check_command import report
 from tests.checker.helpers.plain_rounds import OF_SIGNED, PlainRounds
@@ -54,7 +62,8 @@ def compare_with_a_plain_search(
     for drawn in questions:
         question = replace(drawn, properties=OF_SIGNED) if signed else drawn
         (instance,) = question.instances()
-        plain = PlainRounds(instance, most, remembers_sends=signed)
+        is_timed = question.partition is not None and question.partition.first is not None
+        plain = PlainRounds(instance, most, remembers_sends=signed, loses_on_arrival=is_timed)
         if not plain.complete:
             continue
         dominated, everything = (
@@ -93,6 +102,44 @@ def test_every_fault_losses_and_partitions() -> None:
     # Starts with a seed in which the message that ends a round is lost.
     sources.append(questions_about_faults(1_072, (NONE, SILENCE, CRASH), lossy=True))
     compare_with_a_plain_search(in_turn(*sources), instances, most, {"termination"})
+
+
+def with_timers_and_a_short_partition(questions: Iterator[Question]) -> Iterator[Question]:
+    for number, question in enumerate(questions):
+        if question.partition and not question.config.uses_evidence:
+            first = Random(number).randint(1, 5)
+            yield replace(
+                question,
+                readings=replace(question.readings, timeout="vote", quorum="majority"),
+                partition=Partition(question.partition.groups, first, first),
+                views=1 + number % 2,
+                properties=(*question.properties, property_named("acceptance")),
+            )
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+def test_timers_beside_a_temporary_partition(fault: str) -> None:
+    instances, most = scaled(ci=(8, 300), soak=(100, 800))
+    drawn = questions_about_faults(0, (FAULTS[fault],), lossy=True)
+    questions = with_timers_and_a_short_partition(drawn)
+    compare_with_a_plain_search(questions, instances, most, {"termination"})
+
+
+def test_timers_wait_for_the_round_of_a_lost_message_but_not_in_the_specification() -> None:
+    """The later vote meets the partition.  ``docs/guide/checking.md`` names this difference."""
+    question = Question(
+        3,
+        1,
+        replace(PAPER, timeout="vote", quorum="majority"),
+        "lossy",
+        predictions=parse_patterns("ABB"),
+        views=1,
+        losses=2,
+        partition=parse_partition("0,2/1@rounds=3"),
+    )
+    compare_with_a_plain_search(iter([question]), 1, 1_000, {"termination"})
+    as_specified = PlainRounds(*question.instances(), 1_000)
+    assert (as_specified.complete, as_specified.shortest) == (True, {})
 
 
 def test_what_is_signed() -> None:
