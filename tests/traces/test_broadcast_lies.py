@@ -12,7 +12,7 @@ from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_types import Decision, PrePrepare
 from poqi_core.runs.run import Delivery
 from poqi_traces.broadcast_lies import find_broadcast_lies
-from poqi_traces.common_order import COMMON_ORDER
+from poqi_traces.common_order import COMMON_ORDER, MAY_HAVE_LOST_ORDER
 from poqi_traces.trace import Breach
 from tests.soaking import seed_range
 from tests.traces.helpers.trace_runs import NOTHING, two_words
@@ -61,6 +61,12 @@ def test_the_last_lie_of_a_deadlock_or_of_an_impossible_run_may_be_withheld() ->
     assert find_broadcast_lies(replace(trace, breach=Breach("termination", "", (2,)))) == {A}
     other_labels = replace(trace.run, predicted=({1: 1, 2: 1, 3: 1},))
     assert find_broadcast_lies(replace(trace, run=other_labels)) == {A}
+
+
+@pytest.mark.parametrize(("name", "broadcasts"), [("termination", set()), ("unanimity", {A})])
+def test_a_deadlock_by_a_withheld_lie_has_lost_its_common_order(name, broadcasts) -> None:
+    shrunk = recorded(A_TO_ALL[:2], scope=f"{COMMON_ORDER}. {MAY_HAVE_LOST_ORDER}")
+    assert find_broadcast_lies(replace(shrunk, breach=Breach(name, "", (3,)))) == broadcasts
 
 
 @pytest.mark.parametrize(

@@ -40,7 +40,7 @@ def _is_ordered(trace: Trace, *, has_broadcast: bool) -> bool:
     if COMMON_ORDER not in trace.origin.scope and (is_deadlock or not has_broadcast):
         return False
     try:
-        return find_disorder(trace.run) is None
+        return find_disorder(trace.run, is_deadlock=is_deadlock) is None
     except DepartureError:  # The trace was recorded under other rules.
         return False
 
