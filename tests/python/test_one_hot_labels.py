@@ -68,6 +68,7 @@ def reading_of(votes, truth, classes, **options):
     scores = [3.0 * (own[:, None] == np.array(classes, int)) - 0.5 for own in votes]
     with warnings.catch_warnings(record=True, action="always") as caught:
         result = poqi.evaluate(scores, truth, profile="hardened", classes=classes, **options)
+    assert not [one for one in caught if one.category is RuntimeWarning]
     said = " ".join(str(one.message) for one in caught)
     return result.accuracy["nodes"], re.findall("one-hot labels is read as (.*?);", said)
 

@@ -31,6 +31,7 @@ from poqi_runner.kinds.truth_rows import (
     are_shuffled_numbers,
     count_unmet_rows,
     match_given_rows,
+    warnings_about_unmatched_ids,
     ways_to_match_rows,
 )
 from poqi_runner.reading.align import SampleAxis, column_beside
@@ -494,6 +495,8 @@ def _choose_labels(
             f"{table.path} has no label for {counted(len(lacking), 'sample')}, the first in row "
             f"{lacking[0]}; name the samples in all files, or leave these samples out"
         )
+    if not best.order:
+        search.files.warnings += warnings_about_unmatched_ids(table, best.column, search.outputs)
     cells = candidates[best.column]
     never_predicted = _labels_never_predicted(cells, known)
     unmet = count_unmet_rows(table, cells, orders[best.order], search.outputs)

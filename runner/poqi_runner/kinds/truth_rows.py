@@ -305,7 +305,7 @@ def _counts_rows(column: str, cells: Sequence[str]) -> bool:
 
 def _unknown_order_error(table: Table, outputs: OutputSamples, classes: int) -> DataError:
     has_names = bool(outputs.axis.names) and any(map(names_samples, table.scalars))
-    if not has_names and (table.rows != outputs.total or not outputs.axis.names):
+    if not has_names:
         advice = "give the labels of the same test set"
         if table.rows == classes:
             advice = "save their transpose"
@@ -425,6 +425,16 @@ def warnings_about_position(
         if names_samples(column.name) or outputs.key_columns()
         if are_shuffled_numbers(as_text(column.cells), len(column.cells))
     ]
+
+
+def warnings_about_unmatched_ids(table: Table, labels: str, outputs: OutputSamples) -> list[str]:
+    """Return a warning if the classes in the column ``labels`` go by position, beside other ids."""
+    others = [
+        column
+        for name, column in table.scalars.items()
+        if name != labels and not are_consecutive(as_text(column.cells))
+    ]
+    return warnings_about_position(table.path, others, outputs)
 
 
 def _find_other_ids(columns: Sequence[Column], ours: list[str]) -> list[Column]:

@@ -5,6 +5,7 @@ from ast import literal_eval
 from pathlib import Path
 
 import numpy as np
+import pandas as pd
 import pytest
 
 import poqi
@@ -141,6 +142,13 @@ def test_a_folder_of_labels_is_called_a_folder(name):
 def test_a_large_file_is_taken_to_have_several_rows(size, is_likely):
     Path("out.npy").write_bytes(bytes(size))
     assert may_have_answers(Path("out.npy")) == is_likely
+
+
+def test_the_longest_sheet_of_a_workbook_counts():
+    with pd.ExcelWriter("out.xlsx") as book:
+        pd.DataFrame({"accuracy": [0.9]}).to_excel(book, sheet_name="summary", index_label="run")
+        pd.DataFrame({"answer": VOTES}).to_excel(book, sheet_name="answers", index_label="id")
+    assert may_have_answers(Path("out.xlsx"))
 
 
 def test_a_broken_link_has_no_answers():

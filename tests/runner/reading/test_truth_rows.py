@@ -8,6 +8,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
+import poqi
 from poqi_runner.errors import DataError
 from poqi_runner.load import read
 from poqi_runner.reading.request import ReadRequest
@@ -245,11 +246,65 @@ def test_classes_of_some_samples_go_by_ids_under_another_name(load, ids, column)
     assert (doubts_of(reading), reading.labels_without_output) == ("", 0)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("ending", ["npz", "csv", "parquet", "jsonl"])
+def test_shuffled_classes_under_other_ids_are_never_wrong_in_silence(ending, tmp_path):
+    outputs = [tmp_path / f"{name}.csv" for name in ("ann", "bob", "eve")]
+    gold, warned = tmp_path / f"gold.{ending}", 0
+    others = ROWS, 500 + 3 * ROWS, [999, *IDS["sparse"][1:]]
+    for seed, ours, theirs in product(seed_range(ci=1, soak=20), IDS.values(), others):
+        for path in outputs:
+            pd.DataFrame({"image_id": ours, **ANSWERS["votes"]}).to_csv(path, index=False)
+        truth = labels(id=theirs).sample(frac=1, random_state=seed)
+        if ending == "npz":
+            np.savez(gold, **truth.to_dict("list"))
+        elif ending == "jsonl":
+            truth.to_json(gold, orient="records", lines=True)
+        else:
+            getattr(truth, f"to_{ending}")(gold, index=False)
+        with suppress(DataError):
+            reading = read(outputs, ReadRequest(truth=gold))
+            is_by_position = true_classes(reading) == [*truth["label"]]
+            assert is_by_position == ("but its column id seems" in doubts_of(reading))
+            warned += is_by_position
+    assert warned
+
+
+def test_classes_beside_row_numbers_and_other_facts_get_no_warning(load):
+    truth = labels(uid=ROWS + 1, age=MIXED + 20, site_id=ROWS)
+    assert not doubts_of(load(NAMES, truth, "votes"))
+
+
+def test_classes_beside_most_of_the_ids_under_any_name_get_a_warning(load):
+    truth = labels(snap=["other.jpg", *NAMES[:0:-1]])
+    assert "its column snap seems to have ids" in doubts_of(load(NAMES, truth, "votes"))
+
+
 def test_unknown_ids_get_a_warning(load):
     truth = labels(file=[*NAMES[:20], "other"])
     reading = load(NAMES, truth, "votes")
     assert "1 sample that the outputs lack, such as 'other', and lacks 4" in doubts_of(reading)
     assert reading.labels_without_output == 1
+
+
+@pytest.mark.slow
+def test_the_ids_of_unread_samples_are_not_called_unknown(tmp_path):
+    names, true = [f"p{row}.jpg" for row in range(9_000)], np.arange(9_000) % 3
+    for model in "ann", "bob", "eve":
+        scores = pd.DataFrame(0.1 + 0.7 * np.eye(3)[true], names, TAGS)
+        scores.to_csv(tmp_path / f"{model}.csv", index_label="file")
+    pd.DataFrame({"file": names, "label": true})[1:].to_csv(tmp_path / "gold.csv", index=False)
+    reading = read(tmp_path, ReadRequest(truth=tmp_path / "gold.csv", first=15))
+    assert (reading.truth.values.tolist(), doubts_of(reading)) == ([-1, *true[1:15]], "")
+
+
+@pytest.mark.slow
+def test_an_index_is_no_key_for_being_called_like_poqis_own_column(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    models = {name: lambda rows: np.eye(3)[rows[:, 0].astype(int) % 3] for name in "abc"}
+    asked = poqi.ask(models, ROWS[:, None])
+    truth = pd.Series(ROWS % 3, pd.Index(MIXED, name="samples"))
+    assert poqi.evaluate(asked, truth, profile="hardened").accuracy["nodes"] == [1] * 3
 
 
 def test_a_class_can_be_missing_only_in_a_file_with_ids(load):
@@ -295,6 +350,11 @@ def test_one_sample_of_each_class_does_not_turn_the_classes_into_ids(load_frames
     outputs = [pd.DataFrame({"answer": [2, 0, 1]})] * 3
     reading = load_frames(outputs, pd.DataFrame({"label": [2, 0, 1]}))
     assert reading.truth.values.tolist() == [2, 0, 1]
+
+
+def test_classes_that_equal_the_ids_get_no_warning(load_frames):
+    outputs = [pd.DataFrame({"image_id": [0, 1, 2], "answer": [2, 0, 1]})] * 3
+    assert not doubts_of(load_frames(outputs, pd.DataFrame({"label": [2, 0, 1]})))
 
 
 def test_one_model_without_ids_does_not_stop_the_match_of_some_classes(load_frames):
