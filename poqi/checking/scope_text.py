@@ -74,8 +74,9 @@ def describe_runs(scope: Scope) -> str:
     predictions = _describe_predictions(scope)
     if question.predictions is not None:
         predictions = f"predictions {predictions}"
+    thresholds = "thresholds" if question.config.has_broadcast else "quorums"
     return (
-        f"profile {_name_protocol(scope)}, N={question.nodes} with quorums for "
+        f"profile {_name_protocol(scope)}, N={question.nodes} with {thresholds} for "
         f"f={question.faults}, {network}, {predictions}, {describe_faults(question)}, "
         f"{counted(question.samples, 'sample')} from view 0, {_describe_length(scope, 'a sample')}"
     )

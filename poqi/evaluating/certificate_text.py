@@ -133,7 +133,7 @@ def describe_scope(certificates: Certificates) -> str:
     proofs = _describe_proofs(certificates)
     return (
         f"Scope: {counted(scenario.outputs.samples, 'sample')} of "
-        f"{counted(scenario.outputs.nodes, 'node')} with quorums for f={scenario.faults}; "
+        f"{counted(scenario.outputs.nodes, 'node')} with thresholds for f={scenario.faults}; "
         f"{_describe_liars(scenario)}; one sample after the other, from every view to begin with; "
         f"{_describe_network(certificates)}{proofs and f'; code proved: {proofs}'}."
     )
@@ -147,7 +147,7 @@ def format_scope_table(certificates: Certificates) -> str:
         [
             (
                 "protocol",
-                f"N={counted(scenario.outputs.nodes, 'node')}, with quorums for "
+                f"N={counted(scenario.outputs.nodes, 'node')}, with thresholds for "
                 f"f={scenario.faults}",
             ),
             ("faults", _describe_liars(scenario)),

@@ -23,7 +23,7 @@ def result_with(*rows):
 
 def test_the_notes_name_liars_seeds_and_a_test_only_if_a_row_has_them():
     plain, full = result_with(HONEST).notes, result_with(HONEST, LYING).notes
-    assert plain[0] == "In % of 8 samples; 4 models, with quorums for f=1. Liars: none."
+    assert plain[0] == "In % of 8 samples; 4 models, with thresholds for f=1. Liars: none."
     assert plain[1].endswith("is over the samples (Wilson).")
     assert full[0].endswith("Liars: d.")
     assert full[1].endswith("the samples (Wilson), or 5 seeds (Student).")

@@ -118,7 +118,7 @@ class Experiment:
             interval = f"over what varies: the samples (Wilson), or {seeds} seeds (Student)"
         notes = [
             f"In % of {counted(self.samples, 'sample')}; {counted(len(self.nodes), 'model')}, with "
-            f"quorums for f={self.faults}. Liars: {'; '.join(choices) or 'none'}.",
+            f"thresholds for f={self.faults}. Liars: {'; '.join(choices) or 'none'}.",
             f"accuracy: the mean over the honest nodes. Its interval is {interval}.",
             "differ: samples on which honest nodes have different labels.",
             "certified: samples that stay right whatever these liars do; empty without a "

@@ -72,6 +72,12 @@ def test_five_nodes_can_be_split_by_a_faulty_primary(capsys: Capture) -> None:
 
 
 @pytest.mark.slow  # Runs a search.
+def test_the_scope_of_a_broadcast_names_no_quorum(capsys: Capture) -> None:
+    answer = ask(capsys, "-n 3 -f 1 --profile synchronous --property agreement", 0)
+    assert "N=3 with thresholds for f=1" in answer["scope"]
+
+
+@pytest.mark.slow  # Runs a search.
 def test_an_unchecked_final_decision_is_found_and_its_run_replays(
     capsys: Capture, tmp_path: Path
 ) -> None:

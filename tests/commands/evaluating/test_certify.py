@@ -58,7 +58,7 @@ def test_every_method_has_a_row_and_the_last_lines_are_the_scope_and_a_witness(
     assert rows["majority voting"][0] == "33.33", "a tie of two against two counts as lost"
     assert shown.out.splitlines()[-10:-4] == [
         "Scope",
-        "  protocol    N=4 nodes, with quorums for f=1",
+        "  protocol    N=4 nodes, with thresholds for f=1",
         "  faults      any 1 of them faulty (4 choices)",
         "  network     messages in any order, also in lock-step rounds; synchronous needs rounds",
         "  bounds      12 samples, one after the other, from every start view",
