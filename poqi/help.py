@@ -23,7 +23,8 @@ from poqi_common.terminal import columns, wrapped
 _GROUPS = {
     "check the protocol": ("check", "compare", "simulate", "prove"),
     "look at a counterexample": ("show", "explore", "blame", "trace"),
-    "run it on models": ("robustness", "evaluate", "certify", "experiment", "cluster", "paper"),
+    "run it on models": ("evaluate", "robustness", "certify", "experiment", "paper"),
+    "run it between machines": ("cluster",),
 }
 """Headings of ``poqi --help`` with their commands.  Other commands are listed last."""
 

@@ -8,6 +8,7 @@ import os
 import signal
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from types import FrameType
 
 from poqi.command_line.errors import INTERRUPTED, failure
@@ -59,9 +60,10 @@ def entry() -> None:
     if signal.getsignal(signal.SIGINT) is signal.default_int_handler:
         signal.signal(signal.SIGINT, _end)
     if sys.argv[1:3] == ["cluster", "start"]:  # A reload can come before the node is imported.
-        from poqi_cluster.admin.signals import hold_signals
+        with suppress(ImportError):  # The command fails likewise, and says what to do.
+            from poqi_cluster.admin.signals import hold_signals
 
-        hold_signals()
+            hold_signals()
     # If the user presses Ctrl-C while Python shuts down, the exit status must not change.
     atexit.register(signal.signal, signal.SIGINT, signal.SIG_IGN)
     from poqi_common.terminal import open_standard_streams

@@ -8,11 +8,12 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from importlib import import_module
 from importlib.machinery import ModuleSpec
-from types import ModuleType
-from typing import TYPE_CHECKING
+from importlib.util import find_spec
+from types import CodeType, ModuleType
+from typing import TYPE_CHECKING, cast
 
 if TYPE_CHECKING:  # At run time, this import would load thirty modules.
-    from importlib.abc import Loader
+    from importlib.abc import InspectLoader, Loader
 else:
     Loader = object
 
@@ -36,7 +37,6 @@ _POQI_PROTOCOL = {
     "broadcast_search": "evidence.broadcast_search",
     "byzantine": "adversary.byzantine",
     "declared_parts": "results.declared_parts",
-    "membership": "analyses.membership",
     "outcomes": "analyses.outcomes",
     "planner.counterexamples": "results.counterexamples",
     "planner.vacuity": "results.vacuity",
@@ -78,11 +78,13 @@ MOVED_MODULES: Mapping[str, tuple[str, ...]] = {
     "poqi.voting.boxes": ("poqi",),
     "poqi.voting.numbers": ("poqi",),
     **{
-        f"poqi_checker.actors.{old}": (f"poqi_checker.actors.{folder}.{old.rpartition('.')[2]}",)
+        f"poqi_checker.actors.{old}": (f"poqi_custom.{folder}.{old.rpartition('.')[2]}",)
         for folder, modules in _ACTORS.items()
         for old in modules.split()
     },
-    "poqi_checker.actors.scheduler": ("poqi_checker.actors.search.engines",),
+    "poqi_checker.actors.scheduler": ("poqi_custom.search.engines",),
+    "poqi_checker.poqi_protocol.analyses.membership": ("poqi_custom.membership",),
+    "poqi_checker.poqi_protocol.membership": ("poqi_custom.membership",),
     **{
         f"poqi_checker.poqi_protocol.{old}": (f"poqi_checker.poqi_protocol.{new}",)
         for old, new in _POQI_PROTOCOL.items()
@@ -129,6 +131,12 @@ MOVED_MODULES: Mapping[str, tuple[str, ...]] = {
 }
 """Old module -> the modules that have its classes and functions today."""
 
+MOVED_PACKAGES: Mapping[str, str] = {
+    "poqi_checker.actors": "poqi_custom",
+    "poqi_checker.examples": "poqi_custom.examples",
+}
+"""Old package -> its name today; its modules have kept their names."""
+
 RENAMED: Mapping[str, str] = {
     "checker.simple_system.SimpleSystem": "System",
     "poqi.agreed_labels._Histories": "StoredHistories",
@@ -141,18 +149,51 @@ _STILL_THERE = ("poqi_core.history", "poqi_core.messages")
 """Old modules whose names are still in use, so that Python does not ask the hook for them."""
 
 
+def _find_places(module: str) -> tuple[str, ...]:
+    """Return the modules that have the contents of an old one today."""
+    if module in MOVED_MODULES:
+        return MOVED_MODULES[module]
+    return () if (today := _find_moved(module)) is None else (today.name,)
+
+
+def _find_moved(module: str) -> ModuleSpec | None:
+    """Return today's spec of a module in one of :data:`MOVED_PACKAGES`; None for other names."""
+    for old, new in MOVED_PACKAGES.items():
+        if f"{module}.".startswith(f"{old}."):
+            return find_spec(new + module.removeprefix(old))
+    return None
+
+
 def _attribute(module: str, name: str) -> object:
     """Import an attribute of an old module from where it is today."""
     today = RENAMED.get(f"{module}.{name}", name)
-    places = MOVED_MODULES.get(module, ()) if not name.startswith("__") else ()
+    places = _find_places(module) if not name.startswith("__") else ()
     for place in (*places, module) if today != name else places:
         if hasattr(import_module(place), today):
             return getattr(import_module(place), today)
     raise AttributeError(f"module {module!r} has no attribute {name!r}")
 
 
+class _SameModule(Loader):
+    """Loader that gives today's module under its old name, also to ``python -m``."""
+
+    def __init__(self, today: ModuleSpec) -> None:
+        self._today = today
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        """Return None, so that Python creates an empty module."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        """Replace the empty module by today's."""
+        sys.modules[module.__name__] = import_module(self._today.name)
+
+    def get_code(self, name: str) -> CodeType | None:
+        """Return the code of today's module."""
+        return cast("InspectLoader", self._today.loader).get_code(self._today.name)
+
+
 class _OldModules(Loader):
-    """Import hook for the names in :data:`MOVED_MODULES`."""
+    """Import hook for the names in :data:`MOVED_MODULES` and :data:`MOVED_PACKAGES`."""
 
     def find_spec(
         self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
@@ -160,7 +201,12 @@ class _OldModules(Loader):
         """Return a module spec if ``name`` is an old module or its package; otherwise None."""
         if any(f"{old}.".startswith(f"{name}.") for old in MOVED_MODULES):
             return ModuleSpec(name, self, is_package=True)
-        return None
+        if (today := _find_moved(name)) is None:
+            return None
+        if today.submodule_search_locations is None:
+            return ModuleSpec(name, _SameModule(today), origin=today.origin)
+        # With today's package in its place, Python would load each of its modules a second time.
+        return ModuleSpec(name, self, is_package=True)
 
     def create_module(self, spec: ModuleSpec) -> None:
         """Return None, so that Python creates an empty module."""

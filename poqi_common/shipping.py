@@ -23,7 +23,7 @@ from poqi_common.terminal import fitted
 
 TESTS_FILE = "tests/shipping.toml"
 
-_IMPORT_ROOTS = ".", "checker", "traces", "runner", "cluster"
+_IMPORT_ROOTS = ".", "checker", "traces", "runner", "extensions"
 _COPIED = "docs", "poqi", "poqi_common", "poqi_core", "tests", *_IMPORT_ROOTS[1:]
 _WRITE_DIGESTS = """\
 import json, pathlib, sys

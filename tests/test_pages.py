@@ -127,7 +127,7 @@ PAGES = sorted(
 def test_the_files_that_a_page_names_exist(page: str) -> None:
     text = (ROOT / page).read_text(encoding="utf-8")
     named = re.findall(
-        r"`((?:poqi(?:_core|_common)?|checker|cluster|traces|runner|spec|tests)/[\w/.]+)`", text
+        r"`((?:poqi(?:_core|_common)?|checker|extensions|traces|runner|spec|tests)/[\w/.]+)`", text
     )
     assert [name for name in named if not (ROOT / name).exists()] == []
 
@@ -190,7 +190,7 @@ def test_the_pages_that_the_code_names_exist() -> None:
         "poqi_core",
         "poqi_common",
         "checker",
-        "cluster",
+        "extensions",
         "traces",
         "runner",
         "tests",

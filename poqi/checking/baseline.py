@@ -34,8 +34,8 @@ CORE = Path(poqi_core.__path__[0]).resolve()
 
 _WORKER = Path(__file__).with_name("termination_worker.py")
 
-_PACKAGES = ("", "checker", "traces", "runner", "cluster")
-"""Folders of the repository that contain Python packages."""
+_PACKAGES = ("", "checker", "traces", "runner", "extensions", "cluster")
+"""Folders of the repository that contain Python packages; releases up to 0.17 had the last."""
 
 _OFFER_OF_TRACE = re.compile(r"\s+--trace\s+FILE\s+saves\s[^.]+\.")
 """The sentence in which a check offers an option that ``poqi compare`` does not have."""

@@ -22,11 +22,7 @@ from poqi.checking.requests import (
     SearchSettings,
 )
 from poqi.checking.spelling import spell_nodes, this_command
-from poqi_checker.actors.saving.user_files import noting_files
-from poqi_checker.actors.search.engines import advice_on_speed
 from poqi_checker.budget import Budget
-from poqi_checker.model import EngineError, Findings, Model, ModelError
-from poqi_checker.poqi_protocol.analyses.membership import check_changes
 from poqi_checker.progress import Progress, SearchProgress
 from poqi_common.errors import CommandError
 from poqi_common.interrupt import ctrl_c_of_a_command
@@ -34,6 +30,10 @@ from poqi_common.output import STANDARD_STREAM, FileKind, check_writable, write_
 from poqi_common.progress import StepProgress, progress_times
 from poqi_common.resources import affordable_mebibytes, cores, occupied_kibibytes
 from poqi_common.terminal import fitted
+from poqi_custom.membership import check_changes
+from poqi_custom.model import EngineError, Findings, Model, ModelError
+from poqi_custom.saving.user_files import noting_files
+from poqi_custom.search.engines import advice_on_speed
 from poqi_traces import OwnTrace, ToldRun, write_own
 
 _Report = TypeVar("_Report", bound=CustomReport)

@@ -17,11 +17,11 @@ from poqi.checking.spelling import this_command
 from poqi.checking.verdict_table import Row, VerdictTable
 from poqi.checking.verdicts import PropertyVerdict
 from poqi_checker.budget import STOP_REASONS, Resource
-from poqi_checker.model import Findings, ModelResult
 from poqi_checker.verdict import Verdict
 from poqi_common.output import STANDARD_STREAM
 from poqi_common.terminal import fitted, table
 from poqi_common.words import counted
+from poqi_custom.model import Findings, ModelResult
 from poqi_traces import OwnTrace
 
 

@@ -8,17 +8,20 @@ from contextlib import redirect_stdout, suppress
 from hashlib import sha256
 from pathlib import Path
 from types import ModuleType
-from typing import BinaryIO, TypeAlias
+from typing import TYPE_CHECKING, BinaryIO, TypeAlias
 
 import poqi_traces
-from poqi_checker.actors.protocol import Protocol
-from poqi_checker.model import Model, ModelError
+from poqi_checker.system import ModelError
 from poqi_common.errors import CommandError
 from poqi_common.fileio import cache_folder
 from poqi_common.output import STANDARD_STREAM
 from poqi_common.progress import TaskProgress
 from poqi_core.runs.possible_events import DepartureError
 from poqi_traces.itf.file import AnyTrace, read_any
+
+if TYPE_CHECKING:
+    from poqi_custom.model import Model
+    from poqi_custom.protocol import Protocol
 
 
 def load(name: str) -> poqi_traces.Trace:
@@ -128,7 +131,7 @@ _MODULE = "own_protocol"
 """Module name under which a user's protocol file is executed."""
 
 
-Own: TypeAlias = Protocol | Model  # type: ignore[type-arg]
+Own: TypeAlias = "Protocol | Model"  # type: ignore[type-arg]
 
 
 def load_protocol(name: str) -> Own:
@@ -140,6 +143,9 @@ def load_protocol(name: str) -> Own:
     Raises:
         CommandError: there is no such file or protocol, or the file raises an exception.
     """
+    from poqi_custom.model import Model
+    from poqi_custom.protocol import Protocol
+
     parts = re.fullmatch(r"(.*\.py)(?::(\w+))?", name, re.S)
     file, wanted = (name, None) if parts is None else parts.groups()
     if parts is None or not Path(file).is_file():

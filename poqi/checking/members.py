@@ -10,14 +10,14 @@ from poqi.checking.loading import Own
 from poqi.checking.requests import CheckRequest
 from poqi.checking.spelling import spell_nodes
 from poqi_checker.instance import QuestionError
-from poqi_checker.poqi_protocol.analyses.membership import (
+from poqi_common.errors import CommandError
+from poqi_core.config import ConfigError
+from poqi_core.runs.possible_events import DepartureError
+from poqi_custom.membership import (
     MembersChange,
     member_changes,
     model_of_change,
 )
-from poqi_common.errors import CommandError
-from poqi_core.config import ConfigError
-from poqi_core.runs.possible_events import DepartureError
 from poqi_traces import OwnTrace
 
 CHANGE_OF_MEMBERS = "poqi check --members"

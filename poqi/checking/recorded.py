@@ -19,7 +19,7 @@ from pathlib import Path
 import poqi_traces
 from poqi.checking import loading
 from poqi.checking.run_text import run_as_text
-from poqi_checker.model import ModelError
+from poqi_checker.system import ModelError
 from poqi_common.errors import CommandError, Exit
 from poqi_common.output import STANDARD_STREAM
 from poqi_common.terminal import fitted, print_message
@@ -29,7 +29,9 @@ from poqi_traces.itf.file import read_any
 from poqi_traces.ongoing import CorrectedVerdictError
 from poqi_traces.text.titles import violated_in_words
 
-_MAKER = re.compile(r"(poqi|poqi_checker|checker)(\.\w+)*\.(Protocol|Model|examples\.\w+\.model)")
+_MAKER = re.compile(
+    r"(poqi|poqi_checker|poqi_custom|checker)(\.\w+)*\.(Protocol|Model|examples\.\w+\.model)"
+)
 """The full names of what creates a protocol when it is called."""
 
 

@@ -25,7 +25,7 @@ from poqi_core.version import format_fields
 from poqi_traces import OwnTrace, Trace, write, write_own
 
 if TYPE_CHECKING:  # A check of PoQI does not load the code for custom protocols.
-    from poqi_checker.model import Findings
+    from poqi_custom.model import Findings
 
 AUDIT = "how each verdict was reached, and further commands"
 """What ``--verbose`` adds to the first screen of a check."""

@@ -440,7 +440,7 @@ def _check_time_limit(value: object) -> float | None:
 
 
 def _check_custom_engine(engine: str) -> None:
-    from poqi_checker.model import ENGINES as CUSTOM_ENGINES  # Slow to import.
+    from poqi_custom.model import ENGINES as CUSTOM_ENGINES  # Slow to import.
 
     if engine not in ("auto", *CUSTOM_ENGINES):
         raise CommandError(f"the engine {engine} can check only PoQI's own protocol")

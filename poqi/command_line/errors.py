@@ -50,6 +50,20 @@ def advice_for(package: str | None) -> str | None:
     return None
 
 
+_INSTALL_AGAIN = (
+    "this needs the folder extensions/, which this installation does not know yet; "
+    "install again, in your clone of PoQI: pip install -e ."
+)
+
+
+def _is_not_installed(module: str | None) -> bool:
+    """Return whether ``module`` is of an extension that an older editable installation lacks."""
+    package = (module or "").partition(".")[0]
+    # A former folder that only holds __pycache__ is imported as a package without a file.
+    has_file = getattr(sys.modules.get(package), "__file__", None) is not None
+    return package in ("poqi_cluster", "poqi_custom") and not has_file
+
+
 INTERRUPTED = "interrupted; nothing was written"
 """Message of a command that ended without a result, because the user pressed Ctrl-C."""
 
@@ -77,14 +91,16 @@ def failure(error: BaseException, arguments: Sequence[str]) -> tuple[str, Exit]:
         return str(error), status_of(error)
     if isinstance(error, KeyboardInterrupt):
         return INTERRUPTED, Exit.INTERRUPTED
-    from poqi_cluster.errors import ClusterError  # Lazy import, so that commands start fast.
-
-    if isinstance(error, ClusterError):
+    # Avoid the import: if the module is not loaded, nothing has raised its error.
+    cluster_errors = sys.modules.get("poqi_cluster.errors")
+    if cluster_errors is not None and isinstance(error, cluster_errors.ClusterError):
         return str(error), Exit.FAILED
     if sys.flags.dev_mode:
         raise error
     if isinstance(error, ModuleNotFoundError) and (advice := advice_for(error.name)):
         return advice, Exit.MISUSE
+    if isinstance(error, ImportError) and _is_not_installed(error.name):
+        return _INSTALL_AGAIN, Exit.MISUSE
     return _failed(error, arguments), Exit.FAILED
 
 

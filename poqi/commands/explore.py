@@ -31,9 +31,9 @@ from poqi.options.question import (
 )
 from poqi.options.recorded import add_protocol_file_option
 from poqi_checker.instance import QuestionError
-from poqi_checker.model import ModelError
 from poqi_common.errors import CommandError, Exit
 from poqi_common.progress import TaskProgress
+from poqi_custom.model import ModelError
 
 
 def configure(parser: argparse.ArgumentParser) -> None:

@@ -8,11 +8,11 @@ from typing import TypeAlias
 
 from poqi.checking.loading import Own
 from poqi.explorer.pages import Beginning, Pages, Picture, Result
-from poqi_checker.actors.protocol import Protocol
-from poqi_checker.actors.runs.replay import first_that_fits, replayed
-from poqi_checker.actors.runs.run import RunSetup, SingleRun
 from poqi_checker.system import LearnedError
 from poqi_core.runs.possible_events import DepartureError
+from poqi_custom.protocol import Protocol
+from poqi_custom.runs.replay import first_that_fits, replayed
+from poqi_custom.runs.run import RunSetup, SingleRun
 from poqi_traces import OwnTrace, ToldRun, write_own
 from poqi_traces.custom.drawing import own_cards, own_diagram
 from poqi_traces.custom.trace import AT_REST

@@ -8,9 +8,9 @@ from contextlib import closing
 import pytest
 
 from poqi.main import main
-from tests.cluster.helpers.cluster_world import run_lab
-from tests.cluster.helpers.histories import files_of, one_history
-from tests.cluster.helpers.new_members import NewMember, begun
+from tests.extensions.cluster.helpers.cluster_world import run_lab
+from tests.extensions.cluster.helpers.histories import files_of, one_history
+from tests.extensions.cluster.helpers.new_members import NewMember, begun
 
 PAGE = 4096
 

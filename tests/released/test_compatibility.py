@@ -19,10 +19,10 @@ import poqi_traces
 from poqi.commands import COMMANDS, module_of
 from poqi.help import Parser, arguments_of
 from poqi.main import main
-from poqi_checker.actors.saving import checkpoint
 from poqi_cluster.network import wire
 from poqi_cluster.storage import journal
 from poqi_common.errors import Exit
+from poqi_custom.saving import checkpoint
 from poqi_runner import provenance
 from poqi_traces.custom import trace as custom_trace
 from poqi_traces.itf.migrations import SCHEMA
@@ -81,7 +81,7 @@ def test_a_report_has_the_fields_that_are_promised(
 
 
 def test_the_routes_of_a_node_are_those_of_the_code() -> None:
-    file = ROOT / "cluster" / "poqi_cluster" / "server" / "routes.py"
+    file = ROOT / "extensions" / "poqi_cluster" / "server" / "routes.py"
     code = file.read_text(encoding="utf-8")
     served = {f"{way.upper()} {path}" for way, path in re.findall(r'web\.(\w+)\("(/[^"]+)', code)}
     assert {row for row in rows("HTTP") if "/" in row} <= served

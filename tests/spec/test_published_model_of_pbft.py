@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from poqi_checker.examples import pbft
+from poqi_custom.examples import pbft
 from tests.soaking import in_soak
 from tests.spec.helpers.tlc import check, missing
 

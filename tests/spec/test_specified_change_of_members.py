@@ -6,7 +6,7 @@ from poqi_checker.budget import Budget
 from poqi_checker.engine.interleavings import Interleavings
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables
-from poqi_checker.poqi_protocol.analyses.membership import (
+from poqi_custom.membership import (
     PROPERTIES,
     ChangingMembers,
     MembersChange,

@@ -39,8 +39,8 @@ from poqi_core.node.state import NodeState, initial
 from poqi_core.node.step_outputs import Send
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 from poqi_core.step import step
-from tests.cluster.helpers.cluster_world import inputs
-from tests.cluster.helpers.simulated_cluster import run_simulated
+from tests.extensions.cluster.helpers.cluster_world import inputs
+from tests.extensions.cluster.helpers.simulated_cluster import run_simulated
 from tests.soaking import seed_range
 
 

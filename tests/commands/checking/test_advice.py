@@ -14,7 +14,7 @@ import pytest
 from poqi.help import arguments_of
 from poqi.main import main
 from poqi.options.question import read_question
-from poqi_checker.actors.search import engines
+from poqi_custom.search import engines
 from tests.soaking import in_soak, seed_range
 
 OPTIONS = r"--(?!max-seconds)[a-z-]+ [^\s,;)]+(?: --[a-z-]+ [^\s,;)]+)*"

@@ -55,7 +55,7 @@ class Speaker(Process):
 protocol = Protocol([Speaker], never={"c": lambda all: all[0].heard == "c"}, network="once")
 """
 
-MODEL = "from poqi_checker.examples.two_phase_commit import model\nprotocol = model(2)"
+MODEL = "from poqi_custom.examples.two_phase_commit import model\nprotocol = model(2)"
 
 
 @pytest.fixture(autouse=True)

@@ -105,7 +105,7 @@ def test_participation_has_a_verdict_if_a_node_can_crash(network: str, verdict: 
 def test_a_low_level_model_is_checked_with_and_without_named_properties(tmp_path) -> None:
     file = tmp_path / "model.py"
     file.write_text(
-        "from poqi_checker.examples import two_phase_commit as example\n"
+        "from poqi_custom.examples import two_phase_commit as example\n"
         "protocol = example.Model(example.TwoPhaseCommit(2, None), example.CONSISTENCY)\n"
     )
     names = [result["property"] for result in report(shlex.quote(str(file)))["results"]]

@@ -21,4 +21,4 @@ def test_neither_the_command_nor_the_function_imports_actors(tmp_path) -> None:
     out = subprocess.check_output([sys.executable, "-c", PROGRAM], cwd=tmp_path, text=True)
     modules = out.splitlines()[-1].split()
     assert "poqi_checker.answer" in modules
-    assert "poqi_checker.actors" not in modules
+    assert "poqi_custom" not in modules

@@ -98,7 +98,7 @@ def test_the_user_can_name_a_protocol_anywhere(trace) -> None:
         ("import poqi\nit = poqi.Protocol([])", True),
         ("from poqi import *\nit: Protocol = Protocol([]).only([])", True),
         ("from poqi import Protocol as P\ndef make(): return P([])\nit = make()", True),
-        ("from poqi_checker.examples import paxos\nit = paxos.model()", True),
+        ("from poqi_custom.examples import paxos\nit = paxos.model()", True),
         ("from typing import Protocol\nimport poqi\nit = Protocol()", False),
         ("from poqi import Protocol\ndef unused(): it = Protocol([])", False),
         ("from poqi import Protocol\ndef again(): return again()\nit = again()", False),

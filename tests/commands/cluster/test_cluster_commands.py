@@ -30,8 +30,8 @@ from poqi.main import main
 from poqi_cluster.client import https
 from poqi_cluster.config import read_cluster, write_cluster
 from poqi_cluster.errors import ClusterError
-from tests.cluster.helpers.cluster_folders import description_in
-from tests.cluster.helpers.cluster_world import PATIENCE, free_port
+from tests.extensions.cluster.helpers.cluster_folders import description_in
+from tests.extensions.cluster.helpers.cluster_world import PATIENCE, free_port
 from tests.soaking import scaled
 
 POQI = [sys.executable, "-m", "poqi", "cluster"]

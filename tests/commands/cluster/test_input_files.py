@@ -11,7 +11,7 @@ from poqi.client import load_inputs
 from poqi.main import main
 from poqi_cluster.inputs import as_sent, inputs_of, request_of
 from poqi_runner.models.images.pictures import with_pixels
-from tests.cluster.helpers.cluster_folders import create_cluster
+from tests.extensions.cluster.helpers.cluster_folders import create_cluster
 
 GREY = Image.fromarray(np.arange(0, 240, 5, dtype=np.uint8).reshape(6, 8))
 COLOURED = Image.merge("RGB", (GREY, GREY.transpose(Image.Transpose.ROTATE_180), GREY))

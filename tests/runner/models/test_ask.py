@@ -21,7 +21,7 @@ from sklearn.linear_model import LinearRegression, LogisticRegression
 from sklearn.model_selection import FixedThresholdClassifier
 
 import poqi
-from tests.cluster.helpers.served_models import serving
+from tests.extensions.cluster.helpers.served_models import serving
 
 MODELS = """
 import os, signal, time

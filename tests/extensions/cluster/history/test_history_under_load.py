@@ -1,0 +1,238 @@
+"""Nodes in processes of their own keep every answer, through kills, changes and an upgrade."""
+
+import json
+import os
+import random
+import shutil
+import subprocess
+import time
+from contextlib import closing, suppress
+from pathlib import Path
+from signal import SIGKILL
+
+import numpy as np
+import pytest
+
+from poqi.client import Cluster
+from poqi_cluster.certificate import answer_bytes, certificate_text, verify
+from poqi_cluster.history.entry import signed_time
+from poqi_cluster.history.reader import HistoryReader
+from poqi_cluster.history.store import HISTORY_FILE
+from poqi_cluster.history.tree import TILE, digest
+from poqi_cluster.inputs import request_of
+from poqi_cluster.membership.epochs import read_epochs
+from tests.extensions.cluster.helpers.clients_without_pause import POQI, Clients
+from tests.extensions.cluster.helpers.cluster_world import PATIENCE, free_port
+from tests.extensions.cluster.helpers.histories import edit
+from tests.soaking import in_soak, scaled
+
+pytestmark = pytest.mark.slow  # Runs real nodes.
+
+KILLS = scaled(ci=1, soak=5)
+"""The number of kills before, between and after the changes."""
+ROOT, WITHOUT_HISTORY, WITHOUT_TIMES = Path(__file__).parents[4], "7d2d6f3d", "2c0ba706"
+WITHOUT_NOTED_LIMITS, WITHOUT_SIGNED_REPORTS = "d921bf19", "92c7ecd5"
+KEEPING_FIRST_VOTES = "0c69ca82"
+
+
+class Processes:
+    """The nodes of the cluster ``lab`` in a folder, with a model that is quick to load."""
+
+    def __init__(self, folder):
+        self.folder, self.lab, self.running = folder, folder / "lab", {}
+        (folder / "quick.py").write_text("def first(inputs):\n    return inputs[:, 0]\n")
+
+    def command(self, *words, code=None):
+        """Return how to run ``poqi cluster``; with ``code``, the release in that folder."""
+        parts = (
+            "",
+            "checker",
+            "traces",
+            "runner",
+            "extensions",
+            "cluster",
+        )  # A release has the last.
+        path = os.pathsep.join(str((code or ROOT) / part) for part in parts)
+        environment = {**os.environ, "PYTHONPATH": path, "OMP_NUM_THREADS": "1"}
+        return {"args": [*POQI, *map(str, words)], "cwd": self.folder, "env": environment}
+
+    def run(self, *words, status=0, code=None):
+        ran = subprocess.run(**self.command(*words, code=code), capture_output=True, text=True)
+        assert ran.returncode == status, ran.stdout + ran.stderr
+        return ran.stdout + ran.stderr
+
+    def create(self, code=None):
+        self.run("create", "lab", "--model", "quick:first", "--port", free_port(10), code=code)
+        self.start(0, 1, 2, 3, code=code)
+        self.wait()
+
+    def start(self, *numbers, code=None):
+        for number in numbers:
+            with (self.folder / f"log{number}").open("a") as log:
+                command = self.command("start", f"lab/node{number}", code=code)
+                self.running[number] = subprocess.Popen(
+                    **command, stdout=log, stderr=log, start_new_session=True
+                )
+
+    def kill(self, *numbers):
+        for number in numbers:
+            with suppress(ProcessLookupError):
+                os.killpg(self.running[number].pid, SIGKILL)
+        for number in numbers:
+            self.running.pop(number).wait()
+
+    def wait(self):
+        """Wait until all running nodes are connected to each other."""
+        ends, others = time.monotonic() + PATIENCE, len(self.running) - 1
+        with closing(Cluster(self.lab / "cluster.toml", seconds=3)) as cluster:
+            while True:
+                found = [one for one in cluster.status() if not isinstance(one, str)]
+                if [len(one.connected) for one in found] == [others] * (others + 1):
+                    return
+                assert all(process.poll() is None for process in self.running.values())
+                assert time.monotonic() < ends
+                time.sleep(0.3)
+
+
+@pytest.fixture
+def nodes(tmp_path):
+    processes = Processes(tmp_path)
+    yield processes
+    processes.kill(*processes.running)
+
+
+def check_answers(nodes, answers):
+    """Check that the history has each answer: its certificate's leaf, its request and its label."""
+    with closing(HistoryReader(nodes.lab)) as reader:
+        tiles = range(reader.head.size // TILE + 1)
+        leaves = {entry.content.leaf.answer for tile in tiles for entry in reader.tile(tile)}
+    lines = map(
+        json.loads, nodes.run("history", "lab", "--since", "2000-01-01", "--json").splitlines()
+    )
+    listed = {(one["request"], one["label"]) for one in lines if one["kind"] == "input"}
+    clusters = read_epochs(nodes.lab).clusters()
+    for shown, document in answers:
+        cluster = clusters[document["epoch"]]
+        certificate, _ = verify(cluster, document, shown)
+        if cluster.history:
+            results = [bytes.fromhex(result) for result in certificate.results]
+            assert digest(answer_bytes(cluster, certificate.sample, results)) in leaves
+            assert (request_of(shown)[0].hex(), *certificate.labels) in listed
+
+
+def test_an_audit_finds_every_answer_after_kills_and_changes_and_names_a_forger(nodes):
+    draw, kills = random.Random(0), []
+
+    def kill_some():
+        for _ in range(KILLS):
+            time.sleep(draw.uniform(0.3, 1))
+            restart(draw.choice(sorted(nodes.running)))
+
+    def restart(*numbers):
+        kills.extend(numbers)
+        nodes.kill(*numbers)
+        time.sleep(draw.uniform(0, 0.5))
+        nodes.start(*numbers)
+        nodes.wait()
+
+    nodes.create()
+    with Clients(nodes.lab, pause=0.15) as clients:
+        kill_some()
+        nodes.run("audit", "lab", "--save", "early", "--wait", PATIENCE)
+        restart(0, 1, 2, 3)
+        nodes.kill(1)
+        shutil.rmtree(nodes.lab / "node1")
+        nodes.run("replace", "lab", 1)
+        nodes.start(1)
+        nodes.wait()
+        kill_some()
+        nodes.run("add", "lab")
+        time.sleep(1)
+        nodes.start(4)
+        nodes.wait()
+        kill_some()
+    report = nodes.run("audit", "lab", "--since", "early", "--wait", PATIENCE)
+    print(f"{len(clients.answers):,} answers, {len(kills) + 1} kills\n{report}")
+    assert report.count("labels follow from their votes") == 5
+    assert {document["epoch"] for _, document in clients.answers} == {0, 1, 2}
+    assert not any(isinstance(problem, AssertionError) for problem in clients.problems)
+    check_answers(nodes, clients.answers)
+
+    changed = "UPDATE bodies SET body = CAST(body || x'00' AS BLOB) WHERE position = 5"
+    edit(nodes.lab / "node4" / HISTORY_FILE, changed)
+    assert "the history of node 4 is wrong" in nodes.run("audit", "lab", status=1)
+    edit(nodes.lab / "node2" / HISTORY_FILE, "DELETE FROM leaves WHERE position = 9")
+    report = nodes.run("audit", "lab", status=1)
+    assert "node 2  entry 9 was removed" in report
+    assert "the history of node 2 and node 4 is wrong" in report
+
+
+def code_of(commit, folder):
+    """Unpack an earlier release into a new folder."""
+    archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True)
+    if archive.returncode:
+        pytest.skip("the history of the repository is not here, and so no earlier release")
+    folder.mkdir()
+    subprocess.run(["tar", "-x"], cwd=folder, input=archive.stdout, check=True)
+    return folder
+
+
+@pytest.mark.parametrize(
+    "release",
+    [WITHOUT_TIMES, *in_soak(WITHOUT_NOTED_LIMITS, WITHOUT_SIGNED_REPORTS, KEEPING_FIRST_VOTES)],
+)
+def test_a_history_is_continued_by_an_upgrade_under_load(nodes, tmp_path, release):
+    released = code_of(release, tmp_path / "released")
+    nodes.create(released)
+    with Clients(nodes.lab, pause=0.3) as clients:
+        nodes.run("audit", "lab", "--save", "early", "--wait", PATIENCE, code=released)
+        for number in range(4):
+            nodes.kill(number)
+            nodes.start(number)
+            nodes.wait()
+            answered, ends = len(clients.answers), time.monotonic() + PATIENCE
+            while (
+                len(clients.answers) < answered + scaled(ci=8, soak=30) and time.monotonic() < ends
+            ):
+                time.sleep(0.1)
+            if number == 1:
+                nightly = "--since", "early", "--only-new", "--save", "later"
+                nodes.run("audit", "lab", *nightly, "--wait", PATIENCE)
+    assert not clients.problems
+    for code in None, released:
+        report = nodes.run("audit", "lab", "--since", "early", "--wait", PATIENCE, code=code)
+        print(f"{len(clients.answers):,} answers\n{report}")
+    check_answers(nodes, clients.answers)
+    with closing(HistoryReader(nodes.lab)) as reader:
+        tiles = range(reader.head.size // TILE + 1)
+        bodies = [entry.content.body for tile in tiles for entry in reader.tile(tile)][1:]
+    is_signed = [signed_time(body.parts) is not None for body in bodies]
+    print(f"{sum(is_signed)} of {len(is_signed)} decisions have a signed time")
+    assert (is_signed[0], is_signed[-1]) == (release != WITHOUT_TIMES, True)
+
+
+def test_a_cluster_without_a_history_is_upgraded_under_load_and_begins_one(nodes, tmp_path):
+    released = code_of(WITHOUT_HISTORY, tmp_path / "released")
+    nodes.create(released)
+    shutil.copytree(nodes.lab, tmp_path / "client", ignore=shutil.ignore_patterns("node?"))
+    with Clients(nodes.lab, pause=0.05) as clients:
+        for number in range(4):
+            if number == 3:
+                assert "upgrade node 3" in nodes.run("history", "lab", "--start", status=4)
+            nodes.kill(number)
+            nodes.start(number)
+            nodes.wait()
+        nodes.run("history", "lab", "--start")
+        time.sleep(1)
+    assert not clients.problems
+    assert {document["epoch"] for _, document in clients.answers} == {0, 1}
+    assert "audit passed" in nodes.run("audit", "lab")
+    check_answers(nodes, clients.answers)
+
+    # The earlier release still classifies, and verifies certificates from before and after.
+    for shown, document in clients.answers[0], clients.answers[-1]:
+        np.save(tmp_path / "asked.npy", shown)
+        nodes.run("classify", "client", "asked.npy", code=released)
+        (tmp_path / "asked.cert").write_text(certificate_text(document))
+        nodes.run("verify", "asked.cert", "asked.npy", "--cluster", "client", code=released)
+    assert "audit passed" in nodes.run("audit", "lab")

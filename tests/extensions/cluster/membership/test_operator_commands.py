@@ -1,0 +1,157 @@
+"""Tests of the operator commands that change the members of a running cluster."""
+
+import asyncio
+import shutil
+from base64 import b64encode
+from hashlib import sha256
+from http.client import HTTPSConnection
+
+import pytest
+
+from poqi.client import Cluster
+from poqi_cluster.admin.create import create
+from poqi_cluster.admin.membership import Operator
+from poqi_cluster.admin.provision import model_of
+from poqi_cluster.config import host_and_port
+from poqi_cluster.errors import ClusterError
+from poqi_cluster.inputs import request_of
+from poqi_cluster.network.tls import client_context
+from poqi_cluster.node import replies
+from tests.extensions.cluster.helpers.cluster_folders import description_in, public_key, settings_of
+from tests.extensions.cluster.helpers.cluster_world import PATIENCE, free_port, inputs
+from tests.extensions.cluster.helpers.new_members import begun
+from tests.extensions.cluster.helpers.operators import run_with_operators
+
+
+@pytest.mark.slow  # Runs real nodes.
+def test_an_operator_of_all_nodes_needs_one_command_for_each_change(tmp_path, capsys):
+    async def scenario(operators):
+        lab, folder = operators.lab, operators.lab.folder
+        old = shutil.copy(folder / "cluster.toml", tmp_path)  # Another client has only this file.
+        client, other = Cluster(folder), Cluster(old, (folder / "token").read_text().strip())
+        await operators.classify(client, 3)
+        said = await operators.run("replace", folder, 9, status=2)
+        assert "there is no node 9" in said
+        said = await operators.run("replace", folder, 2, status=4)
+        assert "a node is already running in" in said
+        assert "stop it first, or give it new keys" in said
+        await operators.delete_node(2)
+        with (folder / "node0" / "clients.toml").open("w") as clients:
+            clients.write('[shop]\ntoken = "s3cret"\n')
+        for number in (0, 1, 3):  # These nodes run in containers.
+            with (folder / f"node{number}" / "node.toml").open("a") as settings:
+                settings.write('listen = "0.0.0.0"\n')
+        said = await operators.run("replace", folder, 2)
+        assert f"start it: poqi cluster start {folder / 'node2'}" in said
+        assert settings_of(folder / "node2")["listen"] == "0.0.0.0"
+        assert (folder / "node2" / "clients.toml").exists()
+        await operators.start(folder / "node2", 2)
+        await operators.classify(client, 4)
+        said = await operators.run("add", folder)
+        assert "of 5 nodes 1 may lie" in said
+        await operators.start(folder / "node4", 4)
+        await operators.classify(other, 7)
+        assert other.description == description_in(folder)
+        key = lab.nodes[1].folder.key
+        await operators.run("rotate", folder, 1)
+        await lab.until(lambda: lab.nodes[1].folder.key != key)
+        await operators.open(1)
+        await operators.classify(client, 5)
+        await lab.kill(3)
+        await operators.close(3)
+        await operators.run("rotate", folder, 3)  # A stopped node adopts new keys at startup.
+        await operators.start(folder / "node3", 3)
+        await lab.connected()
+        said = await operators.run("remove", folder, 0)
+        assert f"{folder / 'node1'} is node 0 from now on" in said
+        await operators.classify(client, 6)
+        assert client.description.epoch == 5
+
+    run_with_operators(tmp_path, capsys, scenario)
+
+
+def asked_as_the_first_release_does(cluster, token, node, label):
+    """Send a request with the headers of a client of the first release.
+
+    Returns the HTTP status and the body of the response.
+    """
+    host, port = host_and_port(cluster.members[node].http)
+    connection = HTTPSConnection(host, port, context=client_context(cluster), timeout=PATIENCE)
+    body = request_of(inputs(label))[1]
+    connection.putrequest("POST", "/v1/classify", skip_accept_encoding=True)
+    for name, value in {
+        "Authorization": f"Bearer {token}",
+        "Content-Type": "application/msgpack",
+        "Content-Length": str(len(body)),
+    }.items():
+        connection.putheader(name, value)
+    connection.endheaders(body)
+    answer = connection.getresponse()
+    return answer.status, answer.read().decode()
+
+
+@pytest.mark.slow  # Runs real nodes.
+def test_a_client_of_the_first_release_is_told_which_file_to_copy(tmp_path, capsys, monkeypatch):
+    monkeypatch.setattr(replies, "_AT_ONCE", PATIENCE)  # A busy machine retries slowly.
+
+    async def scenario(operators):
+        lab, folder = operators.lab, operators.lab.folder
+        cluster, token = description_in(folder), (folder / "token").read_text().strip()
+
+        async def ask(node, label):
+            asked = asked_as_the_first_release_does, cluster, token, node, label
+            return await asyncio.to_thread(*asked)
+
+        assert [(await ask(node, 1))[0] for node in (0, 2)] == [200, 200]
+        await operators.run("rotate", folder, 1)
+        await begun(lab, 1)
+        await lab.connected()
+        for label in 1, 2, 2:
+            assert (await ask(0, label))[0] == 200
+            status, said = await ask(2, label)
+            assert status == 410
+            assert "copy cluster.toml from the folder of the cluster" in said
+        assert (await ask(3, 4))[0] == 200  # A client with the current file gets an answer.
+
+    run_with_operators(tmp_path, capsys, scenario)
+
+
+@pytest.mark.slow  # Runs real nodes.
+def test_operators_who_have_one_node_each_approve_a_change_one_after_another(tmp_path, capsys):
+    async def scenario(operators):
+        lab, folder = operators.lab, tmp_path / "operator"
+        folder.mkdir()
+        for name in ("cluster.toml", "token"):
+            shutil.copy(lab.folder / name, folder)
+        await operators.delete_node(2)
+        said = await operators.run("replace", folder, 2, status=2)
+        assert "add --model" in said
+        said = await operators.run("replace", folder, 2, "--model", "models:mine")
+        assert "0 of 3 operators have approved this" in said
+        change = folder / "change.json"
+        first = change.read_bytes()
+        await operators.run("replace", folder, 2)
+        assert change.read_bytes() == first
+        with pytest.raises(ClusterError, match="a quorum of operators must approve them first"):
+            await operators.start(folder / "node2", 2)
+        key = b64encode(sha256(public_key(folder / "node2")).digest()).decode()[:-1]
+        assert f"must show the key SHA256:{key}" in said
+        said = await operators.run("approve", change, lab.folder / "node0")
+        assert f"takes part with new keys, SHA256:{key}" in said
+        for number, left in enumerate(("2 more", "1 more")):
+            said = await operators.run("approve", change, lab.folder / f"node{number}", "--yes")
+            assert f"{left} must approve it" in said
+        said = await operators.run("approve", change, lab.folder / "node3", "--yes")
+        assert "the nodes have decided it" in said
+        await operators.start(folder / "node2", 2)
+        await lab.ask(7, at=2)
+
+    run_with_operators(tmp_path, capsys, scenario)
+
+
+def test_a_new_node_gets_the_model_that_fewest_others_have(tmp_path):
+    """The nodes have three of PoQI's four example models, so a new node gets the fourth."""
+    names = "regression", "network", "prototypes", "regression"
+    models = [f"poqi_cluster.example_models:{name}" for name in names]
+    create(tmp_path / "lab", ["127.0.0.1"] * 4, models, 1, (), free_port(8))
+    assert model_of(Operator(tmp_path / "lab"), 4) == "poqi_cluster.example_models:kernel"
