@@ -101,7 +101,7 @@ def answer_instance(
             findings[entry.name] = Status.HOLDS
     if composed := left_to(CheckMethod.COMPOSED):
         take(_by_views(asked, composed))
-    if by_sets := left_to(CheckMethod.FULL):
+    if by_sets := left_to(CheckMethod.STATE_SETS):
         take(set_engine.answer(instance, by_sets, budget))
     remaining = left()
     if remaining:

@@ -74,7 +74,7 @@ def asks_for_state_sets(question: Question, entry: Property) -> bool:
 
 def by_state_sets(answer: PartialAnswer, question: Question) -> str | None:
     """Search reliable rounds with a set of states for each node."""
-    return sweep(answer, question, CheckMethod.FULL)
+    return sweep(answer, question, CheckMethod.STATE_SETS)
 
 
 def by_all_nodes(answer: PartialAnswer, question: Question) -> str | None:

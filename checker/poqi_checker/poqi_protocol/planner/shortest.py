@@ -17,7 +17,6 @@ from poqi_checker.poqi_protocol.compositional.counterexamples import shorten
 from poqi_checker.poqi_protocol.compositional.replay import in_rounds
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.planner.partial_answer import Applies
-from poqi_checker.poqi_protocol.planner.searches import asks_for_state_sets
 from poqi_checker.poqi_protocol.planner.small_bounds import within_small_bounds
 from poqi_checker.poqi_protocol.results.counterexamples import (
     confirm,
@@ -25,7 +24,7 @@ from poqi_checker.poqi_protocol.results.counterexamples import (
     in_readable_order,
     shrunk,
 )
-from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
 from poqi_checker.progress import Progress
 from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_core.properties import Property
@@ -101,6 +100,12 @@ def _is_small(question: Question) -> bool:
     return question.engine == "auto" and question.nodes <= FEW_NODES
 
 
+def _must_keep_its_run(question: Question, result: PropertyResult) -> bool:
+    """Return whether a shorter run would need the reductions that the engine ``full`` checks."""
+    is_by_length = result.method is not None and result.method.finds_shortest_runs
+    return question.engine == "full" and not is_by_length
+
+
 def _is_worth_a_search(question: Question, found: QuestionResult, limits: Limits) -> bool:
     """Return whether to search for shortest runs; without a limit, only in a small question."""
     if not limits.shrinks:
@@ -174,8 +179,7 @@ class _Shortening:
                 for entry, result in zip(question.properties, self.found.results, strict=True)
                 if result.steps is not None
                 and not result.shortest
-                # That search checks the reductions, on which the search for shorter runs rests.
-                and not asks_for_state_sets(question, entry)
+                and not _must_keep_its_run(question, result)
                 and (is_limited or self._is_composed(question, entry))
             }
 

@@ -52,11 +52,23 @@ class CheckMethod(Enum):
     REDUCED = "each case was searched with all nodes together, with reductions"
     ONE_LABEL = "the ballots were searched with one label, and every outcome ends its sample"
     FULL = "every interleaving of each case was searched"
+    STATE_SETS = "every interleaving of each case was searched, with a set of states for each node"
     FAST = "every interleaving of each case was searched, in compiled code"
     ORDERED = (
         "the search of ordered runs leaves out a lie that changes no node at once, and postpones a "
         "liar's prepare or commit that is only counted until an honest node is in that tally"
     )
+
+    @property
+    def finds_shortest_runs(self) -> bool:
+        """True if its search of a case goes by length, so that its first run is a shortest one."""
+        return self in _BY_LENGTH
+
+
+_BY_LENGTH = frozenset(
+    {CheckMethod.PROOF, CheckMethod.BROADCAST, CheckMethod.EVIDENCE}
+    | {CheckMethod.REDUCED, CheckMethod.FULL, CheckMethod.FAST}
+)
 
 
 SINGLE_RUNS = frozenset({CheckMethod.KNOWN_ATTACK, CheckMethod.RANDOM_RUN})
@@ -75,7 +87,7 @@ _ENGINES = {
     **dict.fromkeys((CheckMethod.BROADCAST, CheckMethod.EVIDENCE, CheckMethod.REDUCED), "reduced"),
     CheckMethod.ONE_LABEL: "reduced",
     CheckMethod.ORDERED: "reduced",
-    CheckMethod.FULL: "full",
+    **dict.fromkeys((CheckMethod.FULL, CheckMethod.STATE_SETS), "full"),
     CheckMethod.FAST: "fast",
 }
 
@@ -91,7 +103,7 @@ _METHOD_NAMES = {
     CheckMethod.SINGLE_VIEWS: "exhaustive for each view",
     **dict.fromkeys((CheckMethod.COMPOSED, CheckMethod.EVIDENCE), "compositional search"),
     **dict.fromkeys((CheckMethod.REDUCED, CheckMethod.ONE_LABEL), "search with reductions"),
-    **dict.fromkeys((CheckMethod.FULL, CheckMethod.FAST), "plain search"),
+    **dict.fromkeys((CheckMethod.FULL, CheckMethod.STATE_SETS, CheckMethod.FAST), "plain search"),
     CheckMethod.ORDERED: "ordered search",
 }
 
