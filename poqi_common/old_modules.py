@@ -82,6 +82,7 @@ MOVED_MODULES: Mapping[str, tuple[str, ...]] = {
         for folder, modules in _ACTORS.items()
         for old in modules.split()
     },
+    "poqi_checker.model": ("poqi_custom.model",),
     "poqi_checker.actors.scheduler": ("poqi_custom.search.engines",),
     "poqi_checker.poqi_protocol.analyses.membership": ("poqi_custom.membership",),
     "poqi_checker.poqi_protocol.membership": ("poqi_custom.membership",),
