@@ -17,7 +17,8 @@ _PUBLISHED = (
     "traces/examples/*",
     "poqi_core/**/*.py",
     "benchmarks/models/*",
-    "checker/*/examples/*.py",
+    "extensions/README.md",
+    "extensions/poqi_custom/examples/*.py",
 )
 """Patterns of the pages, and of the other files that they may link to."""
 

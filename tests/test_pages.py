@@ -118,7 +118,7 @@ def test_the_page_of_tables_has_what_the_command_prints(tmp_path: Path, capsys) 
 
 PAGES = sorted(
     path.relative_to(ROOT).as_posix()
-    for pattern in ("*.md", "docs/**/*.md", "spec/*.md", "traces/examples/*.md")
+    for pattern in ("*.md", "docs/**/*.md", "extensions/*.md", "spec/*.md", "traces/examples/*.md")
     for path in ROOT.glob(pattern)
 )
 
@@ -146,6 +146,7 @@ def test_files_and_names_of_the_code_on_pages_exist() -> None:
     for page in (
         "../ARCHITECTURE",
         "../CONTRIBUTING",
+        "../extensions/README",
         "reference/glossary",
         "contributing/messages",
         "contributing/rules",

@@ -18,7 +18,6 @@ import re
 
 from poqi.checking.loading import load_protocol
 from poqi.checking.recorded import RecordedOwnRun, read_run, refuse_protocol_file
-from poqi.explorer.custom import own_pages, pages_from
 from poqi.explorer.excerpt import ExcerptScenario
 from poqi.explorer.pages import Pages
 from poqi.explorer.poqi_protocol import Scenario, scenario_of_question, scenario_of_trace
@@ -31,9 +30,9 @@ from poqi.options.question import (
 )
 from poqi.options.recorded import add_protocol_file_option
 from poqi_checker.instance import QuestionError
+from poqi_checker.system import ModelError
 from poqi_common.errors import CommandError, Exit
 from poqi_common.progress import TaskProgress
-from poqi_custom.model import ModelError
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -97,6 +96,8 @@ def _pages(arguments: argparse.Namespace) -> Pages:
     for option in find_other_options(arguments, configure, {"file", "port", "protocol"}):
         raise CommandError(f"{name} already says what to explore; leave out {option}")
     if re.search(r"\.py(:\w+)?$", name):
+        from poqi.explorer.custom import own_pages  # Lazy, as only this needs the extension.
+
         refuse_protocol_file(arguments.protocol)
         try:
             return own_pages(load_protocol(name), name)
@@ -105,6 +106,8 @@ def _pages(arguments: argparse.Namespace) -> Pages:
     recorded = read_run(name, arguments.protocol)
     with recorded.explained():
         if isinstance(recorded, RecordedOwnRun):
+            from poqi.explorer.custom import pages_from
+
             return pages_from(recorded.trace, recorded.own, recorded.protocol)
         recorded.replay()
     try:

@@ -12,7 +12,6 @@ Exit status: 1 a property is violated, 2 wrong options, 3 no violation was found
 
 import argparse
 
-from poqi.checking.custom import simulate_protocol
 from poqi.checking.report import CheckReport, print_report
 from poqi.checking.requests import (
     USUAL_RUNS,
@@ -94,5 +93,7 @@ def run(arguments: argparse.Namespace) -> int:
     if isinstance(request, SimulationRequest):
         report = try_random_runs(request)
     else:
+        from poqi.checking.custom import simulate_protocol  # Only this needs the extension.
+
         report = simulate_protocol(request)
     return print_report(report, request.trace, as_json=arguments.json)

@@ -1,4 +1,4 @@
-"""The modules that were in ``poqi_checker.actors`` and ``poqi_checker.examples`` keep their names."""
+"""The modules of ``poqi_checker.actors`` and ``poqi_checker.examples`` keep their old names."""
 
 import pickle
 import runpy

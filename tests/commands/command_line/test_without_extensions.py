@@ -1,4 +1,4 @@
-"""A check, a replay and an evaluation need no extension, and other commands say if one is missing."""
+"""A check, a replay and an evaluation need no extension; other commands say if one is missing."""
 
 import subprocess
 import sys
@@ -17,6 +17,7 @@ from poqi.main import main
 for command, status in [
     ("check -n 4 -f 1 --samples 2 --network rounds --workers 1 --trace run.json", 1),
     ("check -n 3,4 -f 1 --property validity", 0),
+    ("simulate -n 4 -f 1 --property agreement --runs 2 --workers 1", 3),
     ("compare --paper", 0),
     ("show run.json", 0),
     ("trace replay run.json", 0),
@@ -26,7 +27,7 @@ for command, status in [
     assert main(command.split()) == status, command
 assert poqi.check(4, 1, profile="hardened", max_seconds=0.01, workers=1).holds is None
 
-import poqi.commands.show
+import poqi.commands.explore, poqi.commands.show
 poqi.commands.show.run = lambda _: 1 / 0
 assert main(["show", "run.json"]) == 4
 print(*sys.modules)
