@@ -67,8 +67,14 @@ class CoverageReport(CheckReport):
         if (run := self.coverage.examples.get(self.rule)) is None:
             return None
         scope = f"Scope: a random run up to the rule {self.rule}, of {describe_runs(self.scope)}."
-        profile = self.scope.profile
-        return poqi_traces.record(run, None, profile=profile, scope=scope, command=this_command())
+        return poqi_traces.record(
+            run,
+            None,
+            profile=self.scope.profile,
+            scope=scope,
+            command=this_command(),
+            is_ordered=self.scope.question.is_ordered,
+        )
 
     def explain_missing_trace(self) -> str:
         """Say why there is no run for ``--trace``."""

@@ -1,11 +1,10 @@
 """The fate of a recorded run under other rules: whether its events still violate a property."""
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from poqi_common.errors import Exit
 from poqi_common.words import counted
-from poqi_core.readings import PROFILES
 from poqi_core.runs.possible_events import DepartureError
 from poqi_core.runs.run import Run
 from poqi_traces import Trace, UndeterminedError, reason, record, replay
@@ -77,10 +76,20 @@ class RunFate:
             yield f"the run {self.verdict}"
             yield from self._describe_departure(departure)
         if name is not None:
-            # Within the views that have left this answer unknown, a search would have none either.
-            run = self.run if self.undetermined is None else replace(self.run, views=None)
-            command = _suggest_search(run, self.profile, name)
-            yield "other runs may violate it" + (command and f"; to search them:\n  {command}")
+            yield "other runs may violate it" + self._suggest_check(name)
+
+    def _suggest_check(self, name: str) -> str:
+        """Return the words that offer a check of all runs like this one; empty if there is none."""
+        from poqi.checking.trace_check import suggest_trace_check  # Slow to import.
+
+        is_undetermined = self.undetermined is not None
+        check = suggest_trace_check(
+            self.trace, self.run, self.profile, name, is_undetermined=is_undetermined
+        )
+        if check is None:
+            return ""
+        purpose = f"to search them {', and '.join(check.changes)}".rstrip()
+        return f"; {purpose}:\n  {check.command}"
 
     def _describe_departure(self, departure: DepartureError) -> Iterator[str]:
         if isinstance(departure, ViolationEndedError):
@@ -116,32 +125,3 @@ def find_fate(
     return RunFate(
         trace, judged, profile or trace.origin.profile, run, again, departure, undetermined
     )
-
-
-def _suggest_search(run: Run, profile: str, name: str) -> str:
-    """Return the check of all runs with the rules and bounds of ``run``; empty if there is none."""
-    from poqi.checking.follow_ups import suggest_check  # Slow to import.
-    from poqi_checker.question import Question, properties_named
-
-    config, samples = run.config, len(run.predicted)
-    if run.names is not None or config.samples != samples or profile not in PROFILES:
-        return ""  # A run on real data is no case of a check.
-    labels = {label for predicted in run.predicted for label in predicted.values()}
-    has_all_views = config.uses_evidence or run.views == config.conflict_after
-    try:
-        question = Question(
-            config.nodes,
-            config.faults,
-            config.readings,
-            run.network,
-            labels=max(len(labels), Question.labels),
-            samples=samples,
-            views=None if has_all_views else run.views,
-            properties=properties_named([name]),
-            fault=run.fault,
-            losses=run.losses,
-            partition=run.partition,
-        )
-    except ValueError:  # Such as a property that only a witness can violate.
-        return ""
-    return suggest_check(profile, question, name).command

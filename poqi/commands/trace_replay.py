@@ -33,7 +33,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "files", metavar="FILE", nargs="+", help="trace file, or - for standard input"
     )
-    add_readings_options(parser, default=None)
+    add_readings_options(parser, default=None, otherwise="that of the trace")
     parser.add_argument("--property", metavar="NAME", help="judge the run by this property")
     add_protocol_file_option(parser)
     parser.add_argument("--json", action="store_true", help="print one JSON object a file")

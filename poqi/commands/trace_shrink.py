@@ -6,7 +6,8 @@ Examples:
 
 Whole samples, views, ballots and lies are dropped first, and then single steps, as long as the run
 still breaks the same property.  Predictions and faulty nodes change only if the command that found
-the run left them open.  Ctrl-C writes the best run so far.
+the run left them open.  Ctrl-C writes the best run so far.  For a run of --network ordered, the
+answer says whether the shorter run keeps the common order.
 
 A custom protocol is code.  For its trace, this runs the Python file that the trace names, if the
 file is seen to define a protocol, and is in the working folder, beside the trace, or one that you
@@ -34,8 +35,9 @@ from poqi_common.output import (
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_message
 from poqi_common.words import counted
-from poqi_traces import TraceError
-from poqi_traces.common_order import COMMON_ORDER, MAY_HAVE_LOST_ORDER
+from poqi_traces import Order, TraceError
+from poqi_traces.itf.file import from_text
+from poqi_traces.shrink import HAS_LOST_ORDER
 from poqi_traces.text.titles import violated_in_words
 
 
@@ -69,8 +71,9 @@ def run(arguments: argparse.Namespace) -> int:
     steps = counted(left, "step")
     outcome = recorded.outcome() if recorded.reached else violated_in_words(recorded.violated or "")
     summary = f"{recorded.name}: {outcome} in {steps}{gain}"
-    if isinstance(recorded, RecordedPoqiRun) and COMMON_ORDER in recorded.trace.origin.scope:
-        summary += f"\n{MAY_HAVE_LOST_ORDER}"
+    if isinstance(recorded, RecordedPoqiRun) and recorded.trace.order is not Order.ANY:
+        is_kept = from_text(text).order is Order.COMMON
+        summary += "\nThe run keeps the common order." if is_kept else f"\n{HAS_LOST_ORDER}"
     if output == STANDARD_STREAM and sys.stdout.isatty():
         print(read_text_of_run(text).text(everything=False), end="\n\n")
         print_message(f"{summary}\nTo save this run:\n  {_spell_saving(arguments)}")

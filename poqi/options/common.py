@@ -6,14 +6,16 @@ from collections.abc import Callable
 from poqi_core.readings import PROFILES
 
 
-def add_readings_options(parser: argparse._ActionsContainer, default: str | None = "paper") -> None:
-    """Declare the options ``--profile`` and ``--reading``."""
+def add_readings_options(
+    parser: argparse._ActionsContainer, default: str | None = "paper", otherwise: str = "see above"
+) -> None:
+    """Declare ``--profile`` and ``--reading``; the help says ``otherwise`` for no ``default``."""
     parser.add_argument(
         "--profile",
         choices=tuple(PROFILES),
         default=default,
         metavar="NAME",
-        help=f"the protocol: {', '.join(PROFILES)} (default: {default or 'see above'})",
+        help=f"the protocol: {', '.join(PROFILES)} (default: {default or otherwise})",
     )
     add_reading_option(parser)
 

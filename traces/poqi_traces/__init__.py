@@ -7,6 +7,7 @@ and compares every state with the file, so it detects edited files.
 
 from poqi_core.runs.possible_events import DepartureError
 from poqi_traces.blame import Accusation, RecordedMessage, blame, unproved
+from poqi_traces.common_order import Order
 from poqi_traces.custom.drawing import own_html, own_svg
 from poqi_traces.custom.trace import OWN, OwnTrace, ToldRun, ToldStep, own_from_text, write_own
 from poqi_traces.deadlocks import UndeterminedError
@@ -26,6 +27,7 @@ __all__ = [
     "Accusation",
     "Breach",
     "DepartureError",
+    "Order",
     "Origin",
     "OwnTrace",
     "RecordedMessage",

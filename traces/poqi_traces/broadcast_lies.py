@@ -8,7 +8,7 @@ from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import PrePrepare
 from poqi_core.runs.possible_events import DepartureError
 from poqi_core.runs.run import Run
-from poqi_traces.common_order import COMMON_ORDER, find_disorder
+from poqi_traces.common_order import Order, find_disorder
 from poqi_traces.trace import Trace
 
 
@@ -37,7 +37,7 @@ def _is_ordered(trace: Trace, *, has_broadcast: bool) -> bool:
     """Return whether the run has a common order, and not only by ending early."""
     # A single lie to one node passes the test too.  So does a deadlock by a withheld last lie.
     is_deadlock = trace.breach is not None and trace.breach.property == "termination"
-    if COMMON_ORDER not in trace.origin.scope and (is_deadlock or not has_broadcast):
+    if trace.order is Order.ANY and (is_deadlock or not has_broadcast):
         return False
     try:
         return find_disorder(trace.run, is_deadlock=is_deadlock) is None

@@ -6,6 +6,7 @@ steps as the common one, and so demands that the deliveries of one message stand
 """
 
 from collections import defaultdict
+from enum import Enum
 
 from poqi_core.messages.events import Received
 from poqi_core.node.step_outputs import IgnoredEvent, Output, Send
@@ -17,7 +18,18 @@ COMMON_ORDER = "in a common order"
 """The words by which the scope of a trace names the network ``ordered``."""
 
 MAY_HAVE_LOST_ORDER = "The shorter run may have lost the common order."
-"""What shrinking adds to such a scope."""
+"""What shrinking adds to such a scope in releases up to 0.17, which do not test the order."""
+
+
+class Order(Enum):
+    """What a trace promises about the order in which its nodes handle a round's messages."""
+
+    ANY = "any"
+    """Nothing: the run was not found in the network ``ordered``."""
+    COMMON = "common"
+    """The run is one of the network ``ordered``."""
+    LOST = "lost"
+    """The run was found in that network, but after shrinking it is only a run in ``rounds``."""
 
 
 def find_disorder(run: Run, *, is_deadlock: bool = False) -> str | None:

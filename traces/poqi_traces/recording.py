@@ -8,6 +8,7 @@ from poqi_core.properties import IN_TRACES, Property, property_named
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep
 from poqi_core.runs.run import Run
 from poqi_core.version import __version__
+from poqi_traces.common_order import Order
 from poqi_traces.itf.inferred_steps import inferred_steps
 from poqi_traces.itf.migrations import unknown_settings_error
 from poqi_traces.ongoing import replay_steps
@@ -23,11 +24,13 @@ def record(
     profile: str = "paper",
     scope: str = "",
     command: str = "",
+    is_ordered: bool = False,
 ) -> Trace:
     """Record ``run`` as a trace.
 
     ``property_name`` is the property that is violated after the last step, or its name; None if the
-    trace only shows a run.  ``scope`` says what the search covered, as a sentence.
+    trace only shows a run.  ``scope`` says what the search covered, as a sentence.  ``is_ordered``
+    says that the run was found in the network ``ordered``.
 
     In rounds, a node may get its next sample in the round in which it decides.  Such a run is
     outside the specification, and ``Trace.early_sample_step`` names the step.
@@ -55,7 +58,8 @@ def record(
         breach = Breach(property_name, *violation)
     origin = Origin(__version__, profile, _one_line(scope), _one_line(command))
     run = replace(run, allows_early_samples=False)  # The trace allows them again if it has one.
-    return Trace(run, breach, origin, tuple(snapshots), own_property=own)
+    order = Order.COMMON if is_ordered else None
+    return Trace(run, breach, origin, tuple(snapshots), own_property=own, recorded_order=order)
 
 
 def replay(

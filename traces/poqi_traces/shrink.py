@@ -19,7 +19,7 @@ from poqi_common.interrupt import interrupted
 from poqi_core.messages.prediction import ABSTAINS, Label
 from poqi_core.properties import Property
 from poqi_core.runs.run import Delivery, Run
-from poqi_traces.common_order import COMMON_ORDER, MAY_HAVE_LOST_ORDER
+from poqi_traces.common_order import MAY_HAVE_LOST_ORDER, Order, find_disorder
 from poqi_traces.ongoing import Step
 from poqi_traces.poqi_run import PoqiRun, ends_with_open_sample
 from poqi_traces.recording import record, replay
@@ -32,6 +32,9 @@ from poqi_traces.shrinking.step_order import with_fewest_switches
 from poqi_traces.trace import Trace, TraceError
 
 Taken = TypeVar("Taken", contravariant=True)
+
+HAS_LOST_ORDER = "The shorter run has lost the common order."
+"""What shrinking adds to the scope of a trace, which names the network ``ordered``."""
 
 
 class Shrinkable(Protocol[Taken]):
@@ -130,7 +133,8 @@ def shrink(trace: Trace) -> Trace:
     """Return a trace with a run that violates the same property in as few steps as can be found.
 
     Predictions and faulty nodes change only if the command that found the run left them open.
-    After Ctrl-C, the result is the best run so far.
+    After Ctrl-C, the result is the best run so far.  A run of the network ``ordered`` is shrunk as
+    a run in rounds, and ``Trace.order`` of the result says whether it has kept the common order.
 
     Raises:
         DepartureError: the trace cannot be replayed.
@@ -154,10 +158,23 @@ def shrink(trace: Trace) -> Trace:
     with suppress(KeyboardInterrupt):
         shrinker.shrink()
     run = shrinker.in_readable_order()
-    scope = origin.scope
-    if COMMON_ORDER in scope and MAY_HAVE_LOST_ORDER not in scope:
-        scope += f" {MAY_HAVE_LOST_ORDER}"
-    return record(run, entry, profile=origin.profile, scope=scope, command=origin.command)
+    if trace.order is Order.COMMON and len(run.deliveries) == trace.steps:
+        run = trace.run  # Another order of as many steps is not worth the common one.
+    short = record(run, entry, profile=origin.profile, scope=origin.scope, command=origin.command)
+    if trace.order is Order.ANY:
+        return replace(short, recorded_order=trace.recorded_order)
+    return _with_tested_order(short)
+
+
+def _with_tested_order(trace: Trace) -> Trace:
+    """Return a shrunk trace whose field and scope say whether its run has a common order."""
+    scope = trace.origin.scope
+    for remark in HAS_LOST_ORDER, MAY_HAVE_LOST_ORDER:
+        scope = scope.replace(remark, "").rstrip()
+    order = Order.COMMON
+    if find_disorder(trace.run, is_deadlock=trace.violated_property.when_stuck) is not None:
+        order, scope = Order.LOST, f"{scope} {HAS_LOST_ORDER}".lstrip()
+    return replace(trace, origin=trace.origin._replace(scope=scope), recorded_order=order)
 
 
 class _Size(NamedTuple):

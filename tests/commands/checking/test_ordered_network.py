@@ -77,16 +77,6 @@ def test_one_liar_among_four_breaks_agreement_with_named_samples(run) -> None:
     assert {frozenset(nodes) for nodes in recipients.values()} == {frozenset(trace.run.honest)}
 
 
-@pytest.mark.slow
-def test_shrinking_withdraws_the_claim_once(run) -> None:
-    remark = "The shorter run may have lost the common order."
-    assert run(f"check {THREE} --property termination --trace out.json")[0] == 1
-    for _ in range(2):
-        assert remark in run("trace shrink out.json -o out.json")[1]
-        assert poqi_traces.read("out.json").origin.scope.count(remark) == 1
-    assert remark not in run(f"trace shrink {EXAMPLES / 'silent-primary.itf.json'}")[1]
-
-
 def test_a_counterexample_without_the_order_is_our_fault() -> None:
     trace = poqi_traces.read(EXAMPLES / "lying-primary.itf.json")
     with pytest.raises(CheckerError, match="has no common order"):

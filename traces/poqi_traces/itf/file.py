@@ -27,6 +27,7 @@ from poqi_core.runs.faults_and_networks import (
 )
 from poqi_core.runs.run import Excerpt, Loop, Names, Run
 from poqi_core.version import too_new_error
+from poqi_traces.common_order import Order
 from poqi_traces.custom.trace import OWN, OwnTrace, own_from_text
 from poqi_traces.itf.codec import (
     Json,
@@ -120,6 +121,7 @@ class Header(NamedTuple):
     promise: str | None = None
     loop: Loop | None = None
     excerpt: ExcerptSamples | None = None
+    order: Order | None = None
 
 
 def is_too_large(run: Run) -> bool:
@@ -209,6 +211,7 @@ def _header_of(trace: Trace) -> Header:
         loop=run.loop,
         excerpt=run.excerpt and ExcerptSamples(run.start_sample, run.excerpt.sample),
         promise=None if trace.own_property is None else as_line(trace.own_property.meaning),
+        order=trace.recorded_order,
     )
 
 
@@ -299,7 +302,7 @@ def from_text(text: str) -> Trace:
     if header.violated is not None and header.promise is not None:
         own = stored_property(header.violated.property, header.promise)
     run = replace(_with_start(run, header, snapshots[0].nodes), deliveries=deliveries)
-    return Trace(run, header.violated, origin, snapshots, unknown, own)
+    return Trace(run, header.violated, origin, snapshots, unknown, own, header.order)
 
 
 def _with_start(run: Run, header: Header, states: Mapping[int, NodeState]) -> Run:
