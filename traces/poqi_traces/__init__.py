@@ -11,6 +11,7 @@ from poqi_traces.common_order import Order
 from poqi_traces.custom.drawing import own_html, own_svg
 from poqi_traces.custom.trace import OWN, OwnTrace, ToldRun, ToldStep, own_from_text, write_own
 from poqi_traces.deadlocks import UndeterminedError
+from poqi_traces.display import draw, summarize
 from poqi_traces.drawings.page import html
 from poqi_traces.drawings.slide import svg
 from poqi_traces.itf.file import LARGEST_FILE, read, read_stream, write
@@ -57,3 +58,8 @@ __all__ = [
     "write",
     "write_own",
 ]
+
+summarize.register(Trace, headline)
+summarize.register(OwnTrace, lambda trace: trace.headline)
+draw.register(Trace, svg)
+draw.register(OwnTrace, own_svg)
