@@ -33,7 +33,13 @@ LEFT_TO_CI = "PoQI's test suite covers the rest"
 SAME_ROUND = "every model answers in the same round"
 """What lock-step rounds assume of the models, beside what they assume of the network."""
 
-_CASE_BY_CASE = CheckMethod.COMPOSED, CheckMethod.REDUCED, CheckMethod.FULL, CheckMethod.FAST
+_CASE_BY_CASE = (
+    CheckMethod.COMPOSED,
+    CheckMethod.REDUCED,
+    CheckMethod.FULL,
+    CheckMethod.STATE_SETS,
+    CheckMethod.FAST,
+)
 """The methods that go through the runs of each case."""
 
 _NETWORKS = {
