@@ -2,7 +2,9 @@
 
 import argparse
 import copy
+import os
 import re
+import shlex
 import sys
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import nullcontext, redirect_stdout
@@ -140,7 +142,10 @@ def _each(value: object) -> Sequence[object]:
     return value if isinstance(value, list | tuple) else [value]
 
 
-_SYNONYMS = {
+_SYNONYMS = dict.fromkeys(("--timeout", "--time-limit"), "--max-seconds")
+"""An option of other tools -> the option that a hint names for it."""
+
+_SYNONYMS_IN_QUESTIONS = {
     "--classes": "--labels",
     "--liars": "-f",
     "--models": "--nodes",
@@ -148,8 +153,9 @@ _SYNONYMS = {
     "--replicas": "--nodes",
     "--inputs": "--samples",
     "--images": "--samples",
+    **dict.fromkeys(("-o", "--out", "--output"), "--trace"),
 }
-"""A word of the paper or of the field -> the option that a hint names for it."""
+"""The same for a question to the checker; other commands use these words for other things."""
 
 _SCREEN = 45
 """Number of lines that the help of a command may have."""
@@ -241,18 +247,21 @@ class Parser(argparse.ArgumentParser):
 
     def refuse(self, words: Sequence[str]) -> NoReturn:
         """Raise an error about unknown arguments, with a suggestion if there is one."""
-        given = " ".join(words)
-        message = f"unrecognized arguments: {given}"
-        if "--outputs" in self._option_string_actions and Path(given).exists():
-            raise CommandError(f"{message}; did you mean --outputs {given}?")
-        unknown = next((word for word in words if word.startswith("--")), "")
+        message = f"unrecognized arguments: {' '.join(words)}"
+        if "--outputs" in self._option_string_actions and all(map(_looks_like_file, words)):
+            raise CommandError(f"{message}; did you mean --outputs {shlex.join(words)}?")
         options = [option for option in self._option_string_actions if option not in OLD_SPELLINGS]
-        # Other commands use these words for files, so only a question to the checker has them.
-        synonyms = _SYNONYMS.items() if "--predictions" in options else ()
-        meant = {word: option for word, option in synonyms if option in options}
+        synonyms = _SYNONYMS | (_SYNONYMS_IN_QUESTIONS if "--predictions" in options else {})
+        meant = {word: option for word, option in synonyms.items() if option in options}
+        unknown = next((word for word in words if word.startswith("--") or word in meant), "")
         if close := get_close_matches(unknown.partition("=")[0], [*options, *meant], 1):
             raise CommandError(f"{message}; did you mean {meant.get(close[0], close[0])}?")
         self.error(message)
+
+
+def _looks_like_file(word: str) -> bool:
+    has_extension = re.search(r"\.[a-z]\w*$", word, re.I) is not None
+    return not word.startswith("-") and (has_extension or os.path.lexists(word))
 
 
 def arguments_of(name: str, words: Sequence[str]) -> argparse.Namespace:

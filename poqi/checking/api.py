@@ -158,6 +158,8 @@ class CheckResult:
     text: str = ""
     coverage: Mapping[str, int] | None = None
     coverage_runs: int = 0
+    _first_run: Counterexample | None = None
+    """In the default check, the run of the first violated line, if that is below the four."""
 
     def __setstate__(self, stored: dict[str, object]) -> None:
         vars(self).update(stored)
@@ -184,9 +186,13 @@ class CheckResult:
 
     @property
     def counterexample(self) -> Counterexample | None:
-        """Counterexample to the first violated property; None if no property is violated."""
+        """Counterexample to the first violated property; None if no property is violated.
+
+        In the default check, it is the run of the table's first line that says ``violated``, which
+        ``--trace`` saves.  That run often has two samples.  It is None if the result holds.
+        """
         of_the_four = None if self.four_properties is None else self.four_properties.counterexample
-        return next(iter(self.counterexamples.values()), of_the_four)
+        return self._first_run or of_the_four or next(iter(self.counterexamples.values()), None)
 
     def __bool__(self) -> bool:
         return self.holds is True
@@ -265,6 +271,10 @@ def check(
     coverage: bool = False,
 ) -> CheckResult:
     """Search all runs of the protocol, within bounds, for a violation of a property.
+
+    By default, ``verdicts`` are about one sample in an asynchronous network.  To get the paper's
+    bounds into ``verdicts``, add ``samples=2, network="rounds"``.  The default check, with only N,
+    f, a profile and readings, has the paper's four properties in ``four_properties``.
 
     A run is one order of message arrivals, with one choice of what faulty nodes send.  The command
     ``poqi check`` does the same, with the same warnings; each argument is one of its options.
@@ -363,7 +373,7 @@ def check(
         raise KeyboardInterrupt
     command = spell_command(request)
     if isinstance(report, PlainReport):
-        result = _build_plain_result(report, command)
+        result = _build_default_result(report, command)
     else:
         result = _build_result(report, command)
     if not request.coverage:
@@ -458,16 +468,10 @@ def _join_patterns(given: str | Iterable[str] | None) -> str | None:
 
 def _build_result(report: TableReport, command: str) -> CheckResult:
     """Return what Python shows of a report; its traces name the ``command`` that asks the same."""
-    counterexamples = {}
-    for name, trace in report.collect_counterexamples().items():
-        if isinstance(trace, OwnTrace):
-            counterexamples[name] = Counterexample(replace(trace, command=command))
-        else:
-            origin = trace.origin._replace(command=command)
-            counterexamples[name] = Counterexample(replace(trace, origin=origin))
+    traces = report.collect_counterexamples()
     return CheckResult(
         verdicts={entry.name: entry.verdict.value for entry in report.verdicts},
-        counterexamples=counterexamples,
+        counterexamples={name: _build_run(trace, command) for name, trace in traces.items()},
         vacuous=tuple(entry.name for entry in report.verdicts if entry.is_vacuous),
         scope=report.describe_scope(),
         notes=tuple(report.notes),
@@ -477,10 +481,22 @@ def _build_result(report: TableReport, command: str) -> CheckResult:
     )
 
 
-def _build_plain_result(report: PlainReport, command: str) -> CheckResult:
-    return replace(
+def _build_run(trace: Trace | OwnTrace, command: str) -> Counterexample:
+    if isinstance(trace, OwnTrace):
+        return Counterexample(replace(trace, command=command))
+    return Counterexample(replace(trace, origin=trace.origin._replace(command=command)))
+
+
+def _build_default_result(report: PlainReport, command: str) -> CheckResult:
+    result = replace(
         _build_result(report, command),
         four_properties=replace(_build_result(report.four, command), heading=report.four_heading),
         heading=report.usual_heading,
         not_checked=tuple(report.unchecked),
     )
+    first = report.first_violated
+    if result.holds or report.four.first_violated or first is None:
+        return result
+    if first.fails_with_two_samples and report.counterexample is not None:
+        return replace(result, _first_run=_build_run(report.counterexample, command))
+    return replace(result, _first_run=result.counterexamples.get(first.name))

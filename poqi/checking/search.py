@@ -6,25 +6,18 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import replace
 
-from poqi.checking.paper_question import (
-    network_of_the_paper,
-)
-from poqi.checking.plain_check import answer_until_violated, check_four_properties
+from poqi.checking.plain_check import run_default_check
 from poqi.checking.question_report import QuestionReport, build_report
 from poqi.checking.question_warnings import IN_COMPARISON, find_warnings, note_single_node
 from poqi.checking.report import TableReport
 from poqi.checking.requests import CheckRequest
 from poqi.checking.scope import Scope
 from poqi_checker.answer import answer
+from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.planner.omitted import judge_omitted
-from poqi_checker.poqi_protocol.planner.postponed import (
-    answer_rest,
-    with_open_verdicts,
-    without_proof_of_termination,
-)
 from poqi_checker.poqi_protocol.planner.second_sample import try_second_sample
-from poqi_checker.progress import SearchProgress
+from poqi_checker.progress import Progress, SearchProgress
 from poqi_checker.question import Question
 from poqi_common.errors import CommandError
 from poqi_common.interrupt import ctrl_c_of_a_command
@@ -63,7 +56,6 @@ def _answer_question(
 ) -> QuestionReport:
     started = time.monotonic()
     question = request.build_question()
-    profile = request.question.profile
     shows_runs = keeps_runs or request.trace is not None or len(question.properties) == 1
     limits = replace(request.search.build_limits(question.nodes), shows_runs=shows_runs)
     limits = replace(limits, stops_without_proof=request.stops_without_proof)
@@ -83,39 +75,22 @@ def _answer_question(
             limits = replace(limits, partitions=partitions, workers=1)
         stack.enter_context(ctrl_c_of_a_command())
         progress = stack.enter_context(SearchProgress(lists_verdicts=is_alone))
-        may_be_brief = request.is_plain and question.config.votes_on_other_views
-        ask = answer_until_violated if may_be_brief else answer
-        first = without_proof_of_termination(question) if request.is_plain else question
-        answered = ask(
-            first,
-            limits.since(started),
-            lambda now: progress.report(with_open_verdicts(question, now)),
-        )
-        second_sample = None
-        left = limits.since(started)
-        if _leaves_second_sample_open(request, question):
-            second_sample = try_second_sample(first, answered, left, progress.report)
-        omitted = () if request.properties else judge_omitted(question)
-        report = build_report(Scope(profile, first, answered), omitted, second_sample)
-        report = replace(report, limits=left)
-        if not request.is_plain:
-            return report
-        plain = check_four_properties(report, limits.since(started), progress.report)
-        if first == question:
-            return plain
-        answered = answer_rest(
-            question,
-            answered,
-            limits.since(started),
-            progress.report,
-            is_interrupted=plain.is_interrupted,
-        )
-        whole = build_report(Scope(profile, question, answered), omitted, second_sample)
-        return replace(plain, scope=whole.scope, verdicts=whole.verdicts, notes=whole.notes)
+        limits = limits.since(started)
+        if request.is_plain:
+            return run_default_check(request.question.profile, question, limits, progress.report)
+        return _check_as_asked(request, question, limits, progress.report)
 
 
-def _leaves_second_sample_open(request: CheckRequest, question: Question) -> bool:
-    """Return whether one sample is only the default, and no search of two follows."""
-    if request.is_plain:
-        return question.network != network_of_the_paper(question.readings)
-    return request.question.samples is None and request.question.predictions is None
+def _check_as_asked(
+    request: CheckRequest, question: Question, limits: Limits, tell: Callable[[Progress], None]
+) -> QuestionReport:
+    """Answer ``question``; if one sample is only the default, try two in random runs."""
+    started = time.monotonic()
+    answered = answer(question, limits, tell)
+    left = limits.since(started)
+    second_sample = None
+    if request.question.samples is None and request.question.predictions is None:
+        second_sample = try_second_sample(question, answered, left, tell)
+    omitted = () if request.properties else judge_omitted(question)
+    scope = Scope(request.question.profile, question, answered)
+    return replace(build_report(scope, omitted, second_sample), limits=left)

@@ -9,14 +9,18 @@ from poqi.checking.requests import QuestionRequest
 from poqi.options.common import add_readings_options
 from poqi_checker.question import QUESTION_NETWORKS, Question
 from poqi_common.errors import CommandError
+from poqi_core.properties import VALIDITY
 from poqi_core.runs.faults_and_networks import FAULTS
 
 _SPELLINGS = {"faulty": "-f", "byzantine": "--faulty-nodes"}
 """Name of an argument -> its option, where that is spelled differently."""
 
 
-def add_question_options(parser: argparse.ArgumentParser) -> None:
-    """Declare the options that select the runs to search and the properties to check."""
+def add_question_options(parser: argparse.ArgumentParser, *, has_validity: bool = False) -> None:
+    """Declare the options that select the runs to search and the properties to check.
+
+    ``has_validity`` says whether the command reports validity without being asked.
+    """
     add_protocol_options(parser)
     add_instance_options(parser, QUESTION_NETWORKS)
     parser.add_argument(
@@ -33,7 +37,8 @@ def add_question_options(parser: argparse.ArgumentParser) -> None:
         help="what faulty nodes do: byzantine (default: send any message that they can sign), "
         "crash (stop at any point), silence (send nothing), none",
     )
-    usual = ", ".join(entry.name for entry in Question(4, 1).properties)
+    leading = [VALIDITY] if has_validity else []
+    usual = ", ".join(entry.name for entry in (*leading, *Question(4, 1).properties))
     parser.add_argument(
         "--property",
         action="append",

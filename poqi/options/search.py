@@ -29,7 +29,7 @@ _FOR_CUSTOM_PROTOCOLS = (
 def add_search_options(parser: argparse.ArgumentParser) -> None:
     """Declare the options of ``poqi check``."""
     parser.add_argument("file", metavar="FILE.py", nargs="?", help=argparse.SUPPRESS)
-    add_question_options(parser)
+    add_question_options(parser, has_validity=True)
     add_output_options(parser)
     parser.add_argument(
         "--coverage",

@@ -1,13 +1,18 @@
 """What ``poqi_checker.progress`` shows while a check runs."""
 
+import re
+from contextlib import nullcontext
 from random import Random
 
 import pytest
 
+from poqi_checker.poqi_protocol.conformance import check
+from poqi_checker.poqi_protocol.conformance.kinds import Proved
 from poqi_checker.poqi_protocol.planner.conclusion import conclude
-from poqi_checker.progress import Progress, SearchProgress, in_a_line
+from poqi_checker.progress import OPEN, Progress, SearchProgress, in_a_line
 from poqi_common import progress as lines
 from poqi_core.properties import EVERY_PROPERTY
+from poqi_core.readings import HARDENED
 from tests.checker.helpers.partial_answers import asked, begun, holding
 
 
@@ -45,7 +50,8 @@ def test_the_verdicts_of_both_questions_are_listed_once_after_ten_seconds(is_wan
     for clock[0] in 9.9, 10, 20:
         second.teller(Progress(0, 1, 0, 0, 0, 0, ("agreement",)))
         printed.append(capsys.readouterr().err.splitlines()[1:])
-    listed = ["  N=4, f=1, 1 sample", "    vacuous: total-order", "  N=4, f=1, 2 samples"]
+    listed = ["  N=4, f=1, 1 sample, network asynchronous", "    vacuous: total-order"]
+    listed += ["  N=4, f=1, 2 samples, network asynchronous"]
     listed += ["    violated: agreement", "    holds: integrity", "    still open: total-order"]
     assert printed == [[], listed * is_wanted, []]
 
@@ -58,3 +64,74 @@ def test_the_list_waits_for_a_first_verdict(clock, capsys) -> None:
     answer.take([holding("integrity")])
     answer.tell_verdicts()
     assert "holds: integrity" in capsys.readouterr().err
+
+
+def test_a_first_violation_lists_the_verdicts_once_more(clock, capsys) -> None:
+    answer = begun(
+        asked("validity,agreement,integrity"), SearchProgress(lists_verdicts=True).report
+    )
+    answer.take([holding("validity")])
+    clock[0] = 15
+    printed = []
+    for violated in (), (), ("agreement",), ("agreement", "integrity"):
+        answer.teller(Progress(0, 1, 0, 0, 0, 0, violated))
+        printed.append(re.findall(r"(holds|violated): ", capsys.readouterr().err))
+    assert printed == [["holds"], [], ["holds", "violated"], []]
+
+
+def test_no_drawn_list_loses_a_verdict_or_says_holds_beside_a_violation_with_two_samples(
+    clock, capsys
+) -> None:
+    names = "agreement", "integrity", "unanimity"
+    subjects = {"one sample": 1, "two in rounds": 2, "two in any order": 2}
+    for random in map(Random, range(200)):
+        clock[0] = 0
+        progress, known = SearchProgress(lists_verdicts=True), {}
+        truth = {
+            (subject, name): random.choice(["violated", "holds for 2 labels"])
+            for subject in subjects
+            for name in names
+        }
+        # A question is asked again, also for fewer properties, and then begins without verdicts.
+        for subject in random.choices([*subjects], k=6):
+            tried = random.sample(names, random.randint(1, 3))
+            words = {name: random.choice([OPEN, truth[subject, name]]) for name in tried}
+            known |= {(subject, name): word for name, word in words.items() if word != OPEN}
+            told = {"subject": subject, "samples": subjects[subject], "verdicts": (*words.items(),)}
+            progress.report(last := Progress(0, 1, 0, 0, 0, 0, **told))
+        clock[0] = 10
+        progress.report(last)
+        listed = {}
+        for line in capsys.readouterr().err.splitlines()[1:]:
+            word, _, some = line.strip().partition(": ")
+            subject = subject if some else word
+            listed |= {(subject, name): word for name in some.split(", ") if some and word != OPEN}
+        overturned = {
+            ("one sample", name)
+            for (subject, name), word in known.items()
+            if subjects[subject] == 2 and word == "violated"
+        }
+        assert listed == {
+            line: word for line, word in known.items() if word == "violated" or line not in overturned
+        }
+
+
+def test_the_check_of_the_code_counts_what_it_has_proved(monkeypatch) -> None:
+    proved, shown = [], []
+
+    def prove(kind):
+        proved.append(kind)
+        return Proved(None, frozenset())
+
+    monkeypatch.setattr(check, "recall_proof", lambda _: None)
+    monkeypatch.setattr(check, "proof_lock", nullcontext)
+    monkeypatch.setattr(check, "_prove", prove)
+    answer = begun(asked("agreement", HARDENED), lambda now: shown.append((len(proved), now)))
+    with answer.working_on("checking"):
+        check.missed_duty(answer.question.config)
+    total = len(proved)
+    assert total > 3
+    assert [(done, now.activity) for done, now in shown if " of " in now.activity] == [
+        (done, f"checking: {done} of {total} duties") for done in range(total + 1)
+    ]
+    assert shown[-1][1].activity == "checking"

@@ -48,6 +48,21 @@ def by_proof(question=SAFETY, report=None, **limits):
     return answer, proof.by_proof(answer, question)
 
 
+@pytest.mark.parametrize("is_edited", [False, True])
+def test_the_code_is_first_checked_for_the_next_question_whose_failure_does_not_count(
+    is_edited, code, runs, monkeypatch
+) -> None:
+    code.is_edited, checked = is_edited, []
+
+    def forbidden_step(config, _):
+        checked.append(config.proofs)
+        return STEP if config.proofs else None
+
+    monkeypatch.setattr(proof, "forbidden_step", forbidden_step)
+    answer, _ = by_proof(later_proofs=1)
+    assert (checked[:2], verdicts(answer.found)) == ([1, 0], "holds holds")
+
+
 def test_the_obstacles_are_those_of_the_options_and_of_the_property() -> None:
     questions = SAFETY, asked("agreement", HARDENED, nodes=2), asked("blame-soundness", HARDENED)
     said = [proof.obstacle(question, question.properties[0]) for question in questions]

@@ -76,22 +76,19 @@ def test_only_the_check_of_a_comparison_stops_without_a_proof(options, monkeypat
     assert stops == [bool(options)]
 
 
-@pytest.mark.parametrize(("options", "samples"), [([], {1, 2}), ([STOP], {1})])
-def test_a_comparison_asks_no_second_question_without_a_proof(
-    options, samples, monkeypatch, capsys
-):
+@pytest.mark.parametrize("options", [[], [STOP]])
+def test_both_questions_of_a_comparison_stop_without_a_proof(options, monkeypatch, capsys):
     asked = set()
 
-    def answer(question, *_):
-        asked.add(question.samples)
+    def answer(question, limits, _):
+        asked.add((question.samples, limits.stops_without_proof))
         step = ForbiddenStep(question.config, initial(question.config, 0), (), "errs", False)
         return replace(unanswered(question, None), forbidden_step=step, random_runs=7)
 
     monkeypatch.setattr("poqi_checker.poqi_protocol.planner.postponed.ask_in_order", lambda _: None)
-    for module in "search", "plain_check":
-        monkeypatch.setattr(f"poqi.checking.{module}.answer", answer)
+    monkeypatch.setattr("poqi.checking.plain_check.answer", answer)
     assert main(["check", "-n", "4", "-f", "1", "--profile", "hardened", "--json", *options]) == 3
     four = json.loads(capsys.readouterr().out)["four_properties"]["results"]
-    assert asked == samples
+    assert asked == {(1, bool(options)), (2, bool(options))}
     assert "the proof does not cover these rules" in four[1]["description"]
-    assert ("no violation in" in four[1]["description"]) == (not options)
+    assert "no violation in 7 random runs" in four[1]["description"]

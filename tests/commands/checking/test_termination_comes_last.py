@@ -1,4 +1,4 @@
-"""A plain check proves termination last (``planner.postponed``).  The proofs are made up."""
+"""The default check proves termination last (``planner.postponed``).  The proofs are made up."""
 
 from dataclasses import replace
 from types import SimpleNamespace
@@ -53,7 +53,7 @@ def check(profile="hardened", **options):
 
 def test_the_proof_follows_the_four_and_joins_the_answer_for_one_sample(script) -> None:
     report = check()
-    assert script.order == [(1, False), (2, False), "proof"]
+    assert script.order == [(2, False), (1, False), "proof"]
     assert report.describe_verdicts()["termination"] == "holds under partial synchrony"
     assert report.notes[0].startswith("the proof of termination fails")
     whole = report.scope.answer
@@ -65,13 +65,13 @@ def test_the_proof_follows_the_four_and_joins_the_answer_for_one_sample(script) 
 
 def test_the_verdicts_so_far_list_termination_as_open(script) -> None:
     check()
-    assert {("agreement", "holds"), ("termination", OPEN)} <= {*script.told[0].verdicts}
+    assert {("agreement", "holds"), ("termination", OPEN)} <= {*script.told[1].verdicts}
 
 
 def test_other_checks_keep_their_order(script) -> None:
     check("synchronous")
     check(labels=3)
-    assert script.order == [(1, True), (2, False), (1, True)]
+    assert script.order == [(2, False), (1, True), (1, True)]
 
 
 @pytest.mark.parametrize("samples", [1, 2])

@@ -11,7 +11,7 @@ import pytest
 
 import poqi
 import poqi_traces
-from poqi.checking import report, search
+from poqi.checking import plain_check, report
 from poqi.checking.verdict_table import Row, VerdictTable, format_table
 from poqi.main import main
 from poqi_core.properties import OF_THE_PAPER
@@ -127,7 +127,9 @@ def test_python_warns_of_a_second_sample_and_keeps_its_fields() -> None:
         result = poqi.check(4, 1)
     assert ("status" in str(caught[0].message), caught[0].filename) == (False, __file__)
     assert result.verdicts["agreement"] == "holds"
-    assert result.counterexample.trace.violation.property == "view-consistency"
+    assert next(iter(result.counterexamples)) == "view-consistency"
+    assert result.counterexample is result.four_properties.counterexamples["agreement"]
+    assert result.counterexample._repr_html_() in result._repr_html_()
     with pytest.warns(UserWarning, match="and for its status"):
         assert poqi.check(4, 1, "agreement").counterexample is None
     with warnings.catch_warnings(action="error"):
@@ -167,23 +169,23 @@ def test_ctrl_c_while_the_run_is_saved_loses_no_verdict(check, monkeypatch) -> N
     assert (status, [row[1] for row in rows_of(out)]) == (1, ["holds", "violated"])
 
 
-def test_ctrl_c_between_the_two_groups_keeps_one_and_the_assumption(check, monkeypatch) -> None:
-    answer = search.answer
+def test_ctrl_c_between_the_two_groups_keeps_the_four(check, monkeypatch) -> None:
+    answer = plain_check.answer
 
     def answer_and_interrupt(*asked):
         answered = answer(*asked)
         signal.raise_signal(signal.SIGINT)
         return answered
 
-    monkeypatch.setattr(search, "answer", answer_and_interrupt)
+    monkeypatch.setattr(plain_check, "answer", answer_and_interrupt)
     before = signal.getsignal(signal.SIGINT)
     try:
         status, out, _ = check("-n 2 -f 0")
     finally:
         signal.signal(signal.SIGINT, before)
-    verdicts = {row[0]: row[1] for row in rows_of(out)}
-    assert (status, verdicts["validity"], verdicts["termination"]) == (1, "holds", "holds")
-    assert (verdicts["agreement"], verdicts["integrity"]) == ("violated", "undetermined")
+    verdicts = [row[1] for row in rows_of(out)]
+    assert verdicts[:4] == ["holds", "violated", "holds", "violated"]
+    assert (status, verdicts[-1]) == (1, "undetermined")
 
 
 def test_the_help_explains_the_bounds_and_teaches_a_check_that_states_them(check) -> None:

@@ -1,4 +1,4 @@
-"""How far ``plain_check`` takes the paper's four properties.
+"""In which order, and how far, the default check takes its questions.
 
 The checker's answers are made up.  The check begins in :mod:`poqi.checking.search`.
 """
@@ -15,6 +15,7 @@ from poqi.checking.verdicts import build_verdict
 from poqi.main import main
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, unanswered
+from poqi_checker.progress import Progress, SearchProgress
 from poqi_checker.question import TooManyInstancesError
 from poqi_checker.verdict import Verdict
 from poqi_core.readings import PROFILES
@@ -41,7 +42,7 @@ def make_up(monkeypatch):
     """
     monkeypatch.setenv("COLUMNS", "1000")
     monkeypatch.setattr(question_report, "failure_notes", lambda *_: ())  # They test the rules.
-    monkeypatch.setattr(search, "try_second_sample", lambda *_: None)
+    monkeypatch.setattr(plain_check, "try_second_sample", lambda *_: None)
 
     def patch(violated: str = "", stop: Resource = Resource.STATES) -> list[Limits]:
         given = []
@@ -56,7 +57,6 @@ def make_up(monkeypatch):
                 return answer_with(question, verdicts)
             return answer_with(question, verdicts | {"total-order": Verdict.UNDETERMINED}, stop)
 
-        monkeypatch.setattr(search, "answer", answer)
         monkeypatch.setattr(plain_check, "answer", answer)
         return given
 
@@ -92,11 +92,65 @@ def test_the_four_stop_early_only_if_the_status_is_1_anyway(
     assert (command in text) == (words != "holds")
 
 
-def test_the_users_time_limit_is_not_tried_twice_and_gives_no_0(make_up, capsys) -> None:
+def test_the_four_get_half_of_the_time_and_then_the_rest_and_no_0(make_up, capsys) -> None:
     given = make_up(stop=Resource.SECONDS)
-    assert check("--max-seconds 600", capsys)[0] == 3
-    assert [500 < limits.seconds <= 600 for limits in given] == [True]
-    assert poqi.check(4, 1, max_seconds=600).holds is None
+    status, text = check("--max-seconds 6000", capsys)
+    assert (status, "undetermined  the time was up" in text) == (3, True)
+    assert [round(limits.seconds, -3) for limits in given] == [3000, 6000]
+    assert given[0].seconds <= 3000
+    assert poqi.check(4, 1, max_seconds=6000).holds is None
+
+
+def test_without_time_the_four_get_no_second_try(make_up) -> None:
+    given = make_up()
+    four = poqi.check(4, 1, max_seconds=0).four_properties
+    assert (len(given), four.descriptions["total-order"]) == (1, "undetermined (the time was up)")
+
+
+@pytest.mark.parametrize(
+    ("violated", "order"), [("", [2, 1, "runs", 2]), ("termination", [2, 1, "runs"])]
+)
+def test_the_four_come_first_and_their_rest_last(violated, order, make_up, monkeypatch, capsys):
+    make_up(violated)
+    made_up, asked = plain_check.answer, []
+
+    def answer(question, *others):
+        asked.append(question.samples)
+        return made_up(question, *others)
+
+    monkeypatch.setattr(plain_check, "answer", answer)
+    monkeypatch.setattr(plain_check, "try_second_sample", lambda *_: asked.append("runs"))
+    check("", capsys)
+    assert asked == order
+
+
+def test_the_progress_of_one_sample_names_what_two_violate(make_up, monkeypatch, capsys) -> None:
+    make_up("agreement")
+    made_up, shown = plain_check.answer, []
+
+    def answer(question, limits, tell):
+        tell(Progress(0, 1, 0, 0, 0, 0, ("termination",) if question.samples == 1 else ()))
+        return made_up(question, limits, tell)
+
+    monkeypatch.setattr(plain_check, "answer", answer)
+    monkeypatch.setattr(SearchProgress, "report", lambda _, now: shown.append(now.violated))
+    check("", capsys)
+    assert shown == [(), ("agreement", "termination")]
+
+
+def test_ctrl_c_in_the_usual_question_keeps_the_four(make_up, monkeypatch, capsys) -> None:
+    given = make_up()
+    made_up = plain_check.answer
+
+    def answer(question, *others):
+        stopped = unanswered(question, Resource.CTRL_C)
+        return stopped if question.samples == 1 else made_up(question, *others)
+
+    monkeypatch.setattr(plain_check, "answer", answer)
+    status, text = check("--json", capsys)
+    summaries = [row["description"] for row in json.loads(text)["four_properties"]["results"]]
+    assert (status, len(given)) == (3, 1)
+    assert summaries == [*["holds"] * 3, "undetermined (Ctrl-C was pressed)"]
 
 
 def test_too_many_cases_get_all_their_random_runs_and_are_not_checked(make_up, capsys) -> None:
@@ -118,8 +172,13 @@ def test_a_refused_question_is_not_checked(make_up, monkeypatch, capsys) -> None
         raise TooManyInstancesError
 
     make_up()
-    for name in "answer", "question_of_the_paper":
-        monkeypatch.setattr(plain_check, name, refuse)
+    made_up = plain_check.answer
+
+    def answer(question, *others):
+        return made_up(question, *others) if question.samples == 1 else refuse()
+
+    for name, refusing in ("answer", answer), ("question_of_the_paper", refuse):
+        monkeypatch.setattr(plain_check, name, refusing)
         status, text = check("", capsys)
         assert (status, text.count("not checked  the question is too large")) == (0, 4)
 
@@ -137,7 +196,7 @@ def test_ctrl_c_in_the_second_try_keeps_the_verdicts_of_the_first(make_up, monke
     brief = plain_check.answer
 
     def answer(question, limits, tell):
-        if limits.states is None:
+        if limits.states is None and question.samples == 2:
             return unanswered(question, Resource.CTRL_C)
         return brief(question, limits, tell)
 
@@ -147,9 +206,14 @@ def test_ctrl_c_in_the_second_try_keeps_the_verdicts_of_the_first(make_up, monke
     assert (status, verdicts) == (3, ["holds", "holds", "holds", "undetermined"])
 
 
-def test_only_the_limit_on_states_is_put_down_to_another_violation(make_up, capsys) -> None:
-    make_up("termination", Resource.SECONDS)
-    assert "cut short" not in check("", capsys)[1]
+@pytest.mark.parametrize(
+    ("stop", "is_cut_short"), [(Resource.SECONDS, True), (Resource.MEMORY, False)]
+)
+def test_only_the_limits_of_a_brief_try_are_put_down_to_another_violation(
+    stop, is_cut_short, make_up, capsys
+) -> None:
+    given = make_up("termination", stop)
+    assert ("cut short" in check("--max-seconds 600", capsys)[1], len(given)) == (is_cut_short, 1)
 
 
 def test_ctrl_c_starts_no_second_try(make_up, capsys) -> None:
@@ -162,7 +226,7 @@ def test_the_second_try_gives_the_reason_for_what_stays_undetermined(make_up, mo
     brief = plain_check.answer
 
     def answer(question, limits, tell):
-        if limits.states is not None:
+        if limits.states is not None or question.samples == 1:
             return brief(question, limits, tell)
         answered = unanswered(question, None)
         results = (replace(result, reason="no proof") for result in answered.results)
@@ -173,7 +237,7 @@ def test_the_second_try_gives_the_reason_for_what_stays_undetermined(make_up, mo
 
 
 def test_a_trace_that_cannot_be_written_is_refused_before_the_search(tmp_path, monkeypatch, capsys):
-    monkeypatch.delattr(search, "answer")
+    monkeypatch.delattr(plain_check, "answer")
     assert main(["check", "-n", "4", "-f", "1", "--trace", str(tmp_path / "no" / "run.json")]) == 2
     assert "there is no folder" in " ".join(capsys.readouterr().err.split())
 

@@ -36,6 +36,14 @@ check -n 4 -f 1 --workers 0               | --workers: must be at least 1, not 0
 check -n 4 -f 1 --trace no/out.itf.json   | cannot write no/out.itf.json: there is no folder no
 check -n 4 -f 1 --trace .                 | it is a folder
 check -n 4 -f 1 --prediction ?AAB         | did you mean --predictions?
+check -n 4 -f 1 --timeout 60              | did you mean --max-seconds?
+simulate -n 4 -f 1 --time-limit=60        | did you mean --max-seconds?
+trace validate x.itf.json --timeout 60    | did you mean --max-seconds?
+check -n 4 -f 1 --out run.json            | did you mean --trace?
+check -n 4 -f 1 -o run.json               | did you mean --trace?
+evaluate a.npy b.npy                      | did you mean --outputs a.npy b.npy?
+certify -f 1 'my a.npy' .                 | did you mean --outputs 'my a.npy' .?
+evaluate 3 0.5                            | 3 0.5; see poqi evaluate --help
 check -n 4 -f 1 --ray --engine full       | --ray needs the engine fast, not full
 check -n 30 -f 10                         | more than 100,000 combinations of predictions
 check -n 4 -f 1 --ballots 2               | --ballots applies only to --profile hardened

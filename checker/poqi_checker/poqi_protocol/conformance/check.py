@@ -12,7 +12,7 @@ from functools import cache, reduce
 from importlib import import_module
 from typing import NamedTuple, TypeAlias
 
-from poqi_checker.budget import bounded_by, check_budget
+from poqi_checker.budget import bounded_by, check_budget, show_part_done
 from poqi_checker.poqi_protocol.conformance.concrete_checks import (
     impure_function,
     refused_label,
@@ -376,7 +376,10 @@ def _all_of(
         with proof_lock(listed[0]):
             pass  # Only wait for a process that is making this proof.
     with proof_lock(kinds[0]):
-        return recalled_together() or _each_of(kinds, workers)
+        try:
+            return recalled_together() or _each_of(kinds, workers)
+        finally:
+            show_part_done("")
 
 
 def _each_of(kinds: Sequence[_Kind], workers: int) -> Proved | ForbiddenStep:
@@ -389,17 +392,27 @@ def _each_of(kinds: Sequence[_Kind], workers: int) -> Proved | ForbiddenStep:
 
     all_reads = list[ReadSet | None]()
     actions = frozenset[str]()
+    _show_done(0, kinds)
     with closing(in_order(recall_or_prove, kinds, workers, meanwhile=check_budget)) as results:
         for result in results:
             if isinstance(result, ForbiddenStep):
                 return result
             all_reads.append(result.reads)
             actions |= result.actions
+            _show_done(len(all_reads), kinds)
     if None in all_reads:
         return Proved(None, actions)
     reads = reduce(ReadSet.union, filter(None, all_reads))
     note_proof(_key_of(tuple(kinds)), reads, actions)
     return Proved(reads, actions)
+
+
+def _show_done(done: int, kinds: Sequence[_Kind]) -> None:
+    """Count the ``kinds`` in the progress line; each list has its own noun, as each counts anew."""
+    noun = "duties"
+    if isinstance(kinds[0], _VoteKind | _StartKind):
+        noun = "outcomes" if isinstance(kinds[0], _VoteKind) else "steps"
+    show_part_done(f"{done} of {len(kinds)} {noun}")
 
 
 def _recalled(subject: Hashable) -> Proved | None:

@@ -282,7 +282,8 @@ class PartialAnswer:
         """Show ``activity`` during a block, and bound that by the time limit plus ``grace``."""
 
         def tell(*_: int) -> None:
-            self._tell(replace(self._progress, kibibytes=occupied_kibibytes(), activity=activity))
+            shown = self.budget.work.with_part_done(activity)
+            self._tell(replace(self._progress, kibibytes=occupied_kibibytes(), activity=shown))
 
         seconds = None if self.limits.seconds is None else self.limits.seconds + grace
         self.budget = Budget(seconds=seconds, started=self._started, progress=tell)
@@ -327,11 +328,16 @@ class PartialAnswer:
         )
         names = tuple(dict.fromkeys((*known, *progress.violated)))
         question = self.question
-        subject = f"N={question.nodes}, f={question.faults}, {counted(question.samples, 'sample')}"
+        samples = counted(question.samples, "sample")
+        subject = f"N={question.nodes}, f={question.faults}, {samples}, network {question.network}"
         verdicts = {entry.name: self._name_verdict(entry) for entry in question.properties}
         verdicts |= dict.fromkeys(names, Verdict.VIOLATED.value)
         self._progress = replace(
-            progress, violated=names, subject=subject, verdicts=tuple(verdicts.items())
+            progress,
+            violated=names,
+            subject=subject,
+            verdicts=tuple(verdicts.items()),
+            samples=question.samples,
         )
         if self._report is not None:
             self._report(self._progress)

@@ -39,6 +39,7 @@ from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_checker.reasons import CausedByRules
 from poqi_checker.verdict import Verdict
 from poqi_common.words import counted
+from poqi_core.config import Config
 from poqi_core.node.state import initial
 from poqi_core.properties import Property, property_named
 
@@ -105,7 +106,7 @@ def _step_outside_the_proof(
     if question.adds_termination:  # One proof then serves for termination, too.
         config = replace(config, proofs=question.samples)
     with answer.working_on(_CONFORMANCE):
-        step = forbidden_step(config, answer.limits.workers)
+        step = _check_code(config, answer.limits)
     if step is not None:
         return step
     if answer.limits.retests_proof:
@@ -113,6 +114,13 @@ def _step_outside_the_proof(
         count = effort.runs_after_proof if is_at_its_size else effort.usual_runs
         answer.play(question, runs, count)
     return _contradiction(question, runs)
+
+
+def _check_code(config: Config, limits: Limits) -> ForbiddenStep | None:
+    if limits.later_proofs > config.proofs:
+        # If this check passes, it spares the next.  If it fails, the next may still pass.
+        forbidden_step(replace(config, proofs=limits.later_proofs), limits.workers)
+    return forbidden_step(config, limits.workers)
 
 
 def _tell_of_unproved_python(answer: PartialAnswer, question: Question) -> None:
@@ -124,7 +132,7 @@ def _tell_of_unproved_python(answer: PartialAnswer, question: Question) -> None:
         config = replace(config, proofs=question.samples)
     try:
         with answer.working_on(_CONFORMANCE, -spared):
-            step = forbidden_step(config, answer.limits.workers)
+            step = _check_code(config, answer.limits)
     except ExhaustedError:
         if answer.budget.exhausted is not Resource.SECONDS:
             raise

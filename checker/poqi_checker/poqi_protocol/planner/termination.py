@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
-from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
+from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, Work, bounded_by
 from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.conformance.check import (
     forbidden_step,
@@ -86,6 +86,7 @@ class _Termination:
         self._obstacles = obstacles
         self._is_brief = is_brief
         self._runs = RandomRuns(replace(question, drawn=True), question.properties)
+        self._work = Work()
         self._proved: list[Property] = []
         self._missed: ForbiddenStep | None = None
         self._lack = ""
@@ -94,7 +95,7 @@ class _Termination:
     def answer(self) -> QuestionResult:
         """Play the runs, and try the proof, until all is settled or a limit is reached."""
         started = time.monotonic()
-        budget = Budget(seconds=self._limits.seconds, progress=self._tell)
+        budget = Budget(seconds=self._limits.seconds, progress=self._tell, work=self._work)
         try:
             with bounded_by(budget):
                 self._settle()
@@ -118,10 +119,8 @@ class _Termination:
 
     def _tell(self, *_: int) -> None:
         if self._report is not None:
-            progress = Progress(0, 1, 0, 0, 0, 0)
-            self._report(
-                replace(progress, kibibytes=occupied_kibibytes(), activity="checking termination")
-            )
+            activity = self._work.with_part_done("checking termination")
+            self._report(Progress(0, 1, 0, 0, 0, occupied_kibibytes(), activity=activity))
 
     def _settle(self) -> None:
         question, effort = self._question, Effort(self._question)
