@@ -80,7 +80,7 @@ def test_without_the_rules_the_outputs_explain_the_records_and_arrivals(path, mo
     arrived = {
         (event.sender, node, event.message)
         for node, event, _ in trace.run.deliveries
-        if isinstance(event, Received) and event.sender in trace.run.honest
+        if isinstance(event, Received) and event.sender in trace.run.running
     }
     assert sorted(sendings(steps), key=repr) == sorted(arrived, key=repr)
 

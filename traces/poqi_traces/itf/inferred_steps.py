@@ -44,7 +44,10 @@ def inferred_steps(trace: Trace) -> list[ExecutedStep]:
         before, after = last.nodes[node], nodes[node]
         shown, record = last.records.get(node, Record()), records.get(node, Record())
         outputs = _outputs_today(trace.run.config, delivery, before, after)
-        if outputs is None or extend_record(shown, outputs, after, EVERY_FACET) != record:
+        has_record = node in trace.run.honest  # A node that can crash runs the rules without one.
+        if outputs is None or (
+            has_record and extend_record(shown, outputs, after, EVERY_FACET) != record
+        ):
             outputs = tuple(_outputs_from_records(shown, record))
             guessed.add(len(steps))
         steps.append(ExecutedStep(delivery, before, after, outputs, record))
