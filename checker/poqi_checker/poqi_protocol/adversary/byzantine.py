@@ -16,7 +16,7 @@ from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors, impostures
 from poqi_checker.poqi_protocol.assumptions.other_views import heeds_other_views, proposal_for
-from poqi_checker.poqi_protocol.assumptions.symmetry import ignores_quotes
+from poqi_checker.poqi_protocol.assumptions.quotes import may_heed_quotes
 from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
@@ -47,8 +47,8 @@ from poqi_core.step import step
 QUOTED_REWARDS = (Fraction(0), Fraction(1), Fraction(1000))
 """The values that liars put into the ``reward`` field of their messages.
 
-Nodes normally ignore that field, so the checker tries these values only if :func:`ignores_quotes`
-returns False.
+Nodes normally ignore that field, so the checker tries these values only if :func:`may_heed_quotes`
+returns True.
 """
 
 
@@ -246,7 +246,7 @@ def label_messages(instance: Instance) -> Iterator[Received]:
     """Yield the messages that faulty nodes can send in the published protocol."""
     # Nodes ignore a message's reward and a commit's own prediction, so one value for each is
     # enough, unless the protocol's code was edited.
-    heeded = not ignores_quotes(instance.config)
+    heeded = may_heed_quotes(instance.config)
     for node in instance.byzantine:
         for view in range(instance.start_view, instance.last_view + 1):
             for message in _of_view(instance, node, view):

@@ -410,12 +410,12 @@ def does_the_same(
     for event in walk.events():
         walk.state, outputs = step(walk.config, walk.state, event)
         copy, said = step(walk.config, copy, event_of(event))
-        if list(map(_bare, map(output_of, outputs))) != list(map(_bare, said)):
+        if list(map(without_quote, map(output_of, outputs))) != list(map(without_quote, said)):
             return False
     return True
 
 
-def _bare(output: Output) -> Output:
+def without_quote(output: Output) -> Output:
     """Return ``output`` with the reward stripped from its message, if it sends one."""
     return (
         replace(output, message=without_reward(output.message))

@@ -2,7 +2,8 @@
 
 from poqi_checker.composable import Setting, obstacle_in_options, obstacle_in_property
 from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors
-from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
+from poqi_checker.poqi_protocol.assumptions.other_views import heeds_other_views
+from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels, ignores_quotes
 from poqi_checker.poqi_protocol.compositional.independence import views_are_independent
 from poqi_checker.poqi_protocol.compositional.premises import broken_premise, meets_premises
 from poqi_checker.reasons import CausedByRules
@@ -28,8 +29,12 @@ def obstacle_in_rules(config: Config) -> str | None:
     """
     if not ignores_impostors(config):
         return CausedByRules("these rules heed messages from nodes that may not send them")
+    if not ignores_quotes(config):
+        return CausedByRules("these rules heed the rewards or labels that messages quote")
     if not (compares_labels(config) and views_are_independent(config)):
         return CausedByRules("these rules do not treat all labels, nodes or views alike")
     if not meets_premises(config):
         return CausedByRules(f"with these rules, {broken_premise(config)}")
+    if heeds_other_views(config):
+        return CausedByRules("these rules heed proposals of other views")
     return None

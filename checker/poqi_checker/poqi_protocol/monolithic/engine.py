@@ -10,7 +10,6 @@ from poqi_checker.engine.macro_steps import MacroSteps
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables, acyclic
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors
 from poqi_checker.poqi_protocol.monolithic.observers import (
     Facts,
     PropertyObserver,
@@ -18,9 +17,9 @@ from poqi_checker.poqi_protocol.monolithic.observers import (
     SignedObserver,
 )
 from poqi_checker.poqi_protocol.monolithic.premises import (
+    can_postpone_votes,
     counts_signers,
     ignored_events_have_no_effect,
-    lets_votes_wait,
 )
 from poqi_checker.poqi_protocol.monolithic.rounds import (
     KnownRounds,
@@ -55,8 +54,7 @@ def system_of(question: Question, instance: Instance, properties: Sequence[Prope
         lets_votes_wait=question.network == "asynchronous"
         and not (question.unreduced or reads_signers)
         and counts_signers(instance.config)
-        and ignores_impostors(instance.config)
-        and lets_votes_wait(instance.config),
+        and can_postpone_votes(instance.config),
     )
 
 

@@ -8,14 +8,15 @@ The search leaves out two kinds of lies:
 
 - A lie that changes no node at once.  Such a lie could only wait at the nodes.
 - A prepare or commit that a node only counts, until an honest node is in the same tally.  Liars
-  alone are no quorum, so the lie can as well come then.  This is the one *reduction*.
+  alone are no quorum, so the lie can as well come then.  This is the one *reduction*.  With edited
+  rules, it steps aside wherever such lies would change a next step (:mod:`.postponed_votes`).
 
 As every search does, it skips the messages that the rules say they ignore (:mod:`.premises`).
 """
 
 from collections import OrderedDict, defaultdict
-from collections.abc import Iterator, Sequence
-from functools import cache
+from collections.abc import Hashable, Sequence
+from functools import cache, partial
 from typing import NamedTuple
 
 from poqi_checker.budget import Budget, ExhaustedError, check_budget, count_work
@@ -25,18 +26,28 @@ from poqi_checker.poqi_protocol.adversary.byzantine import label_messages
 from poqi_checker.poqi_protocol.adversary.ordered_rounds import Move, OrderedRounds, Packet, World
 from poqi_checker.poqi_protocol.adversary.ordered_runs import fits_a_trace
 from poqi_checker.poqi_protocol.assumptions.other_views import heeds_other_views
+from poqi_checker.poqi_protocol.assumptions.sampling import results_in
 from poqi_checker.poqi_protocol.monolithic.node_events import WORK_OF_AN_EVENT, SharedRules
 from poqi_checker.poqi_protocol.monolithic.observers import RecordObserver
-from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
+from poqi_checker.poqi_protocol.monolithic.postponed_votes import (
+    PostponedVotes,
+    find_voters,
+    is_only_counted,
+)
+from poqi_checker.poqi_protocol.monolithic.premises import (
+    can_postpone_votes,
+    ignored_events_have_no_effect,
+)
+from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
 from poqi_checker.poqi_protocol.results.verdicts import Status
+from poqi_common.core_edits import edited_rules
 from poqi_core.history import Record, extend_record
 from poqi_core.interning import Numbering
 from poqi_core.messages.events import Event, Received
-from poqi_core.messages.message_types import LABEL_MESSAGES, Commit, Prepare, view_of
-from poqi_core.messages.prediction import label_of
-from poqi_core.node.counted_messages import senders
+from poqi_core.messages.message_types import LABEL_MESSAGES, view_of
+from poqi_core.node.early_messages import can_affect, is_ahead
 from poqi_core.node.state import NodeState, awaited_sample
-from poqi_core.node.step_outputs import AppliedRule, IgnoredEvent, Output
+from poqi_core.node.step_outputs import IgnoredEvent
 from poqi_core.properties import Property
 from poqi_core.runs.run import Delivery, Run
 
@@ -46,6 +57,14 @@ class _State(NamedTuple):
 
     world: World
     records: tuple[int, ...]
+
+
+class _Lies(NamedTuple):
+    """The lies for one state of a node; those of ``now`` are broadcast for its sake."""
+
+    now: list[int]
+    postponed: list[int]
+    ignored: list[int]
 
 
 class OrderedSearch:
@@ -65,7 +84,9 @@ class OrderedSearch:
         self.transitions = 0
         self._cases, self._properties = cases, properties
         first, config = cases[0], cases[0].config
-        self._reduces = reduces and len(first.byzantine) < config.quorum
+        has_few_liars = first.fault.forges and 0 < len(first.byzantine) < config.quorum
+        self._reduces = reduces and has_few_liars and can_postpone_votes(config)
+        self._is_edited = bool(edited_rules(config.readings.agree_on))
         self._skips_ignored = ignored_events_have_no_effect(config)
         self._rules = SharedRules(first.run("rounds", ()))
         self._rounds = OrderedRounds(self._rules, first.honest)
@@ -80,13 +101,16 @@ class OrderedSearch:
         self._is_cut_off = False
         self._without_trace: set[Property] = set()
         self._all_lies = list(label_messages(first)) if first.fault.forges else []
-        self._lies_left: dict[tuple[int | None, int], list[int]] = {}
-        """A node's state and view -> the lies that may still have an effect in that view."""
+        self._lies_left: dict[tuple[int | None, Hashable], list[int]] = {}
+        """A node's state and stage -> the lies that may still have an effect in that stage."""
+        self._stage = partial(PoqiSystem(first).stage, 0)
         self._lies_of_view = cache(self._list_lies_of_view)
         self._lies = cache(self._list_lies)
         self._split = cache(self._split_cases)
         self._observe = cache(self._extend_record)
-        self._ignores = cache(self._rounds.ignores)
+        self._ignores = cache(self._ignores_for_good)
+        self._postponed = cache(self._test_postponed)
+        self._can_follow = cache(self._lets_postponed_follow)
 
     def explore(self, budget: Budget) -> None:
         """Search until all states are visited, or all properties are violated.
@@ -131,19 +155,26 @@ class OrderedSearch:
 
     # The moves
 
-    def _list_moves(self, state: _State, cases: int) -> Iterator[tuple[Move, int]]:
-        """Yield each move, with those of the ``cases`` in which it is possible."""
+    def _list_moves(
+        self, state: _State, cases: int, *, postpones: bool = True
+    ) -> list[tuple[Move, int]]:
+        """Return each move, with those of the ``cases`` in which it is possible."""
         rounds, world = self._rounds, state.world
-        for index in rounds.list_deliverable(world):
-            yield rounds.deliver(world, index), cases
+        moves = [(rounds.deliver(world, index), cases) for index in rounds.list_deliverable(world)]
         if not world.due:
             awaited = tuple(awaited_sample(rounds.state_of(node)) for node in world.nodes)
             for rules, alike in self._split(awaited):
                 if cases & alike:
-                    yield rounds.begin_round(world, rules), cases & alike
-        if state != self._start:
-            for lie in sorted({lie for node in world.nodes for lie in self._lies(node.state)}):
-                yield rounds.broadcast(world, lie), cases
+                    moves.append((rounds.begin_round(world, rules), cases & alike))
+        if state == self._start:
+            return moves
+        of_nodes = [self._lies(node.state) for node in world.nodes]
+        now = {lie for lies in of_nodes for lie in lies.now}
+        moves += [(rounds.broadcast(world, lie), cases) for lie in sorted(now)]
+        if not postpones or (self._is_edited and not self._can_postpone(world, moves)):
+            later = {lie for lies in of_nodes for lie in lies.postponed} - now
+            moves += [(rounds.broadcast(world, lie), cases) for lie in sorted(later)]
+        return moves
 
     def _split_cases(self, awaited: tuple[int | None, ...]) -> list[tuple[SharedRules, int]]:
         """Group the cases by the labels of the ``awaited`` samples; each group has its rules."""
@@ -161,30 +192,34 @@ class OrderedSearch:
         }
         return [(self._rules.with_predictions_of(run), mask) for mask, run in runs.items()]
 
-    def _list_lies(self, state: int) -> list[int]:
-        """Return the lies that are broadcast for the sake of a node in ``state``."""
+    def _list_lies(self, state: int) -> _Lies:
+        """Sort the lies by what they do to a node in ``state``."""
         rules, before = self._rules, self._rules.states.values[state]
         tried = self._list_lies_to_try(state) if rules.is_within_limits(state) else []
         count_work(WORK_OF_AN_EVENT * len(tried))
-        lies, left = [], []
+        lies, left = _Lies([], [], []), []
         for lie in tried:
             event = rules.events.values[lie]
-            _, outputs = rules.step(before, event)
+            after, outputs = rules.step(before, event)
             reason = outputs[0].reason if isinstance(outputs[0], IgnoredEvent) else None
-            if reason is None and not self._can_come_later(before, event, outputs):
-                lies.append(lie)
+            if reason is not None:
+                lies.ignored.append(lie)
+            elif not results_in(outputs) and self._can_come_later(before, after, event):
+                lies.postponed.append(lie)
+            else:
+                lies.now.append(lie)
             if reason is None or not reason.lasts:
                 left.append(lie)
-        self._lies_left[state, before.view] = left
+        self._lies_left[state, self._stage(before)] = left
         return lies
 
     def _list_lies_to_try(self, state: int) -> list[int]:
-        """Return the lies of the node's view, except those that it has ignored for good."""
-        view = self._rules.states.values[state].view
-        earlier = self._rules.came_from.get(state), view
+        """Return the lies of the node's view, except those that it has ignored in this stage."""
+        node = self._rules.states.values[state]
+        earlier = self._rules.came_from.get(state), self._stage(node)
         if self._skips_ignored and earlier in self._lies_left:
             return self._lies_left[earlier]
-        return self._lies_of_view(view)
+        return self._lies_of_view(node.view)
 
     def _list_lies_of_view(self, view: int) -> list[int]:
         tries_all = not self._skips_ignored or heeds_other_views(self._cases[0].config)
@@ -195,19 +230,30 @@ class OrderedSearch:
                 lies.append(self._rules.events.number(lie))
         return lies
 
-    def _can_come_later(self, state: NodeState, lie: Event, outputs: Sequence[Output]) -> bool:
+    def _can_come_later(self, before: NodeState, after: NodeState, lie: Event) -> bool:
         """Return whether the node only counts ``lie``, in a tally without an honest node."""
-        log = state.log
-        match lie:
-            case Received(message=Prepare(label=label, final=final)):
-                tally = senders(log.prepares, label, label_of(final))
-            case Received(message=Commit(final=final)):
-                tally = senders(log.commits, label_of(final), label_of(final))
-            case _:
-                return False
-        if any(tally >> node & 1 for node in self._cases[0].honest):
+        if not (self._reduces and is_only_counted(before, after, lie)):
             return False
-        return self._reduces and all(isinstance(output, AppliedRule) for output in outputs)
+        voters = find_voters(before, lie)
+        return not any(voters >> node & 1 for node in self._cases[0].honest)
+
+    def _can_postpone(self, world: World, moves: Sequence[tuple[Move, int]]) -> bool:
+        """Return whether the postponed lies change nothing in ``world``, nor in its ``moves``."""
+        steps = (step for move, _ in moves for step in move.steps)
+        return all(self._postponed(node.state) for node in world.nodes) and all(
+            self._can_follow(step.state, step.event) for step in steps
+        )
+
+    def _test_postponed(self, state: int) -> PostponedVotes | None:
+        """Return the lies that are postponed in ``state``; None if they have an effect together."""
+        lies, events = self._lies(state), self._rules.events.values
+        node, config = self._rules.states.values[state], self._cases[0].config
+        votes = PostponedVotes(config, node, [events[lie] for lie in lies.postponed])
+        return votes if votes.stay_quiet(events[lie] for lie in lies.ignored) else None
+
+    def _lets_postponed_follow(self, state: int, event: int) -> bool:
+        votes = self._postponed(state)
+        return votes is not None and votes.can_follow(self._rules.events.values[event])
 
     def _state_after(self, state: _State, move: Move) -> _State:
         world, records = move.world, list(state.records)
@@ -228,6 +274,21 @@ class OrderedSearch:
                     kept.append(packet)
                     break
         return tuple(kept)
+
+    def _ignores_for_good(self, state: int, event: int) -> bool:
+        """Return whether a node ignores a message now, and by the tested premises also later."""
+        rules, config = self._rules, self._cases[0].config
+        if not rules.is_within_limits(state):
+            return True
+        node, received = rules.states.values[state], rules.events.values[event]
+        assert isinstance(received, Received)
+        if not can_affect(config, node, received.message):
+            return True
+        # A reason lasts only until the node gets a sample, or reaches the view of the message.
+        if node.prediction is None or is_ahead(node, received.message):
+            return False
+        first = rules.effect(state, event).outputs[0]
+        return isinstance(first, IgnoredEvent) and first.reason.lasts
 
     def _extend_record(self, record: int, state: int, event: int) -> int:
         effect, facets = self._rules.effect(state, event), self._observers[0].facets
@@ -267,7 +328,7 @@ class OrderedSearch:
         case, moves = 1 << index, []
         while state != self._start:
             before = next(origin for cases, origin in self._origins[state] if cases & case)
-            possible = (move for move, _ in self._list_moves(before, case))
+            possible = (move for move, _ in self._list_moves(before, case, postpones=False))
             moves.append(next(one for one in possible if self._state_after(before, one) == state))
             state = before
         number, deliveries = -1, []

@@ -10,10 +10,20 @@
 from collections import Counter
 from collections.abc import Hashable, Iterable
 from dataclasses import replace
+from functools import partial
 from random import Random
 
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.assumptions.sampling import Walk, passes_on_random_walks, results_in
+from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors
+from poqi_checker.poqi_protocol.assumptions.quotes import may_heed_quotes
+from poqi_checker.poqi_protocol.assumptions.sampling import (
+    ChangeOfEvent,
+    Walk,
+    passes_on_random_walks,
+    results_in,
+    unchanged,
+)
+from poqi_checker.poqi_protocol.assumptions.symmetry import requoted
 from poqi_checker.poqi_protocol.monolithic.signers import anonymous_message, anonymous_output
 from poqi_checker.poqi_protocol.monolithic.system import (
     HonestMessage,
@@ -35,10 +45,15 @@ _EVER = 10**6
 @cached_on_disk
 def ignored_events_have_no_effect(config: Config) -> bool:
     """Test on random runs whether a node that has ignored an event ignores its repeats, too."""
-    return passes_on_random_walks(replace(config, proofs=0), _ignores_repeated_events)
+    trial = partial(_ignores_repeated_events, requoted if _varies_quotes(config) else unchanged)
+    return passes_on_random_walks(replace(config, proofs=0), trial)
 
 
-def _ignores_repeated_events(walk: Walk, random: Random) -> bool:
+def _varies_quotes(config: Config) -> bool:
+    return not config.uses_evidence and may_heed_quotes(config)
+
+
+def _ignores_repeated_events(as_lie: ChangeOfEvent, walk: Walk, random: Random) -> bool:
     config, node = walk.config, walk.node
     predicted = ((0,) * config.nodes,) * (config.samples or 1)
     system = PoqiSystem(Instance(config, predicted, _EVER, ballots=_EVER))
@@ -58,11 +73,11 @@ def _ignores_repeated_events(walk: Walk, random: Random) -> bool:
         if again and has_effect(random.choice(again)):
             return False
         # Searches skip messages for other views, ballots and samples, so these must have no effect.
-        elsewhere = PossibleEvent(walk.elsewhere(), None)
+        elsewhere = PossibleEvent(as_lie(walk.elsewhere(), random), None)
         if slots is None or system.slot(elsewhere) not in slots:
             if has_effect(elsewhere):
                 return False
-        possible = PossibleEvent(event, None)
+        possible = PossibleEvent(as_lie(event, random), None)
         answer = system.step(node, walk.state, possible)
         if isinstance(answer, Outcome):
             if slots is not None and system.slot(possible) not in slots:
@@ -77,6 +92,12 @@ def _ignores_repeated_events(walk: Walk, random: Random) -> bool:
             if not system.heeds(node, walk.state, packet):
                 ignored.append((None, possible))
     return True
+
+
+def can_postpone_votes(config: Config) -> bool:
+    """Return whether a search may postpone the votes of liars."""
+    # The random votes of lets_votes_wait come from their authors, and all quote the same.
+    return not _varies_quotes(config) and ignores_impostors(config) and lets_votes_wait(config)
 
 
 @cached_on_disk

@@ -22,6 +22,7 @@ from poqi_checker.poqi_protocol.monolithic.observers import (
     Facts,
     observed_outputs,
 )
+from poqi_checker.poqi_protocol.monolithic.postponed_votes import is_only_counted
 from poqi_checker.poqi_protocol.monolithic.signers import anonymous_output, anonymous_state
 from poqi_checker.system import Ignored, Outcome, System
 from poqi_core.config import Config
@@ -288,7 +289,8 @@ class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
             if isinstance(received, Received) and can_wait(
                 self._config, self._faulty, state, received
             ):
-                return None
+                if self._config.uses_evidence or is_only_counted(state, after, received):
+                    return None
         return Outcome(after, sends, Facts(facts, after) if facts else None)
 
     def ignores_until_next_stage(self, output: Output) -> bool:
