@@ -236,7 +236,12 @@ def build_report(
         )
         if result.run is not None:
             trace = poqi_traces.record(
-                result.run, entry, profile=scope.profile, scope=sentence, command=this_command()
+                result.run,
+                entry,
+                profile=scope.profile,
+                scope=sentence,
+                command=this_command(),
+                is_ordered=question.is_ordered,
             )
             verdict = replace(verdict, trace=trace)
         verdicts.append(verdict)
