@@ -6,6 +6,8 @@
     python benchmarks/check.py --validate --repeats 3
     python benchmarks/check.py --lost-message
     python benchmarks/check.py --state-sets
+    python benchmarks/check.py --whole-question
+    python benchmarks/check.py --without-liars
     python benchmarks/check.py --ordered
     python benchmarks/check.py --nearby --beside OLD/.venv/bin/python
 
@@ -20,7 +22,8 @@ that end with all verdicts within 3.5 times its CPU time; with ``--beside``, its
 does so for TLC's validation of README's trace, and fails above 2.
 ``--lost-message`` does so for the table of ``synchronous`` with one lost message.
 ``--state-sets`` does so for ``--engine full`` in rounds, and fails if a question exceeds its bound.
-``--ordered`` does the same for ``--network ordered``.
+``--whole-question`` does the same for all 128 cases of README's bounds, in about half an hour;
+``--without-liars`` for the default methods in rounds; and ``--ordered`` for ``--network ordered``.
 """
 
 import argparse
@@ -32,7 +35,7 @@ from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 from statistics import median
-from tempfile import TemporaryDirectory
+from tempfile import TemporaryDirectory, TemporaryFile
 from time import perf_counter
 from typing import NamedTuple
 
@@ -111,23 +114,48 @@ NEARBY = (
 MOST_TIMES = 3.5
 """A nearby question counts as quick within so many times the CPU time of README's check."""
 
+
+class TimedQuestion(NamedTuple):
+    """A question, its verdict, and the most CPU time in units of README's check."""
+
+    options: str
+    verdict: str
+    bound: int
+    mebibytes: int = 1900
+
+
+NAMED_SAMPLES = "--reading name_sample=yes --property total-order"
+
 STATE_SETS = (
-    ("-n 4 --samples 1 --views 1 --property agreement", "holds", 2),
-    ("-n 4 --predictions AAB?,BBB? --property agreement", "violated", 2),
-    ("-n 3 --samples 2 --property total-order", "holds", 6),
-    ("-n 4 --predictions AAB? --property agreement", "holds", 6),
-    ("-n 4 --predictions AAB?,BBB? --reading name_sample=yes --property total-order", "holds", 25),
+    TimedQuestion("-n 4 --samples 1 --views 1 --property agreement", "holds", 2),
+    TimedQuestion("-n 4 --predictions AAB?,BBB? --property agreement", "violated", 2),
+    TimedQuestion("-n 3 --samples 2 --property total-order", "holds", 6),
+    TimedQuestion("-n 4 --predictions AAB? --property agreement", "holds", 6),
+    TimedQuestion(f"-n 4 --predictions AAB?,BBB? {NAMED_SAMPLES}", "holds", 4),
 )
-"""Questions for ``--engine full`` in rounds: the options, the verdict, and the most CPU time in
-units of README's check."""
+"""Questions for ``--engine full`` in rounds."""
+
+WHOLE_QUESTION = TimedQuestion(f"-n 4 --samples 2 {NAMED_SAMPLES}", "holds", 450, mebibytes=2860)
+"""All 128 cases of README's bounds, within 3 GB."""
+
+WITHOUT_LIARS = (
+    TimedQuestion(
+        f"-n 7 -f 2 {NONE} --predictions AAAAABB,BBBBBBB --property agreement,total-order",
+        "holds",
+        1,
+    ),
+    TimedQuestion(f"-n 6 {NONE} --predictions AAABBB,BBBBBB", "holds", 2),
+    TimedQuestion(f"-n 6 {CRASH} --samples 2 --property agreement --first", "violated", 3),
+)
+"""Questions for the default methods in rounds."""
 
 FOUR = "validity,agreement,integrity,total-order"
 
 ORDERED = (
-    ("-n 4 --reading name_sample=yes --property agreement", "violated", 3),
-    (f"-n 4 --reading own_vote=returned --property {FOUR}", "holds", 10),
+    TimedQuestion("-n 4 --reading name_sample=yes --property agreement", "violated", 3),
+    TimedQuestion(f"-n 4 --reading own_vote=returned --property {FOUR}", "holds", 10),
 )
-"""The same for ``--network ordered``, with two samples."""
+"""Questions for ``--network ordered``, with two samples."""
 
 COMPARED = (("AAA?", 1),)
 """Test cases for the ``full`` and ``reduced`` engines: ``(pattern, number of views)``."""
@@ -137,23 +165,34 @@ NUMBA_SPY = "import pathlib\npathlib.Path(__file__).with_name('loaded').touch()\
 
 
 class Timing(NamedTuple):
-    """The wall seconds of a command, the CPU seconds of all its processes, and its output."""
+    """The wall seconds of a command, the CPU seconds of all its processes, and its output.
+
+    Attributes:
+        mebibytes: the peak memory of its largest process.
+    """
 
     wall: float
     cpu: float
     printed: bytes
+    mebibytes: int
 
 
 def time_command(python: str, arguments: str, folder: str) -> Timing:
     """Run a command in ``folder``, which has its cache and comes first on its import path."""
     environment = os.environ | {"XDG_CACHE_HOME": str(Path(folder, "cache"))}
     started = perf_counter()
-    spent = sum(os.times()[2:4])
     words = [python, "-m", "poqi", *arguments.split()]
-    ran = subprocess.run(words, env=environment, cwd=folder, capture_output=True, check=False)
-    if ran.returncode not in (0, 1, 3) or not ran.stdout:
-        sys.exit(f"poqi {arguments} has failed:\n{ran.stderr.decode()}")
-    return Timing(perf_counter() - started, sum(os.times()[2:4]) - spent, ran.stdout)
+    with TemporaryFile() as out, TemporaryFile() as errors:
+        process = subprocess.Popen(words, env=environment, cwd=folder, stdout=out, stderr=errors)
+        _, status, used = os.wait4(process.pid, 0)
+        process.returncode = os.waitstatus_to_exitcode(status)
+        out.seek(0)
+        printed = out.read()
+        if process.returncode not in (0, 1, 3) or not printed:
+            errors.seek(0)
+            sys.exit(f"poqi {arguments} has failed:\n{errors.read().decode()}")
+    cpu = used.ru_utime + used.ru_stime
+    return Timing(perf_counter() - started, cpu, printed, used.ru_maxrss // 1024)
 
 
 def compile_bytecode(python: str, arguments: str, folder: str) -> None:
@@ -237,22 +276,22 @@ def time_table_of_sizes(command: str) -> None:
     print(f"poqi {command}: {table:.1f} s, {table / unit:.1f} times README's check ({unit:.1f} s)")
 
 
-def time_questions(shared: str, questions: Sequence[tuple[str, str, int]], words: str) -> None:
-    """Print the CPU time of each question beside its bound, with an empty cache and 2 GB."""
-    print(f"{'unit, s':>8}{'ratio':>7}{'bound':>7}{'states':>8}  {'verdict':<14}options")
-    common = f"check -f 1 {shared} --workers 1 --max-memory 1900 --json"
+def time_questions(shared: str, questions: Sequence[TimedQuestion], words: str) -> None:
+    """Print the CPU time of each question beside its bound, with an empty cache and one worker."""
+    print(f"{'unit, s':>8}{'ratio':>7}{'bound':>7}{'states':>9}{'MiB':>7}  {'verdict':<14}options")
     before, _ = measure_first_time(sys.executable, README)
     missed = []
-    for options, verdict, bound in questions:
+    for options, verdict, bound, mebibytes in questions:
         if words not in options:
             continue
+        arguments = f"check -f 1 {shared} --workers 1 --max-memory {mebibytes} --json {options}"
         with TemporaryDirectory() as folder:
-            timing = time_command(sys.executable, f"{common} {options}", folder)
+            timing = time_command(sys.executable, arguments, folder)
         after, _ = measure_first_time(sys.executable, README)
         unit, before = (before + after) / 2, after
         report = json.loads(timing.printed)
-        cells = f"{unit:8.1f}{timing.cpu / unit:7.1f}{bound:7}{report['states']:8,}"
-        print(f"{cells}  {report['verdict']:<14}{options}", flush=True)
+        cells = f"{unit:8.1f}{timing.cpu / unit:7.1f}{bound:7}{report['states']:9,}"
+        print(f"{cells}{timing.mebibytes:7,}  {report['verdict']:<14}{options}", flush=True)
         if report["verdict"] != verdict or timing.cpu > bound * unit:
             missed.append(options)
     if missed:
@@ -309,11 +348,17 @@ def main() -> None:
     parser.add_argument("--lost-message", action="store_true", help="time a table with one loss")
     parser.add_argument("--validate", action="store_true", help="time TLC on README's trace")
     parser.add_argument("--state-sets", action="store_true", help="time the engine full in rounds")
+    parser.add_argument("--whole-question", action="store_true", help="the same, for 128 cases")
+    parser.add_argument("--without-liars", action="store_true", help="time the default in rounds")
     parser.add_argument("--ordered", action="store_true", help="time the network ordered")
     options = parser.parse_args()
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
-    if options.state_sets:
-        time_questions("--network rounds --engine full", STATE_SETS, options.only)
+    if options.state_sets or options.whole_question:
+        timed = STATE_SETS if options.state_sets else [WHOLE_QUESTION]
+        time_questions("--network rounds --engine full", timed, options.only)
+        return
+    if options.without_liars:
+        time_questions("--network rounds", WITHOUT_LIARS, options.only)
         return
     if options.ordered:
         time_questions("--network ordered --samples 2", ORDERED, options.only)

@@ -1,5 +1,6 @@
 """Judge the properties on the records that :mod:`.state_sets` reaches, case by case."""
 
+import gc
 from collections.abc import Hashable, Sequence
 from dataclasses import replace
 
@@ -18,6 +19,9 @@ from poqi_core.properties import Property
 MOST_LOCAL_STATES = 1_000_000
 """With more local states than this, the next case begins anew, to bound the memory."""
 
+_MANY_LOCAL_STATES = 50_000
+"""So many take enough memory to be worth a run of the garbage collector."""
+
 
 class StateSetEngine:
     """The searches of consecutive cases, which share the rounds of single nodes.
@@ -29,10 +33,20 @@ class StateSetEngine:
     def __init__(self) -> None:
         self._known: dict[Hashable, NodeRounds] = {}
 
+    def close(self) -> None:
+        """Forget the rounds of earlier cases, and free their memory."""
+        is_large = self._count_local_states() > _MANY_LOCAL_STATES
+        self._known.clear()
+        if is_large:  # The caches form cycles, and would stay until the next ones are large too.
+            gc.collect()
+
+    def _count_local_states(self) -> int:
+        return sum(len(nodes.locals) for nodes in self._known.values())
+
     def build_search(self, instance: Instance, facets: Facet) -> StateSetSearch:
         """Return the search of a case, whose records have these ``facets``."""
-        if sum(len(nodes.locals) for nodes in self._known.values()) > MOST_LOCAL_STATES:
-            self._known.clear()
+        if self._count_local_states() > MOST_LOCAL_STATES:
+            self.close()
         run = instance.run("rounds", ())
         setting = replace(instance, predicted=()), instance.byzantine, instance.labels, facets
         if setting not in self._known:
