@@ -7,6 +7,7 @@ from typing import NamedTuple, TypeAlias
 
 from poqi_checker.budget import STOP_REASONS, Resource
 from poqi_checker.instance import Instance, pattern_text
+from poqi_checker.poqi_protocol.results.cross_checks import CrossCheck
 from poqi_checker.question import Question
 from poqi_checker.reasons import CausedByRules
 from poqi_checker.verdict import Verdict, in_one_line
@@ -160,6 +161,7 @@ class PropertyResult:
         states: the states that ``method`` visited for this verdict; None if it visited none, as a
             proof or a random run.  Properties that share a search each have its states.
         stopped_by: the limit that ``reason`` names; None if it names none.
+        cross_check: what the plain search has found of a ``holds`` by views, if it has run.
     """
 
     name: str
@@ -180,6 +182,7 @@ class PropertyResult:
     cited: str | None = field(default=None, compare=False)
     states: int | None = field(default=None, compare=False)
     stopped_by: Resource | None = field(default=None, compare=False)
+    cross_check: CrossCheck | None = field(default=None, compare=False)
 
     def __setstate__(self, stored: dict[str, object]) -> None:
         vars(self).update({"stored_engine": stored.pop("engine", "")}, **stored)
