@@ -1,6 +1,7 @@
 """Random runs of PoQI's protocol, for ``poqi simulate`` and :func:`poqi.simulate`."""
 
 import shlex
+from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -95,10 +96,10 @@ class SimulationReport(TableReport):
         self.scope = scope
         self.series = series
         self.simulated = simulated
-        self.notes = ()
+        self.notes = tuple(_note_early_ends(scope.question.samples, simulated))
         self.verdicts = [
             SimulationVerdict(
-                name=result.name, verdict=result.verdict, result=result, runs=simulated.runs
+                name=result.name, verdict=result.verdict, result=result, runs=simulated.all_runs
             )
             for result in simulated.results
         ]
@@ -130,7 +131,8 @@ class SimulationReport(TableReport):
         first = self.series.first
         runs = self.simulated.runs
         which = f"runs {first} to {first + runs - 1}" if runs else "no run"
-        return f"{which} of seed {self.series.seed}"
+        late = ", each beside one with late crashes" if self.simulated.late_runs else ""
+        return f"{which} of seed {self.series.seed}{late}"
 
     def describe_scope(self) -> str:
         """Return the scope as a sentence."""
@@ -164,7 +166,7 @@ class SimulationReport(TableReport):
     def build_table(self, *, is_verbose: bool = False) -> VerdictTable:
         """Return the table, with the seed and the counts."""
         scope, simulated = self.scope, self.simulated
-        speed = simulated.runs / max(simulated.seconds, 0.001)
+        speed = simulated.all_runs / max(simulated.seconds, 0.001)
         effort = (
             f"{self._name_runs()}: {counted(simulated.steps, 'step')}; "
             f"{counted(simulated.decided, 'sample')} decided by every honest node; "
@@ -175,7 +177,7 @@ class SimulationReport(TableReport):
             describe_protocol(scope),
             describe_faults(scope.question),
             [(describe_bounds(scope), [entry.as_row() for entry in entries])],
-            [effort],
+            [effort, *(f"note: {note}" for note in self.notes)],
             ["Finding nothing in random runs proves nothing."],
             order=describe_order(scope.question),
         )
@@ -187,10 +189,12 @@ class SimulationReport(TableReport):
             "seed": self.series.seed,
             "first_run": self.series.first,
             "runs": self.simulated.runs,
+            "late_runs": self.simulated.late_runs,
             "results": [entry.as_json(files.get(entry.name)) for entry in self.verdicts],
             "steps": self.simulated.steps,
             "decided_samples": self.simulated.decided,
             "seconds": round(self.simulated.seconds, 3),
+            "notes": self.notes,
             "scope": self.describe_scope(),
         }
 
@@ -210,6 +214,15 @@ def try_random_runs(request: SimulationRequest) -> SimulationReport:
         except QuestionError as error:
             raise CommandError(str(error)) from error
     return SimulationReport(Scope(request.question.profile, question), series, simulated)
+
+
+def _note_early_ends(samples: int, simulated: Simulated) -> Iterator[str]:
+    """Yield a note if most runs end within the first half of their ``samples``."""
+    if 2 * simulated.early_ends > simulated.runs:
+        yield (
+            f"most runs ended within the first half of their {samples} samples, so the later "
+            "samples were hardly tried"
+        )
 
 
 def _spell_predictions(run: Run) -> str:

@@ -1,6 +1,6 @@
 """What honest nodes predict in a random run, and which inputs their models get."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from random import Random
 
 from poqi_checker.instance import Instance
@@ -24,9 +24,8 @@ def draw_instance(question: Question, random: Random) -> Instance:
     """
     if question.predictions is not None:
         return question.instance(question.predictions)
-    nodes, labels, faulty = range(question.nodes), question.labels, question.byzantine
-    if faulty is None:
-        faulty = tuple(random.sample(nodes, question.faulty_count))
+    nodes, labels = range(question.nodes), question.labels
+    faulty = draw_faulty_nodes(question, random)
     honest = [node for node in nodes if node not in faulty]
     rows, usual = [], random.randrange(labels)
     lowest = int(question.leaves_label_to_liars and random.random() < 0.5)
@@ -34,14 +33,30 @@ def draw_instance(question: Question, random: Random) -> Instance:
         usual = (usual + random.choice((0, 1, 1, 1))) % labels
         few = min(question.faults, len(honest))
         sizes = 0, 0 if sample else few, few, len(honest) // 2, random.randint(0, len(honest))
-        row = dict.fromkeys(honest, usual)
-        for node in random.sample(honest, random.choice(sizes)) if labels > 1 else ():
-            row[node] = (usual + random.randrange(1, labels)) % labels
+        dissenters = random.choice(sizes) if labels > 1 else 0
+        row = draw_predictions(honest, usual, dissenters, labels, random)
         row = {node: lowest + label for node, label in row.items()}
         if question.allows_abstentions and random.random() < _WITH_ABSTENTIONS:
             row |= dict.fromkeys(random.sample(honest, random.randint(1, len(honest))), ABSTAINS)
         rows.append(tuple(map(row.get, nodes)))
     return question.instance(tuple(rows))
+
+
+def draw_faulty_nodes(question: Question, random: Random) -> tuple[int, ...]:
+    """Draw the faulty nodes, unless ``question`` fixes them."""
+    if question.byzantine is not None:
+        return question.byzantine
+    return tuple(random.sample(range(question.nodes), question.faulty_count))
+
+
+def draw_predictions(
+    honest: Sequence[int], usual: Label, dissenters: int, labels: int, random: Random
+) -> dict[int, Label]:
+    """Return node -> its label for one sample: ``usual``, except for so many ``dissenters``."""
+    row = dict.fromkeys(honest, usual)
+    for node in random.sample(honest, dissenters) if labels > 1 else ():
+        row[node] = (usual + random.randrange(1, labels)) % labels
+    return row
 
 
 class Inputs:

@@ -10,7 +10,8 @@ from poqi_checker.budget import check_budget, count_work
 from poqi_checker.poqi_protocol.results.counterexamples import RuleError, require_same_result
 from poqi_core.config import Config
 from poqi_core.history import Record
-from poqi_core.messages.events import Crash, Event, Received
+from poqi_core.messages.events import Crash, Event, Received, Sample
+from poqi_core.messages.prediction import Batch
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Output, Send
 from poqi_core.properties import Property
@@ -60,6 +61,16 @@ class RandomRun(NamedTuple):
     decided: int
     violated: frozenset[str]
     vacuous: frozenset[str]
+
+    @property
+    def ends_early(self) -> bool:
+        """True if no honest node begins a sample in the second half of the samples."""
+        begun = 0
+        for node, event, _ in self.run.deliveries:
+            if isinstance(event, Sample) and node in self.run.honest:
+                size = len(event.prediction.labels) if isinstance(event.prediction, Batch) else 1
+                begun = max(begun, event.index + size)
+        return 2 * begun <= len(self.run.predicted)
 
 
 class Player:

@@ -2,6 +2,7 @@
 
 Most runs go phase by phase (:mod:`.phases`).  A shape finds only what it was shaped for, so the
 others are uniform (:mod:`.uniform`).  The network ``ordered`` has its own (:mod:`.ordered_runs`).
+With crashes and more than two samples, late runs come beside these (:mod:`.late_crashes`).
 
 A run depends only on the seed and its number, so results do not depend on the number of processes.
 """
@@ -22,6 +23,11 @@ from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.adversary.ballots import BallotAdversary
 from poqi_checker.poqi_protocol.adversary.broadcast import RelayAdversary
 from poqi_checker.poqi_protocol.adversary.inputs import Inputs, draw_instance
+from poqi_checker.poqi_protocol.adversary.late_crashes import (
+    draw_late_instance,
+    has_late_runs,
+    play_late,
+)
 from poqi_checker.poqi_protocol.adversary.ordered_runs import play_in_order, up_to_ordered_violation
 from poqi_checker.poqi_protocol.adversary.phases import Adversary, play_by_phases
 from poqi_checker.poqi_protocol.adversary.player import (
@@ -64,6 +70,23 @@ def random_run(question: Question, seed: int, number: int, deadline: float = mat
     random = Random(f"{seed}:{number}")
     with bounded_by(Budget(seconds=deadline - time.monotonic())):
         return run_of(question, draw_instance(question, random), question.properties, random)
+
+
+def late_run(question: Question, seed: int, number: int, deadline: float = math.inf) -> RandomRun:
+    """Draw the late run that comes beside :func:`random_run` with the same arguments."""
+    random = Random(f"{seed}:{number}:late")
+    with bounded_by(Budget(seconds=deadline - time.monotonic())):
+        instance = draw_late_instance(question, random)
+        return late_run_of(question, instance, question.properties, random)
+
+
+def late_run_of(
+    question: Question, instance: Instance, properties: Sequence[Property], random: Random
+) -> RandomRun:
+    """Draw a run of ``instance`` in which nodes crash late, with the errors of :func:`run_of`."""
+    player = Player(instance.run(question.network, ()), properties)
+    play_late(player, instance, random)
+    return player.result()
 
 
 def run_of(
@@ -204,20 +227,29 @@ def _is_for_real_nodes(entry: Property) -> bool:
 
 
 class _PoqiRunSource(RunSource[Run]):
-    """Random runs of PoQI.  Each batch is one run, so that a run can be repeated by its number."""
+    """Random runs of PoQI.  Each batch is one run, so that a run can be repeated by its number.
+
+    A late run has the number of the run beside which it comes, so it displaces none.
+    """
 
     def __init__(self, question: Question) -> None:
         self._question = question
+        self._kinds = (random_run, late_run) if has_late_runs(question) else (random_run,)
 
     @contextmanager
     def batch(
         self, series: Series, number: int, counts: Counter[str]
     ) -> Iterator[Callable[[], Mapping[str, Run]]]:
         def draw_run() -> Mapping[str, Run]:
-            drawn = random_run(self._question, series.seed, number, series.deadline)
-            counts.update(steps=len(drawn.run.deliveries), decided=drawn.decided)
-            counts.update(f"vacuous {name}" for name in drawn.vacuous)
-            return dict.fromkeys(drawn.violated, drawn.run)
+            question, violating = self._question, dict[str, Run]()
+            runs = [draw(question, series.seed, number, series.deadline) for draw in self._kinds]
+            counts.update(late=len(runs) - 1, early_ends=int(all(one.ends_early for one in runs)))
+            for drawn in runs:
+                counts.update(steps=len(drawn.run.deliveries), decided=drawn.decided)
+                counts.update(f"vacuous {name}" for name in drawn.vacuous)
+                counts.update(f"violated {name}" for name in drawn.violated)
+                violating = dict.fromkeys(drawn.violated, drawn.run) | violating
+            return violating
 
         yield draw_run
 
@@ -250,10 +282,13 @@ class Simulated:
 
     Attributes:
         results: the result for each property, in the order of the question.
-        runs: the number of finished runs.
+        runs: the number of finished runs, without the late ones.
         steps: the number of events that had an effect, over all runs.
         decided: the number of samples that all honest nodes decided, over all runs.
         seconds: the wall-clock time.
+        late_runs: the number of late runs; there is one beside each run, or none at all.
+        early_ends: the number of runs that end within the first half of the samples, as does the
+            late run beside them.
     """
 
     results: tuple[SimulatedProperty, ...]
@@ -261,6 +296,13 @@ class Simulated:
     steps: int
     decided: int
     seconds: float
+    late_runs: int = 0
+    early_ends: int = 0
+
+    @property
+    def all_runs(self) -> int:
+        """The number of runs with the late ones; violations, steps and samples count all these."""
+        return self.runs + self.late_runs
 
     @property
     def verdict(self) -> Verdict:
@@ -280,13 +322,21 @@ def simulate(
     far.  ``progress`` is called with the number of finished runs.
     """
     drawn, results = draw_runs(_PoqiRunSource(question), series, progress), []
+    counts = drawn.counts
     for entry in question.properties:
         name = entry.name
-        result = SimulatedProperty(name, drawn.violations[name], drawn.counts[f"vacuous {name}"])
+        result = SimulatedProperty(name, counts[f"violated {name}"], counts[f"vacuous {name}"])
         if name in drawn.first:
             index, run = drawn.first[name]
             run = cut_at_violation(question, run, entry)
             result = result._replace(number=series.first + index, run=run)
         results.append(result)
-    steps, decided = drawn.counts["steps"], drawn.counts["decided"]
-    return Simulated(tuple(results), drawn.runs, steps, decided, time.monotonic() - series.started)
+    return Simulated(
+        tuple(results),
+        runs=drawn.runs,
+        steps=counts["steps"],
+        decided=counts["decided"],
+        seconds=time.monotonic() - series.started,
+        late_runs=counts["late"],
+        early_ends=counts["early_ends"],
+    )

@@ -19,6 +19,7 @@ from poqi_checker.poqi_protocol.adversary.forger import (
 )
 from poqi_checker.poqi_protocol.adversary.player import Player
 from poqi_core.messages.events import Crash, Event, Received, RoundEnded, Sample
+from poqi_core.messages.prediction import Label
 from poqi_core.node.state import NodeState, awaited_sample
 from poqi_core.node.step_outputs import IgnoredEvent, Send
 from poqi_core.protocols.running_timers import collection_timer, time_out
@@ -43,7 +44,7 @@ a round are lost, a timer still expires in the next round.
 
 def play_uniformly(player: Player, instance: Instance, random: Random) -> None:
     """Play a run to its end."""
-    kind = _Asynchronous if player.execution.rounds is None else _LockStep
+    kind = _Asynchronous if player.execution.rounds is None else LockStep
     kind(player, instance, random).play()
 
 
@@ -200,8 +201,11 @@ class _Asynchronous(_Schedule):
         return False
 
 
-class _LockStep(_Schedule):
+class LockStep(_Schedule):
+    """A random run in lock-step rounds."""
+
     def begin(self) -> None:
+        """Schedule the events of the first round."""
         self._quiet = self._delivered_before = 0
         self._begin_round()
 
@@ -217,8 +221,18 @@ class _LockStep(_Schedule):
         If a faulty node classifies a sample, its label is drawn at random.
         """
         if isinstance(event, Sample) and node not in self.instance.honest:
-            event = Sample(event.index, self.random.randrange(self.instance.labels))
+            event = Sample(event.index, self.draw_faulty_label(event.index))
         super().schedule(node, event)
+
+    def draw_faulty_label(self, sample: int) -> Label:
+        """Draw what a faulty node that follows the protocol predicts for ``sample``."""
+        return self.random.randrange(self.instance.labels)
+
+    def schedule_crashes(self) -> None:
+        """Draw the faulty nodes that crash in the new round."""
+        for node in self.execution.run.running[len(self.instance.honest) :]:
+            if not self._rounds.has_crashed(node) and self.random.random() < self.chances.crashes:
+                self.schedule(node, Crash())
 
     def _begin_round(self) -> None:
         """Schedule the events of the new round, except for lost messages."""
@@ -228,9 +242,7 @@ class _LockStep(_Schedule):
                 continue
             if not isinstance(event, RoundEnded):
                 self.schedule(node, event)
-        for node in self.execution.run.running[len(self.instance.honest) :]:
-            if not self._rounds.has_crashed(node) and self.random.random() < self.chances.crashes:
-                self.schedule(node, Crash())
+        self.schedule_crashes()
         for node in self.instance.honest:
             while self.can_forge and self.random.random() < self.chances.byzantine:
                 self.forge(node)

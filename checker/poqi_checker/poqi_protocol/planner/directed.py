@@ -7,6 +7,8 @@ and in which order, depends only on the question.
 A lost message can *split* the evidence of ``synchronous``: honest nodes then count different votes.
 That changes a label only near a tie.  So the next runs are *repeats*, which have the same seed and
 faulty nodes, and other predictions.
+
+Late runs (:mod:`..adversary.late_crashes`) come in addition to the runs that the planner asks for.
 """
 
 from collections import Counter
@@ -18,10 +20,12 @@ from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.adversary.inputs import draw_instance
-from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
+from poqi_checker.poqi_protocol.adversary.late_crashes import draw_late_instance, has_late_runs
+from poqi_checker.poqi_protocol.adversary.player import RandomRun, RuleRaisesError
 from poqi_checker.poqi_protocol.adversary.simulation import (
     cut_at_violation,
     draw_divided_instance,
+    late_run_of,
     run_of,
 )
 from poqi_checker.poqi_protocol.results.cache import has_passed, note_passes
@@ -37,6 +41,9 @@ _SAME_EVIDENCE = property_named("evidence-agreement")
 
 _REPEATS = 15
 """The number of repeats after a run that splits the evidence."""
+
+_RUNS_FOR_A_LATE_ONE = 4
+"""A late run comes after one in so many runs, as it takes about as long as these together."""
 
 
 class RandomRuns:
@@ -60,6 +67,7 @@ class RandomRuns:
         self.aim: Aim | None = None
         self.question = question
         self._draws = draw_cases(question)
+        self._late_draws = draw_cases(question, draw_late_instance)
         self._repeats_splits = _can_lose_votes(question) and question.predictions is None
         self._next_repeats: list[tuple[Instance, str]] = []
         self._repeats = 0
@@ -85,9 +93,13 @@ class RandomRuns:
         while self.runs < runs and not is_enough():
             left = [entry for entry in self.properties if entry.name not in self.violations]
             asked = [entry for entry in left if before[entry] <= self.runs]
-            predicted = self._play_next(asked).predicted_by_honest
-            if any(entry.premise(predicted) for entry in left):
-                self.played += 1
+            adds_late_run = has_late_runs(self.question) and self.runs % _RUNS_FOR_A_LATE_ONE == 0
+            instances = [self._play_next(asked)]
+            if adds_late_run:
+                instances.append(self._play_late(asked))
+            for instance in instances:
+                if any(entry.premise(instance.predicted_by_honest) for entry in left):
+                    self.played += 1
             survived |= {one: self.runs for one in asked if one.name not in self.violations}
         if self.error is None:
             _note_survival(
@@ -116,12 +128,31 @@ class RandomRuns:
         self.runs += 1
         if may_repeat and drawn is not None and _SAME_EVIDENCE.name in drawn.violated:
             self._plan_repeats(instance, seed)
-        for entry in asked:
-            if drawn is not None and entry.name in drawn.violated:
+        if drawn is not None:
+            self._keep_violations(instance, drawn, asked)
+        return instance
+
+    def _play_late(self, properties: Sequence[Property]) -> Instance:
+        """Draw the next late instance, and play its run if one of ``properties`` is open in it."""
+        instance, seed = next(self._late_draws)
+        left = [entry for entry in properties if entry.name not in self.violations]
+        if asked := [entry for entry in left if entry.premise(instance.predicted_by_honest)]:
+            try:
+                drawn = late_run_of(self.question, instance, asked, Random(seed))
+            except RuleRaisesError as error:
+                self.error = self.error or error
+            else:
+                self._keep_violations(instance, drawn, asked)
+        return instance
+
+    def _keep_violations(
+        self, instance: Instance, drawn: RandomRun, properties: Sequence[Property]
+    ) -> None:
+        for entry in properties:
+            if entry.name in drawn.violated:
                 run = cut_at_violation(self.question, drawn.run, entry)
                 confirm(run, entry)
                 self.violations[entry.name] = instance, run
-        return instance
 
     def _plan_repeats(self, instance: Instance, seed: str) -> None:
         same_faulty, random = replace(self.question, byzantine=instance.byzantine), Random(seed)
@@ -155,8 +186,10 @@ def _runs_survived(key: Hashable) -> int:
     return runs
 
 
-def draw_cases(question: Question) -> Iterator[tuple[Instance, str]]:
-    """Yield the instance and the seed of each run.
+def draw_cases(
+    question: Question, draw: Callable[[Question, Random], Instance] = draw_instance
+) -> Iterator[tuple[Instance, str]]:
+    """Yield the instance, as ``draw`` returns it, and the seed of each run.
 
     Each run of an instance is also among its first runs if only that instance is checked.  So a
     violation is found again at once.  For this to be true of repeats, their questions give the same
@@ -164,7 +197,7 @@ def draw_cases(question: Question) -> Iterator[tuple[Instance, str]]:
     """
     random, visits = Random(0), Counter[object]()
     while True:
-        instance = draw_instance(question, random)
+        instance = draw(question, random)
         key = instance.byzantine if _can_lose_votes(question) else instance.predicted
         visits[key] += 1
         yield instance, f"{key} {visits[key]}"
