@@ -8,7 +8,7 @@ from poqi.arguments.values import plain_value
 from poqi.checking.requests import CheckRequest, QuestionRequest, SimulationRequest, select_given
 from poqi_checker.instance import pattern_text
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
-from poqi_checker.question import Question
+from poqi_checker.question import Question, TooManyInstancesError
 from poqi_common.arguments import spell_flag
 from poqi_core.properties import Property
 from poqi_core.readings import PROFILES
@@ -39,12 +39,23 @@ def spell_check(question: QuestionRequest, command: str = "check", **settings: o
 
 def spell_command(request: CheckRequest | SimulationRequest) -> str:
     """Return the command that asks the same; empty if it would need a user's own property."""
-    if any(isinstance(entry, Property) for entry in request.question.properties):
+    if _has_own_property(request.question):
         return ""
     if isinstance(request, SimulationRequest):
         return spell_check(request.question, "simulate", **select_given(request.series))
     change = {"members": request.members, "stolen": request.stolen}
     return spell_check(request.question, "check", **change, **select_given(request.search))
+
+
+def explain_too_many_cases(question: QuestionRequest, error: TooManyInstancesError) -> str:
+    """Return the refusal of a search, with the command that goes on in random runs."""
+    if _has_own_property(question):
+        return str(error)
+    return f"{error}:\n  {spell_check(question, 'simulate')}"
+
+
+def _has_own_property(question: QuestionRequest) -> bool:
+    return any(isinstance(entry, Property) for entry in question.properties)
 
 
 def spell_violation(profile: str, question: Question, result: PropertyResult) -> str | None:
