@@ -124,7 +124,12 @@ class SimulationReport(TableReport):
         entry = next(entry for entry in self.scope.question.properties if entry.name == result.name)
         sentence = self.describe_scope()
         return poqi_traces.record(
-            result.run, entry, profile=self.scope.profile, scope=sentence, command=this_command()
+            result.run,
+            entry,
+            profile=self.scope.profile,
+            scope=sentence,
+            command=this_command(),
+            is_ordered=self.scope.question.is_ordered,
         )
 
     def _name_runs(self) -> str:
