@@ -26,8 +26,9 @@ from poqi.checking.question_warnings import ALREADY_WARNED, IN_COMPARISON
 from poqi.checking.requests import QuestionRequest, RuleComparisonRequest, select_given
 from poqi_common.core_edits import find_differences, have_same_rules
 from poqi_common.errors import CommandError, Exit
-from poqi_common.progress import environment_of_part
-from poqi_common.terminal import columns
+from poqi_common.progress import TaskProgress, environment_of_part
+from poqi_common.terminal import columns, print_message
+from poqi_core.version import __version__
 
 CORE = Path(poqi_core.__path__[0]).resolve()
 """Folder with the rules of the protocol."""
@@ -41,6 +42,19 @@ _OFFER_OF_TRACE = re.compile(r"\s+--trace\s+FILE\s+saves\s[^.]+\.")
 """The sentence in which a check offers an option that ``poqi compare`` does not have."""
 
 
+_CRASH = re.compile(
+    r"internal error: (?P<internal>.*); please report it"
+    r"|^Traceback \(most recent call last\):$(?s:.*)^(?P<last>\S.*)$",
+    re.MULTILINE,
+)
+"""How a command, or else Python, reports an exception that nothing expects."""
+
+_PATH = re.compile(r" \([^()]*\.py(, line \d+)?\)")
+"""The place of an exception, which is in a temporary folder or in the checker."""
+
+_VERSION = re.compile(r'^__version__ = "(.+)"', re.MULTILINE)
+
+
 @dataclass(frozen=True)
 class ComparedRules:
     """One side of the comparison.
@@ -50,11 +64,13 @@ class ComparedRules:
         core: folders to put first on the import path, which selects another version of
             ``poqi_core``; empty for the current version.
         warns: whether the check prints its warnings, which one check of a comparison does.
+        copy: the folder that the user has named, if these rules are a copy of ``poqi_core`` alone.
     """
 
     options: Sequence[str]
     core: Sequence[Path] = ()
     warns: bool = False
+    copy: str | None = None
 
     def find_edits(self) -> set[str]:
         """Return the places at which the user's rules are known to differ from these."""
@@ -130,7 +146,30 @@ class ComparedRules:
             environment["COLUMNS"] = str(columns())
         # With -P, Python imports nothing from the working folder.
         command = [sys.executable, "-P", "-m", "poqi", "check", *self.options, *options]
-        return subprocess.run(command, env=environment, stdout=subprocess.PIPE)
+        if self.copy is None:
+            return subprocess.run(command, env=environment, stdout=subprocess.PIPE)
+        with TaskProgress("checking the unchanged rules"):
+            checked = subprocess.run(command, env=environment, capture_output=True)
+        said = checked.stderr.decode(errors="replace")
+        # The same check has worked with the user's rules, so the copy is the cause.
+        if not checked.stdout and (crash := _CRASH.search(said)):
+            raise CommandError(_explain_unfit_copy(self.copy, crash["internal"] or crash["last"]))
+        if said:
+            print_message(said.removesuffix("\n"), sys.stderr)
+        return checked
+
+
+def _explain_unfit_copy(copy: str, error: str) -> str:
+    """Return the refusal of a copy of the core with which a check has raised ``error``."""
+    release = None
+    with suppress(OSError, ValueError):
+        release = _VERSION.search(Path(copy, "version.py").read_text(encoding="utf-8"))
+    origin = f", the core of PoQI {release[1]}" if release and release[1] != __version__ else ""
+    return (
+        f"there is nothing to compare, as PoQI {__version__} cannot run {copy}{origin} "
+        f"({_PATH.sub('', error)}); give --unchanged a commit, which brings its own checker, or a "
+        f"copy of the core of {__version__}"
+    )
 
 
 @contextmanager
@@ -155,7 +194,9 @@ def open_both_rules(
                 "is installed with pip install -e, or name another one with --unchanged; for the "
                 "published and the repaired protocol, run poqi compare --paper"
             )
-        yield ComparedRules(unchanged, core), ComparedRules(yours)
+        named = request.unchanged
+        copy = named if named is not None and _is_core(Path(named)) else None
+        yield ComparedRules(unchanged, core, copy=copy), ComparedRules(yours)
 
 
 def names_same_rules(named: str | None) -> bool:
