@@ -1,6 +1,5 @@
 """Functions :func:`poqi.check` and :func:`poqi.simulate`, and their results."""
 
-from base64 import b64encode
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from html import escape
@@ -34,6 +33,7 @@ from poqi_common.terminal import table
 from poqi_core.properties import Property
 from poqi_core.readings import profile_named
 from poqi_traces import OwnTrace, Trace
+from poqi_traces.display import draw, draw_for_notebook, summarize
 
 GivenProperties: TypeAlias = str | Property | Iterable[str | Property]
 """One property or several, each by its name or as an object."""
@@ -63,9 +63,7 @@ class Counterexample:
 
     def svg(self) -> str:
         """Draw the run as a sequence diagram, and return it as SVG."""
-        if isinstance(self.trace, OwnTrace):
-            return poqi_traces.own_svg(self.trace)
-        return poqi_traces.svg(self.trace)
+        return draw(self.trace)
 
     def save(self, path: str | Path) -> None:
         """Write the run to a file, overwriting any existing one.
@@ -101,19 +99,11 @@ class Counterexample:
             return poqi_traces.own_html(self.trace)
         return poqi_traces.html(self.trace)
 
-    def _headline(self) -> str:
-        if isinstance(self.trace, OwnTrace):
-            return self.trace.headline
-        return poqi_traces.headline(self.trace)
-
     def __repr__(self) -> str:
-        return f"<Counterexample: {self._headline()}; see show()>"
+        return f"<Counterexample: {summarize(self.trace)}; see show()>"
 
     def _repr_html_(self) -> str:
-        # An <img> keeps the drawing's styles from leaking into the notebook.
-        picture = b64encode(self.svg().encode()).decode()
-        words = escape(self._headline())
-        return f'<img alt="{words}" src="data:image/svg+xml;base64,{picture}">'
+        return draw_for_notebook(self.trace)
 
 
 @dataclass(frozen=True, repr=False)

@@ -112,7 +112,9 @@ def test_no_drawn_list_loses_a_verdict_or_says_holds_beside_a_violation_with_two
             if subjects[subject] == 2 and word == "violated"
         }
         assert listed == {
-            line: word for line, word in known.items() if word == "violated" or line not in overturned
+            line: word
+            for line, word in known.items()
+            if word == "violated" or line not in overturned
         }
 
 

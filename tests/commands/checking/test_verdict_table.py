@@ -215,3 +215,14 @@ def test_each_part_joins_its_line_if_that_has_at_most_80_columns(width: int, fit
     assert lines(row, pointer=pointer)[5:] == (
         [f"1 holds. {pointer}"] if fits else [pointer, "1 holds."]
     )
+
+
+@pytest.mark.parametrize(
+    ("command", "options"), [("check", SMALL), ("simulate", f"{SMALL} --runs 1")]
+)
+def test_the_help_names_the_properties_of_the_table(command, options, monkeypatch, capsys) -> None:
+    monkeypatch.setenv("COLUMNS", "1000")
+    main([command, "--help"])
+    named = re.search(r"default for paper: (.*)\)", capsys.readouterr().out)[1]
+    main([command, *options.split(), "--workers", "1"])
+    assert named.split(", ") == [row[0] for row in rows_of(capsys.readouterr().out)]

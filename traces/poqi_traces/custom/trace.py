@@ -17,6 +17,7 @@ from poqi_common.words import counted, joined
 from poqi_core.version import __version__, too_new_error
 from poqi_traces.custom.fields import fields_of, is_array, without_addresses
 from poqi_traces.custom.signatures import with_short_signatures
+from poqi_traces.display import DisplayedTrace
 from poqi_traces.itf.codec import AnyValue, Json, by_name, decode, encode, parse, written
 from poqi_traces.trace import TraceError
 
@@ -173,8 +174,8 @@ class ToldRun(NamedTuple):
                 yield f"{name} sent {joined(last[name])} in vain"
 
 
-@dataclass(frozen=True)
-class OwnTrace:
+@dataclass(frozen=True, repr=False)
+class OwnTrace(DisplayedTrace):
     """A run of a custom protocol, and the property that the run violates.
 
     Attributes:
