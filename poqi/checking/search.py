@@ -12,13 +12,14 @@ from poqi.checking.question_warnings import IN_COMPARISON, find_warnings, note_s
 from poqi.checking.report import TableReport
 from poqi.checking.requests import CheckRequest
 from poqi.checking.scope import Scope
+from poqi.checking.spelling import explain_too_many_cases
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.planner.omitted import judge_omitted
 from poqi_checker.poqi_protocol.planner.second_sample import try_second_sample
 from poqi_checker.progress import Progress, SearchProgress
-from poqi_checker.question import Question
+from poqi_checker.question import Question, TooManyInstancesError
 from poqi_common.errors import CommandError
 from poqi_common.interrupt import ctrl_c_of_a_command
 from poqi_common.output import FileKind, check_writable
@@ -47,6 +48,8 @@ def search(
         return check_members(request)
     try:
         return _answer_question(request, warn, keeps_runs)
+    except TooManyInstancesError as error:
+        raise CommandError(explain_too_many_cases(request.question, error)) from error
     except QuestionError as error:
         raise CommandError(str(error)) from error
 
