@@ -11,8 +11,8 @@ from poqi.arguments.calls import call_from_python, warn_at_call
 from poqi.arguments.nodes import list_members, list_nodes, split_items
 from poqi.arguments.readings import GivenReadings, list_readings
 from poqi.checking.coverage import add_coverage
+from poqi.checking.default_report import DefaultReport
 from poqi.checking.paper_question import SAMPLES
-from poqi.checking.plain_check import PlainReport
 from poqi.checking.question_warnings import warn_of_second_sample
 from poqi.checking.report import TableReport
 from poqi.checking.requests import (
@@ -362,7 +362,7 @@ def check(
     if report.is_interrupted:
         raise KeyboardInterrupt
     command = spell_command(request)
-    if isinstance(report, PlainReport):
+    if isinstance(report, DefaultReport):
         result = _build_default_result(report, command)
     else:
         result = _build_result(report, command)
@@ -477,7 +477,7 @@ def _build_run(trace: Trace | OwnTrace, command: str) -> Counterexample:
     return Counterexample(replace(trace, origin=trace.origin._replace(command=command)))
 
 
-def _build_default_result(report: PlainReport, command: str) -> CheckResult:
+def _build_default_result(report: DefaultReport, command: str) -> CheckResult:
     result = replace(
         _build_result(report, command),
         four_properties=replace(_build_result(report.four, command), heading=report.four_heading),

@@ -3,7 +3,7 @@
 import sys
 from collections.abc import Iterable, Iterator
 
-from poqi.checking.plain_check import PlainReport
+from poqi.checking.default_report import DefaultReport
 from poqi.checking.question_report import QuestionReport
 from poqi.checking.report import CheckReport
 from poqi_checker.provable import count_nodes_needed, obstacle_to_termination
@@ -80,8 +80,8 @@ def warn_of_second_sample(report: CheckReport, *, fields: str | None, status: st
     """
     if not isinstance(report, QuestionReport) or not (names := report.overturned):
         return []
-    # The status of a plain check includes the four properties, with two samples.
-    misleading = [*filter(None, [fields, None if isinstance(report, PlainReport) else status])]
+    # The status of the default check includes the four properties, with two samples.
+    misleading = [*filter(None, [fields, None if isinstance(report, DefaultReport) else status])]
     verb = "are" if names[1:] else "is"
     warning = f"with {spell_argument('samples', 2)}, {joined(names)} {verb} violated"
     if misleading:

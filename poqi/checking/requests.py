@@ -249,7 +249,7 @@ class CheckRequest:
         return self.question.properties
 
     @property
-    def is_plain(self) -> bool:
+    def is_default(self) -> bool:
         """True if only a protocol and limits are named, so that the paper's properties lead."""
         has_usual_engine = self.search.engine == Question.engine and self.ray is None
         return has_usual_engine and select_given(self.question).keys() <= _OF_THE_PROTOCOL

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import replace
 
-from poqi.checking.plain_check import run_default_check
+from poqi.checking.default_check import run_default_check
 from poqi.checking.question_report import QuestionReport, build_report
 from poqi.checking.question_warnings import IN_COMPARISON, find_warnings, note_single_node
 from poqi.checking.report import TableReport
@@ -79,7 +79,7 @@ def _answer_question(
         stack.enter_context(ctrl_c_of_a_command())
         progress = stack.enter_context(SearchProgress(lists_verdicts=is_alone))
         limits = limits.since(started)
-        if request.is_plain:
+        if request.is_default:
             return run_default_check(request.question.profile, question, limits, progress.report)
         return _check_as_asked(request, question, limits, progress.report)
 

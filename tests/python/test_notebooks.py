@@ -11,7 +11,7 @@ import pytest
 
 import poqi
 import poqi_traces
-from poqi.checking import plain_check
+from poqi.checking import default_check
 from poqi.checking.requests import CheckRequest
 from poqi.main import main
 from poqi_checker.question import properties_named
@@ -34,7 +34,7 @@ def check_quietly(nodes: int, faults: int) -> poqi.CheckResult:
 @pytest.fixture
 def ask_beside_the_four(monkeypatch):
     """Return a function that lets the four hold, and names the properties below them."""
-    answer, build = plain_check.answer, CheckRequest.build_question
+    answer, build = default_check.answer, CheckRequest.build_question
 
     def let_the_four_hold(question, *others):
         if question.samples == 1:
@@ -43,7 +43,7 @@ def ask_beside_the_four(monkeypatch):
 
     def patch(names: str) -> None:
         asked = properties_named([names])
-        monkeypatch.setattr(plain_check, "answer", let_the_four_hold)
+        monkeypatch.setattr(default_check, "answer", let_the_four_hold)
         monkeypatch.setattr(
             CheckRequest, "build_question", lambda one: replace(build(one), properties=asked)
         )

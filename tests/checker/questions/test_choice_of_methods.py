@@ -163,7 +163,7 @@ def test_an_argument_needs_a_run_in_which_silent_nodes_let_the_others_decide() -
 
 
 @pytest.mark.parametrize("names", [["termination"], ["agreement", "termination"]])
-def test_termination_by_name_has_the_verdict_of_the_plain_check(names: list[str]) -> None:
+def test_termination_by_name_has_the_verdict_of_the_default_check(names: list[str]) -> None:
     result = answer(asked(*names), LIMITS).results[-1]
     assert (result.verdict, result.method) == (Verdict.HOLDS, CheckMethod.DUTIES)
     assert result.reason == termination.ASSUMPTION

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from poqi.checking import plain_check, question_report, search
+from poqi.checking import default_check, question_report, search
 from poqi.checking.follow_ups import find_follow_ups
 from poqi.main import main
 from poqi_checker.budget import Limits, Resource
@@ -139,7 +139,7 @@ def test_no_runs_follow_a_violation_another_property_ctrl_c_or_the_shipped_proof
 def test_the_runs_follow_the_default_and_change_no_verdict(options, is_tried, monkeypatch, capsys):
     monkeypatch.setattr(question_report, "failure_notes", lambda *_: ())  # They test the rules.
     violated = answer_all(AGREEMENT, Verdict.VIOLATED)
-    for module in search, plain_check:
+    for module in search, default_check:
         monkeypatch.setattr(module, "answer", lambda question, *_: answer_all(question))
         monkeypatch.setattr(module, "try_second_sample", lambda *_: violated)
     assert main(["check", "-n", "4", "-f", "1", "--json", *shlex.split(options)]) == 0

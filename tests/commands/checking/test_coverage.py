@@ -124,7 +124,7 @@ def test_the_counts_are_the_only_change_of_json_and_of_python(few_runs, monkeypa
 
 
 @pytest.mark.slow
-def test_a_plain_check_saves_a_run_with_two_samples_up_to_the_rule(tmp_path, capsys) -> None:
+def test_the_default_check_saves_a_run_with_two_samples_up_to_the_rule(tmp_path, capsys) -> None:
     file = tmp_path / "rule.json"
     assert check("-n 4 -f 1 --coverage most-honest --trace", file) == 1
     out = capsys.readouterr().out

@@ -86,7 +86,7 @@ def test_both_questions_of_a_comparison_stop_without_a_proof(options, monkeypatc
         return replace(unanswered(question, None), forbidden_step=step, random_runs=7)
 
     monkeypatch.setattr("poqi_checker.poqi_protocol.planner.postponed.ask_in_order", lambda _: None)
-    monkeypatch.setattr("poqi.checking.plain_check.answer", answer)
+    monkeypatch.setattr("poqi.checking.default_check.answer", answer)
     assert main(["check", "-n", "4", "-f", "1", "--profile", "hardened", "--json", *options]) == 3
     four = json.loads(capsys.readouterr().out)["four_properties"]["results"]
     assert asked == {(1, bool(options)), (2, bool(options))}

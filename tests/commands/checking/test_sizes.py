@@ -172,7 +172,7 @@ def test_the_last_line_shows_the_first_violation(capsys) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("profile", ["paper", *in_soak("experiments", "synchronous")])
-def test_a_row_has_the_four_verdicts_of_the_plain_check(profile, capsys) -> None:
+def test_a_row_has_the_four_verdicts_of_the_default_check(profile, capsys) -> None:
     check(f"-n 3,4 -f 1 --profile {profile} --json --max-seconds 500")
     rows = [json.loads(line) for line in capsys.readouterr().out.splitlines()]
     for nodes, row in zip((3, 4), rows, strict=True):

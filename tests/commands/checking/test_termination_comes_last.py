@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from poqi.checking import plain_check, search
+from poqi.checking import default_check, search
 from poqi.checking.requests import CheckRequest, QuestionRequest, SearchSettings
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.planner import termination
@@ -39,7 +39,7 @@ def script(monkeypatch) -> SimpleNamespace:
         answered = found(question, results=(holding("termination"),), missed_duty=STEP)
         return SimpleNamespace(answer=lambda: answered)
 
-    for module in search, plain_check:
+    for module in search, default_check:
         monkeypatch.setattr(module, "answer", answer)
     monkeypatch.setattr(termination, "_Termination", prove)
     monkeypatch.setattr(SearchProgress, "report", lambda _, now: script.told.append(now))

@@ -11,7 +11,7 @@ import pytest
 
 import poqi
 import poqi_traces
-from poqi.checking import plain_check, report
+from poqi.checking import default_check, report
 from poqi.checking.verdict_table import Row, VerdictTable, format_table
 from poqi.main import main
 from poqi_core.properties import OF_THE_PAPER
@@ -170,14 +170,14 @@ def test_ctrl_c_while_the_run_is_saved_loses_no_verdict(check, monkeypatch) -> N
 
 
 def test_ctrl_c_between_the_two_groups_keeps_the_four(check, monkeypatch) -> None:
-    answer = plain_check.answer
+    answer = default_check.answer
 
     def answer_and_interrupt(*asked):
         answered = answer(*asked)
         signal.raise_signal(signal.SIGINT)
         return answered
 
-    monkeypatch.setattr(plain_check, "answer", answer_and_interrupt)
+    monkeypatch.setattr(default_check, "answer", answer_and_interrupt)
     before = signal.getsignal(signal.SIGINT)
     try:
         status, out, _ = check("-n 2 -f 0")

@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 import poqi
-from poqi.checking import plain_check, question_report, search
+from poqi.checking import default_check, question_report, search
 from poqi.checking.paper_question import question_of_the_paper
 from poqi.checking.verdicts import build_verdict
 from poqi.main import main
@@ -20,7 +20,7 @@ from poqi_checker.question import TooManyInstancesError
 from poqi_checker.verdict import Verdict
 from poqi_core.readings import PROFILES
 
-BRIEF = plain_check.MOST_STATES
+BRIEF = default_check.MOST_STATES
 CUT_SHORT = "undetermined cut short, as another property is violated"
 AT_LIMIT = "undetermined the state limit was reached"
 
@@ -42,7 +42,7 @@ def make_up(monkeypatch):
     """
     monkeypatch.setenv("COLUMNS", "1000")
     monkeypatch.setattr(question_report, "failure_notes", lambda *_: ())  # They test the rules.
-    monkeypatch.setattr(plain_check, "try_second_sample", lambda *_: None)
+    monkeypatch.setattr(default_check, "try_second_sample", lambda *_: None)
 
     def patch(violated: str = "", stop: Resource = Resource.STATES) -> list[Limits]:
         given = []
@@ -57,7 +57,7 @@ def make_up(monkeypatch):
                 return answer_with(question, verdicts)
             return answer_with(question, verdicts | {"total-order": Verdict.UNDETERMINED}, stop)
 
-        monkeypatch.setattr(plain_check, "answer", answer)
+        monkeypatch.setattr(default_check, "answer", answer)
         return given
 
     return patch
@@ -112,27 +112,27 @@ def test_without_time_the_four_get_no_second_try(make_up) -> None:
 )
 def test_the_four_come_first_and_their_rest_last(violated, order, make_up, monkeypatch, capsys):
     make_up(violated)
-    made_up, asked = plain_check.answer, []
+    made_up, asked = default_check.answer, []
 
     def answer(question, *others):
         asked.append(question.samples)
         return made_up(question, *others)
 
-    monkeypatch.setattr(plain_check, "answer", answer)
-    monkeypatch.setattr(plain_check, "try_second_sample", lambda *_: asked.append("runs"))
+    monkeypatch.setattr(default_check, "answer", answer)
+    monkeypatch.setattr(default_check, "try_second_sample", lambda *_: asked.append("runs"))
     check("", capsys)
     assert asked == order
 
 
 def test_the_progress_of_one_sample_names_what_two_violate(make_up, monkeypatch, capsys) -> None:
     make_up("agreement")
-    made_up, shown = plain_check.answer, []
+    made_up, shown = default_check.answer, []
 
     def answer(question, limits, tell):
         tell(Progress(0, 1, 0, 0, 0, 0, ("termination",) if question.samples == 1 else ()))
         return made_up(question, limits, tell)
 
-    monkeypatch.setattr(plain_check, "answer", answer)
+    monkeypatch.setattr(default_check, "answer", answer)
     monkeypatch.setattr(SearchProgress, "report", lambda _, now: shown.append(now.violated))
     check("", capsys)
     assert shown == [(), ("agreement", "termination")]
@@ -140,13 +140,13 @@ def test_the_progress_of_one_sample_names_what_two_violate(make_up, monkeypatch,
 
 def test_ctrl_c_in_the_usual_question_keeps_the_four(make_up, monkeypatch, capsys) -> None:
     given = make_up()
-    made_up = plain_check.answer
+    made_up = default_check.answer
 
     def answer(question, *others):
         stopped = unanswered(question, Resource.CTRL_C)
         return stopped if question.samples == 1 else made_up(question, *others)
 
-    monkeypatch.setattr(plain_check, "answer", answer)
+    monkeypatch.setattr(default_check, "answer", answer)
     status, text = check("--json", capsys)
     summaries = [row["description"] for row in json.loads(text)["four_properties"]["results"]]
     assert (status, len(given)) == (3, 1)
@@ -172,13 +172,13 @@ def test_a_refused_question_is_not_checked(make_up, monkeypatch, capsys) -> None
         raise TooManyInstancesError
 
     make_up()
-    made_up = plain_check.answer
+    made_up = default_check.answer
 
     def answer(question, *others):
         return made_up(question, *others) if question.samples == 1 else refuse()
 
     for name, refusing in ("answer", answer), ("question_of_the_paper", refuse):
-        monkeypatch.setattr(plain_check, name, refusing)
+        monkeypatch.setattr(default_check, name, refusing)
         status, text = check("", capsys)
         assert (status, text.count("not checked  the question is too large")) == (0, 4)
 
@@ -193,14 +193,14 @@ def test_a_limit_is_not_blamed_for_what_has_another_reason(other) -> None:
 
 def test_ctrl_c_in_the_second_try_keeps_the_verdicts_of_the_first(make_up, monkeypatch, capsys):
     make_up()
-    brief = plain_check.answer
+    brief = default_check.answer
 
     def answer(question, limits, tell):
         if limits.states is None and question.samples == 2:
             return unanswered(question, Resource.CTRL_C)
         return brief(question, limits, tell)
 
-    monkeypatch.setattr(plain_check, "answer", answer)
+    monkeypatch.setattr(default_check, "answer", answer)
     status, text = check("--json", capsys)
     verdicts = [row["verdict"] for row in json.loads(text)["four_properties"]["results"]]
     assert (status, verdicts) == (3, ["holds", "holds", "holds", "undetermined"])
@@ -223,7 +223,7 @@ def test_ctrl_c_starts_no_second_try(make_up, capsys) -> None:
 
 def test_the_second_try_gives_the_reason_for_what_stays_undetermined(make_up, monkeypatch, capsys):
     make_up()
-    brief = plain_check.answer
+    brief = default_check.answer
 
     def answer(question, limits, tell):
         if limits.states is not None or question.samples == 1:
@@ -232,12 +232,12 @@ def test_the_second_try_gives_the_reason_for_what_stays_undetermined(make_up, mo
         results = (replace(result, reason="no proof") for result in answered.results)
         return replace(answered, results=tuple(results))
 
-    monkeypatch.setattr(plain_check, "answer", answer)
+    monkeypatch.setattr(default_check, "answer", answer)
     assert check("", capsys)[1].splitlines()[7].endswith("undetermined  no proof")
 
 
 def test_a_trace_that_cannot_be_written_is_refused_before_the_search(tmp_path, monkeypatch, capsys):
-    monkeypatch.delattr(plain_check, "answer")
+    monkeypatch.delattr(default_check, "answer")
     assert main(["check", "-n", "4", "-f", "1", "--trace", str(tmp_path / "no" / "run.json")]) == 2
     assert "there is no folder" in " ".join(capsys.readouterr().err.split())
 
@@ -270,7 +270,7 @@ def test_votes_on_other_views_limit_one_sample_too_once_the_status_is_1(
             question, verdicts | {"unanimity": Verdict.UNDETERMINED}, Resource.STATES
         )
 
-    for module in search, plain_check:
+    for module in search, default_check:
         monkeypatch.setattr(module, "answer", answer)
     _, text = check(f"--reading {options}", capsys)
     assert (given, f"unanimity {words}" in " ".join(text.split())) == (states, True)
