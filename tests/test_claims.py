@@ -1,4 +1,4 @@
-"""The page of the paper's claims, and README's table of what one grants it, have true verdicts."""
+"""The page of the paper's claims has true verdicts, also in its table of assumptions."""
 
 import re
 import shlex
@@ -7,15 +7,24 @@ from pathlib import Path
 import pytest
 
 from poqi.main import main
+from poqi_checker.instance import parse_patterns
+from poqi_checker.poqi_protocol.adversary.simulation import random_run
+from poqi_checker.question import Question, properties_named
+from poqi_core.messages.events import Crash
+from poqi_core.messages.message_types import Commit
+from poqi_core.node.step_outputs import Send
+from poqi_core.runs.faults_and_networks import CRASH
+from poqi_core.runs.possible_events import Execution
 from tests.checker.helpers.check_command import report
+from tests.soaking import in_soak
 
-ROOT = Path(__file__).parent.parent
+PAGE = (Path(__file__).parent.parent / "docs" / "results" / "claims.md").read_text(encoding="utf-8")
 
 CLAIMS = {
     claim: (verdict, command)
     for claim, verdict, command in re.findall(
         r"^\| (.+?) \| .+? \| \*\*(.+?)\*\*.+? \| `poqi (.+?)` \| \[.+\) \|$",
-        (ROOT / "docs" / "results" / "claims.md").read_text(encoding="utf-8"),
+        PAGE,
         re.M,
     )
 }
@@ -24,15 +33,11 @@ EVIDENCE = {
     "Validity": ("Holds", "validity holds assumed"),
     "Agreement": ("Fails", "agreement violated"),
     "Integrity": ("Holds", "integrity holds exhaustive for each node"),
-    "Total order": (
-        "Fails",
-        "total order violated",
-        "name_sample=yes), total order holds",
-        "With 5 nodes, agreement and total order stay violated",
-    ),
+    "Total order": ("Fails", "total-order violated"),
     "Termination": ("Fails", "no faulty node", "termination violated"),
+    "Validity and integrity": ("Fail", "unanimity violated", "decided-validity violated"),
     "N ≥ 2f+1 is enough": ("Fails", "agreement violated", "total-order holds"),
-    "Nodes may crash": ("In part", "agreement holds", "total-order holds", "termination violated"),
+    "Nodes may crash": ("Fails", "crash-faulty", "agreement violated", "total-order violated"),
     "The common order": ("Fails", "each lie reaches all nodes", "agreement violated"),
     "The conflict rules": ("Fail", "decides the conflict sample 0 alone", "agreement violated"),
     "Rewards expose liars": ("In part", "the liars rank 1 and 2 of 7"),
@@ -41,17 +46,16 @@ EVIDENCE = {
 }
 """Claim -> its verdict on the page, and what its command must print."""
 
-GRANTS = re.findall(
-    r"^\| .+ \| `(--.+)` \| (holds|violated) \| (holds|violated) \|$",
-    (ROOT / "README.md").read_text(encoding="utf-8"),
-    re.M,
+ASSUMPTIONS = re.findall(
+    r"^\| .+ \| `(-n .+)` \| (holds|violated) \| (holds|violated) \|$", PAGE, re.M
 )
+"""``(options, agreement, total order)`` for each row.  The last takes too long for CI."""
 
 
 def test_each_row_has_a_test() -> None:
     verdicts = {claim: verdict for claim, (verdict, _) in CLAIMS.items()}
     assert verdicts == {claim: verdict for claim, (verdict, *_) in EVIDENCE.items()}
-    assert len(GRANTS) == 4
+    assert len(ASSUMPTIONS) == 9
 
 
 @pytest.mark.slow
@@ -63,10 +67,48 @@ def test_the_command_shows_the_verdict(claim: str, capsys) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("row", range(len(GRANTS)))
-def test_what_one_grants_the_paper(row: int) -> None:
-    granted = " ".join(option for option, _, _ in GRANTS[: row + 1])
+@pytest.mark.parametrize(
+    ("options", "agreement", "total_order"), [*ASSUMPTIONS[:-1], *in_soak(*ASSUMPTIONS[-1:])]
+)
+def test_the_verdicts_under_stronger_assumptions(options, agreement, total_order) -> None:
     names = "agreement,total-order,integrity,termination"
-    results = report(f"-n 4 -f 1 --samples 2 {granted} --first --property {names}")["results"]
-    assert [one["verdict"] for one in results] == [*GRANTS[row][1:], "holds", "violated"]
+    results = report(f"{options} --first --property {names}")["results"]
+    assert [one["verdict"] for one in results] == [agreement, total_order, "holds", "violated"]
     assert not any(one["vacuous"] for one in results)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("options", "verdicts"),
+    [
+        ("-n 4 --samples 2 --property agreement,total-order,termination", "holds holds violated"),
+        ("-n 6 --predictions AAABB?,BBBBB? --property agreement,total-order", "violated violated"),
+    ],
+)
+def test_the_other_verdicts_on_crashes(options: str, verdicts: str) -> None:
+    results = report(f"-f 1 --fault crash --first {options}")["results"]
+    assert [one["verdict"] for one in results] == verdicts.split()
+
+
+@pytest.mark.slow
+def test_a_crash_within_a_commit_lets_one_node_decide_and_counts_against_termination() -> None:
+    question = Question(
+        4,
+        1,
+        network="rounds",
+        fault=CRASH,
+        predictions=parse_patterns("AAB?"),
+        properties=properties_named(["agreement", "termination"]),
+    )
+    for number in range(500):
+        drawn = random_run(question, 0, number)
+        execution = Execution(drawn.run)
+        steps = [execution.perform(delivery) for delivery in drawn.run.deliveries]
+        if sum(bool(record.history) for record in execution.records.values()) == 1:
+            break
+    else:
+        pytest.fail("no run has exactly one decision")
+    *_, last, crash = (step for step in steps if step.delivery.node == 3)
+    assert isinstance(crash.delivery.event, Crash)
+    assert Commit in {type(one.message) for one in last.outputs if isinstance(one, Send)}
+    assert drawn.violated == {"termination"}
