@@ -46,7 +46,10 @@ def test_too_few_nodes_resend_their_messages_forever() -> None:
         "Nodes 0 and 1 wait in ballot 1 with 2 ballot changes (a quorum is 3), and resending does "
         "not help."
     )
-    waiting = "waits forever for ballot changes (has 2 of 3) / resends its ballot change"
+    waiting = (
+        "waits forever for ballot changes (has 2 of 3), a decision proof or changes to a later "
+        "ballot (has 0 of 2) / resends its ballot change"
+    )
     assert [row[1:] for row in table[2:]] == [
         ["in ballot 0", "in ballot 1", f"{waiting} / resends its signed prediction"],
         ["in ballot 0", "in ballot 1", waiting],

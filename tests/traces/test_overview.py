@@ -152,7 +152,9 @@ def test_a_missing_message_is_in_the_column_of_its_ballot() -> None:
 
 def test_the_last_column_of_a_deadlock_says_what_a_node_waits_for() -> None:
     table = cells_of(Overview(by_name()["dead zone"].trace(), [in_view_0()], Cause()).slide([]))
-    assert table[1] == ["node 0 / predicts A", "waits forever / for predictions (has 4 of 5)"]
+    awaited = "predictions (has 4 of 5), commits (has 0 of 5) or votes against (has 3 of 4)"
+    assert table[1][0] == "node 0 / predicts A"
+    assert table[1][1].replace(" /", "").split() == f"waits forever for {awaited}".split()
 
 
 def test_evidence_is_numbered_if_a_ballot_has_several() -> None:

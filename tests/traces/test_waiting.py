@@ -23,6 +23,10 @@ PREPARED = ViewLog(heard=True, prepared=((0, 0),), prepares=TALLIES, commits=TAL
 COMMITTED = PREPARED._replace(committed=(0,))
 VALID = evidence("AAA-")
 CANDIDATE = Candidate(VALID, prepares=0b11, commits=0b1)
+VOTES = "votes against (has 0 of 2)"
+OR_ELSE = f"commits (has 0 of 3) or {VOTES}"
+OR_LEAVE = "a decision proof, changes to a later ballot (has 0 of 2) or its timeout"
+AGREED = ViewLog(heard=True, agreed=True)
 
 
 def working(config: Config, node: int, log: ViewLog | BallotLog):
@@ -33,39 +37,67 @@ def working(config: Config, node: int, log: ViewLog | BallotLog):
 @pytest.mark.parametrize(
     ("readings", "node", "log", "words"),
     [
-        (PAPER, 1, ViewLog(), "a proposal"),
-        (PAPER, 1, ViewLog(objected=True, objectors=0b10), "votes against (has 1 of 2)"),
-        (PAPER, 0, ViewLog(heard=True, collected=(0,)), "predictions (has 1 of 3)"),
-        (replace(PAPER, collect="round"), 0, ViewLog(heard=True), "predictions (has 0 of 4)"),
-        (PAPER, 1, ViewLog(heard=True), "the primary's prepare"),
-        (PAPER, 0, PREPARED, "prepares (has 2 of 3)"),
-        (PAPER, 1, COMMITTED, "commits (has 1 of 3)"),
-        (LITERAL, 1, PREPARED, "prepares (has 2 of 3)"),
+        (PAPER, 1, ViewLog(), f"a proposal, {OR_ELSE}"),
+        (
+            PAPER,
+            1,
+            ViewLog(objected=True, objectors=0b10),
+            "votes against (has 1 of 2) or commits (has 0 of 3)",
+        ),
+        (PAPER, 0, ViewLog(heard=True, collected=(0,)), f"predictions (has 1 of 3), {OR_ELSE}"),
+        (
+            replace(PAPER, collect="round"),
+            0,
+            ViewLog(heard=True),
+            f"predictions (has 0 of 4), the end of its collection, {OR_ELSE}",
+        ),
+        (PAPER, 1, AGREED, f"the primary's prepare, {OR_ELSE}"),
+        # Two prepares are for another label than the node has prepared.
+        (PAPER, 0, PREPARED, f"prepares (has 1 of 3), commits (has 1 of 3) or {VOTES}"),
+        (PAPER, 1, COMMITTED, f"commits (has 1 of 3) or {VOTES}"),
+        (
+            replace(PAPER, other_view="vote", timeout="vote"),
+            1,
+            COMMITTED,
+            f"commits (has 1 of 3), {VOTES}, a proposal of another view or its timeout",
+        ),
+        (LITERAL, 1, PREPARED, f"prepares (has 2 of 3), a decision or {VOTES}"),
         (LITERAL, 0, PREPARED, "commits (has 1 of 3)"),
         (LITERAL, 0, COMMITTED, "commits (has 1 of 3)"),
-        (LITERAL, 1, COMMITTED, "a decision"),
+        (LITERAL, 1, COMMITTED, f"a decision or {VOTES}"),
         (SYNCHRONOUS, 1, BallotLog(), "the end of the round"),
-        (HARDENED, 1, BallotLog(), "a proposal"),
-        (HARDENED, 0, BallotLog(collected=VALID[:2]), "evidence to propose (has 2 predictions)"),
+        (HARDENED, 1, BallotLog(), f"a proposal, {OR_LEAVE}"),
+        (
+            HARDENED,
+            0,
+            BallotLog(collected=VALID[:2]),
+            f"evidence to propose (has 2 predictions), {OR_LEAVE}",
+        ),
         (
             HARDENED,
             1,
             BallotLog(1, changes=(BallotChange(1, 0, 1, None),)),
-            "ballot changes (has 1 of 3)",
+            "ballot changes (has 1 of 3), a decision proof or changes to a later ballot "
+            "(has 0 of 2)",
         ),
-        (HARDENED, 1, BallotLog(candidate=CANDIDATE), "prepares (has 2 of 3)"),
+        (
+            HARDENED,
+            1,
+            BallotLog(candidate=CANDIDATE),
+            f"prepares (has 2 of 3), commits (has 1 of 3), {OR_LEAVE}",
+        ),
         (
             HARDENED,
             1,
             BallotLog(candidate=CANDIDATE._replace(committed=True)),
-            "commits (has 1 of 3)",
+            f"commits (has 1 of 3), {OR_LEAVE}",
         ),
     ],
 )
-def test_a_node_waits_for_what_its_next_step_needs(readings, node, log, words) -> None:
+def test_a_node_waits_for_all_that_lets_it_go_on(readings, node, log, words) -> None:
     config = Config(4, 1, readings)
     assert waits_for(config, working(config, node, log)) == words
-    assert waits_for(config, initial(config, node)) == "its input"
+    assert waits_for(config, initial(config, node)).startswith("its input")
 
 
 @pytest.mark.parametrize(

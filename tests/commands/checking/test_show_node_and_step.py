@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+import poqi
 import poqi_traces
 from poqi.main import main
 from poqi_core import PAPER, Config
@@ -59,6 +60,18 @@ def test_a_node_has_all_its_steps_under_their_numbers(show) -> None:
     assert not re.search("reached|inferred", text)
 
 
+def test_a_node_has_the_messages_that_it_never_took(show, tmp_path: Path) -> None:
+    attack = poqi.check(4, 1, samples=2, network="rounds", properties=["agreement"], workers=1)
+    attack.counterexample.save(file := tmp_path / "attack.itf.json")
+    untaken = " ".join(show(file, "--node 2").partition("node 2 never took")[2].split())
+    commits = r"commit A, view 0: sent by nodes 0 and 1 \(steps \d+ and \d+\); would be ignored: "
+    assert re.search(f"{commits}its view or sample is over", untaken)
+    assert "commit B" not in untaken
+    assert "never took" not in show(file, "--node 3") + show(file, "--node 2 --step 36")
+    fields = json.loads(show(file, "--node 2 --json"))["never_taken"]
+    assert {one["sender"] for one in fields if one["message"] == "commit A, view 0"} == {0, 1}
+
+
 def test_a_liar_has_the_arrivals_of_its_messages(show) -> None:
     text = show(two_words(), "--node 0")
     assert step_numbers(text) == [1, 2]
@@ -74,7 +87,7 @@ def test_a_state_marks_what_the_step_changed(show) -> None:
     assert re.findall(r"^node (\d)", text, re.M) == [*"0123"]
     assert re.findall(r"  \* (.*)", text) == [
         "has 2 of 3 commits for B (nodes 2 and 3)",
-        "waits for commits (has 2 of 3)",
+        "waits for commits (has 2 of 3) or votes against (has 1 of 2)",
     ]
     assert "  * " not in show(SAME_ORDER, "--step 47 --node 0")
 
@@ -88,7 +101,7 @@ def test_step_0_is_the_start(show) -> None:
         "    has not classified its sample",
         "    rewards 1 1 1 1",
         "    decided nothing",
-        "    waits for its input",
+        "    waits for its input, a decision or votes against (has 0 of 2)",
     ]
 
 
@@ -101,8 +114,10 @@ def test_a_node_waits_for_nothing_after_its_last_sample(show, stops, samples, aw
         predicted=two_words().predicted * samples,
         deliveries=(Delivery(1, Sample(0, 0)), Delivery(1, Received(0, Decision(0, 0, 0)))),
     )
-    ending = f"* decided A for sample 0\n  * waits for {awaited}\n"
-    assert show(run, "--node 1 --step 2").endswith(ending)
+    state = show(run, "--node 1 --step 2").partition("* decided A for sample 0\n")[2]
+    assert state.startswith(f"  * waits for {awaited}")
+    # A node that stays in its view can still decide another label.
+    assert ("a decision" in " ".join(state.split())) == (stops == "no")
 
 
 def test_a_crashed_or_silent_node_waits_for_nothing(show) -> None:
@@ -110,7 +125,7 @@ def test_a_crashed_or_silent_node_waits_for_nothing(show) -> None:
     run = replace(two_words(), network="rounds", fault=CRASH, deliveries=steps)
     assert "waits for commits" in show(run, "--node 0 --step 1")
     assert show(run, "--node 0 --step 2").endswith("* has crashed\n  * waits for nothing\n")
-    assert show(run, "--node 1 --step 2").endswith("waits for its input\n")
+    assert "waits for its input" in show(run, "--node 1 --step 2")
     silent = replace(run, fault=SILENCE, deliveries=())
     assert show(silent, "--node 0 --step 0").endswith("waits for nothing\n")
     assert "takes no step" in show(silent, "--node 0")

@@ -16,7 +16,7 @@ from poqi_traces.drawings.frame import Slide, numbers
 from poqi_traces.drawings.table import Cell, CellLine, Row, table_slide
 from poqi_traces.text.endless import arrivals, last_states
 from poqi_traces.text.steps import name_in_words
-from poqi_traces.text.waiting import refusal, waits_for
+from poqi_traces.text.waiting import next_in_ballot, refusal, waits_for
 from poqi_traces.trace import Trace
 
 _LEGEND = "Numbers are nodes. The first two columns say where a node has got to."
@@ -103,20 +103,22 @@ class _EndlessTable:
         if state.ballots.lock is not None:
             yield CellLine("note", f"locked in ballot {state.ballots.lock.ballot}")
 
-    def _obstacle(self, state: NodeState, verb: str) -> CellLine:
-        config = self._run.config
-        if refused := refusal(config, state, arrivals(state.node, self._executed)):
+    def _obstacle(self, state: NodeState, waiting: str) -> CellLine:
+        if refused := refusal(self._run.config, state, arrivals(state.node, self._executed)):
             return CellLine("lie needed", f"refuses {refused}")
-        return CellLine("name", f"{verb} for {waits_for(config, state)}")
+        return CellLine("name", waiting)
 
     def _leaving(self, state: NodeState) -> Iterator[CellLine]:
-        yield self._obstacle(state, "waits")
+        # The next line says how the node goes on instead.
+        _, needed = next_in_ballot(self._run.config, state)
+        yield self._obstacle(state, f"waits for {needed}")
         yield CellLine("note", "changes the ballot")
 
     def _staying(self, node: int) -> Iterator[CellLine]:
         for state in self._last:
             if state.node == node:
-                yield self._obstacle(state, "waits forever")
+                awaited = waits_for(self._run.config, state)
+                yield self._obstacle(state, f"waits forever for {awaited}")
         outputs = (
             output
             for step in self._repeated

@@ -17,6 +17,7 @@ from poqi_traces.text.names import in_own_names, model_name
 from poqi_traces.text.run import Style, step_lines, steps_in_letters
 from poqi_traces.text.steps import Step, learned_in_view, message_in_words, node_in_words, summary
 from poqi_traces.text.titles import headline
+from poqi_traces.text.untaken import UntakenMessage, describe_untaken, find_untaken
 from poqi_traces.text.waiting import NOTHING, waits_for
 from poqi_traces.text.words import node_names
 from poqi_traces.trace import Trace
@@ -107,13 +108,23 @@ class Selection:
     def fields(self) -> dict[str, object]:
         """Return the JSON fields that replace or join those of the whole run."""
         states = () if self._step is None else self._describe_states(self._step)
-        return {
+        fields: dict[str, object] = {
             "node": self._node,
             "step": self._step,
             "inferred": self._recorded.departure is not None,
             "steps": [{**step._asdict(), "rules": self._cite(step)} for step in self._steps],
             "states": [state._asdict() for state in states],
         }
+        if self._step is None:
+            fields["never_taken"] = [one._asdict() for one in self._list_untaken()]
+        return fields
+
+    def _list_untaken(self) -> list[UntakenMessage]:
+        """Return the messages that the selected node never took; none if sends are inferred."""
+        node = self._list_nodes()[0]
+        if node not in self._trace.snapshots[0].nodes or self._recorded.departure is not None:
+            return []
+        return find_untaken(self._run, self._recorded.steps, node)
 
     def text(self, style: Style) -> str:
         """Return the selection as text, at most 80 columns wide."""
@@ -126,7 +137,7 @@ class Selection:
         return "\n".join(lines)
 
     def _side_lines(self, style: Style) -> Iterator[str]:
-        """Yield the steps of a node, or the arrivals of its messages if it has no state."""
+        """Yield a node's steps and what it never took; for a liar, the arrivals of its messages."""
         (node, *_), count = self._list_nodes(), len(self._steps)
         has_state = node in self._trace.snapshots[0].nodes
         if has_state:
@@ -141,6 +152,11 @@ class Selection:
             for sentence in self._describe_arrivals():
                 yield from style.wrapped("  ", " " * 6, in_own_names(sentence, self._run))
         yield from self._step_lines(self._steps, style)
+        if untaken := self._list_untaken():
+            yield ""
+            yield from style.wrapped("", "", f"messages that {self._name(node)} never took")
+            for sentence in describe_untaken(untaken):
+                yield from style.wrapped("  ", " " * 6, in_own_names(sentence, self._run))
 
     def _describe_arrivals(self) -> Iterator[str]:
         """Yield each message of a liar, with the nodes that it reached, be it without effect."""
