@@ -135,7 +135,10 @@ def test_each_sentence_is_about_the_run_that_its_command_shows(tmp_path: Path) -
     question = "-n", "2", "-f", "0", "--samples", "2", "--reading", "quorum=majority"
     *_, sentence, command = poqi("compare", *question, *properties).splitlines()
     shown = " ".join(poqi(*command.split()[1:]).split())
-    assert f"but: {sentence.removeprefix('agreement: ')}" in shown
+    title, _, what = sentence.partition(": ")
+    assert title == "agreement, under the unchanged rules"
+    assert "with the unchanged rules:" in shown
+    assert f"but: {what}" in shown
 
 
 @pytest.mark.slow  # Starts other programs.
@@ -177,6 +180,14 @@ def copy_core(folder: Path, old: str = "", new: str = "") -> Path:
 
 QUORUM = "return 2 * self.faults + 1"
 LARGER_QUORUM = "return 2 * self.faults + 2"
+
+
+@pytest.mark.slow  # Starts other programs.
+def test_a_new_violation_is_said_to_be_under_your_rules(tmp_path: Path) -> None:
+    copy_core(tmp_path / "old", QUORUM, LARGER_QUORUM)
+    found = compare(tmp_path, "--unchanged", "old", "--property", "integrity")
+    assert "\nagreement, under your rules: " in found.stdout
+    assert "unchanged rules: " not in found.stdout
 
 
 @pytest.mark.slow  # Starts other programs.
