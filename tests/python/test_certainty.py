@@ -250,7 +250,7 @@ def test_three_different_answers_are_no_agreement() -> None:
     assert result.support.tolist() == [1, 2]
     assert result.tied.tolist() == [True, False]
     assert repr(result).startswith("3 nodes agree on 1 of 2 samples; ")
-    assert "1 is a tie, which votes do not settle." in repr(result)
+    assert "1 is a tie that got a label, but not by the number of votes." in repr(result)
 
 
 def test_a_sample_without_enough_votes_stays_undecided() -> None:

@@ -23,7 +23,7 @@ def votes_that_poqi_loses(count):
     ("lost", "verdict"),
     [
         (0, "neither is better (p = 1.000)"),
-        (4, "majority is better: may be chance (p = 0.125)"),
+        (4, "majority's lead may be chance (p = 0.125)"),
         (6, "majority is better: beyond chance (p = 0.031)"),
     ],
 )
@@ -33,11 +33,12 @@ def test_text_and_page_have_the_comparison_once(lost, verdict, network):
     for shown in str(result), unescape(result._repr_html_()):
         assert shown.count(f"PoQI is ahead on 0 samples, majority on {lost}") == 1
         assert shown.count(verdict) == 1
+        assert ("majority is better" in shown) == ("beyond chance" in verdict)
 
 
 @pytest.mark.parametrize(
     ("won", "better", "name"),
-    [(2, "majority", "majority"), (3, None, "neither"), (4, "poqi", "PoQI")],
+    [(2, "majority", "majority's lead"), (3, None, "neither is"), (4, "poqi", "PoQI's lead")],
 )
 def test_the_sum_over_the_nodes_says_which_method_is_better(won, better, name):
     """PoQI loses one sample at all three nodes, and wins some others at one node."""
@@ -47,7 +48,7 @@ def test_the_sum_over_the_nodes_says_which_method_is_better(won, better, name):
     accuracy = accuracy_of(decided, np.zeros(7, int), [0, 1, 2], np.ones(3), 0)
     assert accuracy.against_majority[:2] == (won, 1)
     assert accuracy.better_method == better
-    assert f"{name} is better" in accuracy.against_majority.sentences(better)[-1]
+    assert name in accuracy.against_majority.sentences(better)[-1]
 
 
 def test_without_true_labels_nothing_is_compared():

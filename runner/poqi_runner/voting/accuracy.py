@@ -47,11 +47,10 @@ class MajorityComparison(NamedTuple):
         if better is None:
             return [f"{counts}: neither is better ({p_value})."]
         name = "PoQI" if better == "poqi" else better
-        verdict = "beyond chance" if self.p_value < SIGNIFICANCE else "may be chance"
-        return [
-            f"{counts}.",
-            f"Summed over the honest nodes, {name} is better: {verdict} ({p_value}).",
-        ]
+        verdict = f"{name} is better: beyond chance"
+        if self.p_value >= SIGNIFICANCE:
+            verdict = f"{name}'s lead may be chance"
+        return [f"{counts}.", f"Summed over the honest nodes, {verdict} ({p_value})."]
 
 
 class Accuracy(NamedTuple):

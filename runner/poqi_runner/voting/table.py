@@ -170,7 +170,7 @@ def summary_of(agreement: VoteFindings) -> Iterator[str]:
         yield f"{rule[0].upper()}{rule[1:]}."
     yield from doubts_of(agreement)
     if outcome == decided and agreement.tied.any():
-        yield "A tie gets one of its labels, and counts as decided."
+        yield "A tie that gets one of its labels counts as decided."
     if agreement.unreadable:
         yield f"T{about_unread(agreement.unreadable)[1:]}."
 
@@ -224,12 +224,12 @@ def doubts_of(agreement: VoteFindings, among: NDArray[np.bool_] | bool = True) -
     gated = f"went against the weights, whose answer has too few votes; {without_f} follows them"
     overruled = "went by the weights, against the majority"
     one_node = "at most one honest node" if counts_only_honest_votes(agreement) else "only one node"
+    # Other samples can have equal votes too, but no label, or one by the paper's consensus.
+    settled = "that the rewards decided"
+    if evidence is not None:
+        settled = "that got a label, but not by the number of votes"
     for count, singular, plural in (
-        (
-            count_of(agreement.tied),
-            "is a tie, which votes do not settle",
-            "are ties, which votes do not settle",
-        ),
+        (count_of(agreement.tied), f"is a tie {settled}", f"are ties {settled}"),
         (count_of(alone), f"has the answer of {one_node}", f"have the answer of {one_node}"),
         (count_of(agreement.overruled), overruled, overruled),
         (0 if evidence is None else evidence.gated, gated, gated),

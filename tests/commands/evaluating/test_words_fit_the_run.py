@@ -57,10 +57,30 @@ def test_the_section_on_disputes_counts_no_unanimous_sample(seed: int) -> None:
     assert f"Among all 20 samples: {is_undecided.sum()} are undecided." in page
 
 
+@pytest.mark.parametrize(
+    ("profile", "words"), [("paper", "the rewards decided"), ("hardened", "got a label")]
+)
+def test_the_count_of_ties_says_which_cards_it_is_about(profile: str, words: str) -> None:
+    """Some samples with equal votes stay undecided: by a deadlock, or for too few votes."""
+    votes = np.zeros((7, 30), int)
+    votes[3:6, 1::3] = 1
+    if profile == "paper":
+        result = poqi.evaluate(np.eye(10)[votes], profile=profile, faulty_nodes=[6])
+    else:
+        votes[:6, 0] = 0, 0, 1, 1, 2, 2
+        votes[:6, 2] = range(6)
+        result = poqi.evaluate(votes[:6], profile=profile)
+    section = result._repr_html_().partition("Most disputed")[2].partition("</section>")[0]
+    marked = section.count("<span>tie</span>")
+    assert 0 < marked == result.vote.tied.sum() < section.count("<article")
+    assert re.search(f" {marked} (is a tie|are ties) that {words}", section)
+
+
 def test_only_a_doubt_about_further_samples_gets_a_note() -> None:
     votes = [["a", "a", None], ["b", None, None]]
     page = poqi.agree(votes)._repr_html_()
-    assert "The models differ on 1 sample. 1 is a tie, which votes do not settle. 1 has" in page
+    tie = "1 is a tie that got a label, but not by the number of votes."
+    assert f"The models differ on 1 sample. {tie} 1 has" in page
     assert re.findall("Among all 3 samples: ([^<]*)", page) == [
         "2 have the answer of only one node.",
         "1 is undecided, as it has no votes.",
