@@ -41,8 +41,9 @@ def function(inputs): return [repr(one) for one in inputs]
 
 
 def scores_of(model: object, inputs: object = IMAGES, **options: object) -> np.ndarray:
-    """Run a model, which must not warn."""
+    """Run a model, which may warn only that the small images are enlarged."""
     with warnings.catch_warnings(action="error", category=UserWarning):
+        warnings.filterwarnings("ignore", "m: it gets images enlarged")
         return poqi.ask({"m": model}, inputs, **options).arrays["m"]["scores"]
 
 
@@ -120,6 +121,7 @@ def test_each_option_has_an_effect_on_each_kind_of_model_or_a_message(
         options = {"prompt": "{a} {b}"} | options if model.startswith("chat:") else options
         with warnings.catch_warnings(record=True, action="always") as said:
             warnings.filterwarnings("ignore", "m gets images of uint8")  # It is about no option.
+            warnings.filterwarnings("ignore", "m: it gets images enlarged")
             try:
                 arrays = poqi.ask({"m": model}, inputs, **options).arrays["m"]
             except ValueError:

@@ -90,7 +90,8 @@ def test_an_architecture_takes_the_weights_and_the_preparation_of_the_user(file:
         [steps.Resize(32), steps.CenterCrop(32), steps.ToTensor(), steps.Normalize(0.5, 0.1)]
     )
     wanted, name = logits_by(network, transform).softmax(1), f"torchvision:squeezenet1_1@{file}"
-    assert not np.allclose(scores_of(name), wanted, atol=1e-5)
+    with pytest.warns(UserWarning, match="give resize=none crop=none"):
+        assert not np.allclose(scores_of(name), wanted, atol=1e-5)
     given = {"resize": 32, "mean": 0.5, "std": [0.1] * 3}
     np.testing.assert_allclose(scores_of(name, prepare=given), wanted, atol=1e-5)
     np.testing.assert_allclose(scores_of(f"{name}?resize=32&mean=.5&std=.1"), wanted, atol=1e-5)

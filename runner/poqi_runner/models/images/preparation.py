@@ -98,6 +98,13 @@ class Preparation(NamedTuple):
         numbers /= np.array(self.std or 1, np.float32)
         return np.asarray(numbers.transpose(2, 0, 1), np.float32)
 
+    def doubles(self, pixels: AnyArray) -> bool:
+        """Return whether ``resize`` makes a picture at least twice as high and twice as wide."""
+        if not self.resize:
+            return False
+        sides = pixels.shape[:2] if self.resize[1:] else (min(pixels.shape[:2]),)
+        return all(new >= 2 * old for new, old in zip(self.resize, sides, strict=True))
+
     def _cut(self, picture: "Picture") -> "Picture":
         """Resize and crop a picture."""
         from PIL.Image import Resampling
@@ -130,6 +137,7 @@ class UsualSteps(NamedTuple):
         transform: the library's own transform for published weights; None if there is none.
         own_resize: how the transform resizes, if ``steps`` cannot say that.
         doubt: why these steps may be the wrong ones; "" if nothing speaks against them.
+        has_published_weights: True if PoQI has itself loaded the weights that these steps are for.
     """
 
     steps: Preparation = Preparation()
@@ -137,6 +145,7 @@ class UsualSteps(NamedTuple):
     library: str = ""
     own_resize: str = ""
     doubt: str = ""
+    has_published_weights: bool = False
 
 
 class ImagePreparer:
@@ -189,6 +198,8 @@ class ImagePreparer:
         steps = self._steps._replace(scale=self._steps.scale or _white_in(pixels))
         if usual.doubt and not self._changes:
             self._warnings.add(usual.doubt)
+        if not (usual.has_published_weights or "resize" in self._changes) and steps.doubles(pixels):
+            self._warnings.add(self._warn_of_enlarging())
         if usual.transform is None or self._changes or (is_grey and steps.mean[1:]):
             return str(steps), steps(pixels, is_grey=is_grey)
         how = " ".join(filter(None, (str(steps), usual.own_resize, f"({usual.library}{_OWN})")))
@@ -198,6 +209,19 @@ class ImagePreparer:
             planes = _planes_of(pixels, is_grey=is_grey) / _WHITE
             return how, usual.transform(torch.from_numpy(planes))
         return how, usual.transform(_eight_bits(pixels, is_grey=is_grey))
+
+    def _warn_of_enlarging(self) -> str:
+        """Return one text for images of any size, as each text is stored with the answers."""
+        # Alone, resize would also change the crop.
+        same = f"resize={_text_of(self._steps.resize)} crop={_text_of(self._steps.crop)}"
+        confirm = f"to confirm the enlarged images, give {same}"
+        if self._usual.own_resize:
+            confirm = f"for enlarged images without {self._usual.own_resize}, give {same}"
+        return (
+            f"it gets images enlarged to at least twice their size, as {self._usual.library}'s "
+            "published weights need them; if you trained at the images' own size, give "
+            f"resize=none crop=none; {confirm}"
+        )
 
     def note(self, done: str, warning: str = "") -> None:
         """Remember what was done to an input that has not come through here."""

@@ -81,7 +81,8 @@ def load_torchvision(model: str, options: RunOptions) -> LoadedModel:
     published = models.get_model_weights(name).__members__
     weights = published.get(chosen or "DEFAULT", published["DEFAULT"])
     classes: tuple[str, ...] = ()
-    if not chosen or chosen in published:
+    is_published = not chosen or chosen in published
+    if is_published:
         try:
             trained = TrainedNetwork(models.get_model(name, weights=weights, progress=False))
         except OSError as error:
@@ -101,7 +102,8 @@ def load_torchvision(model: str, options: RunOptions) -> LoadedModel:
         )
     else:
         trained = _load_architecture(name, chosen)
-    loaded = model_of_trained(trained, address, options, of_torchvision(weights.transforms()))
+    usual = of_torchvision(weights.transforms())._replace(has_published_weights=is_published)
+    loaded = model_of_trained(trained, address, options, usual)
 
     def probabilities(said: object) -> object:
         logits = torch.as_tensor(said)
