@@ -31,7 +31,7 @@ from poqi.options.report import add_html_option
 from poqi_checker.instance import QuestionError
 from poqi_common.errors import CommandError, Exit
 from poqi_common.terminal import print_warnings
-from poqi_core import ConfigError
+from poqi_core import Config, ConfigError
 from poqi_core.version import format_fields
 from poqi_runner.errors import DataError
 from poqi_runner.guessing import guess
@@ -55,7 +55,12 @@ def run(arguments: argparse.Namespace) -> int:
     """Compute the accuracy with up to two liars, and print the table."""
     check_html(arguments.html)
     request = read_request(arguments)
-    source = ask_models(request.source, "robustness", needs_truth=True)
+    source = ask_models(
+        request.source,
+        "robustness",
+        needs_truth=True,
+        check=lambda voters: Config(len(voters.names), 0, request.select_readings()),
+    )
     try:
         reading, answer, warnings = measure_robustness(replace(request, source=source))
     except (DataError, ConfigError, QuestionError) as error:

@@ -1,13 +1,14 @@
 """Running the models that a command names with ``--model``, and telling the user about it."""
 
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from poqi.evaluating.source import ONLY_FOR_EVALUATE, AnswerSource, ModelsToAsk
+from poqi.evaluating.voters import Voters, check_before_asking
 from poqi_common.errors import CommandError, Exit, install_hint
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_message, print_warnings, printable
@@ -36,6 +37,7 @@ def ask_models(
     *,
     needs_truth: bool = False,
     result_files: Sequence[Path | None] = (),
+    check: Callable[[Voters], object] = lambda voters: None,
 ) -> AnswerSource:
     """Read the source's inputs, run its models, and return the source of their saved answers.
 
@@ -44,6 +46,7 @@ def ask_models(
         command: the name of the command, for its warnings.
         needs_truth: True to refuse inputs without true labels, before any model runs.
         result_files: the files that the command writes, which are not a part of any model.
+        check: raises an error if the command's options do not fit the models, before any runs.
 
     Raises:
         CommandError: a model or the inputs cannot be used.
@@ -51,7 +54,7 @@ def ask_models(
     if source.inputs is None and not source.models.names:
         return source
     # Lazy imports, so that commands without models start faster.
-    from poqi_runner.models.ask import ask_in_turn
+    from poqi_runner.models.ask import Announcement, ask_in_turn
     from poqi_runner.models.inputs.roles import InputColumns
     from poqi_runner.models.inputs.sources import read_input_set
 
@@ -64,6 +67,14 @@ def ask_models(
             return replace(source, previews=read_input_set(list(source.inputs or ()), columns))
     if source.schemas and (request.parts[0].role or source.schemas[1:]):
         raise CommandError("with --model, --schema takes only keys such as extract; leave it out")
+    if needs_truth and source.kind in ONLY_FOR_EVALUATE:
+        raise CommandError(f"--kind {source.kind} is supported only by poqi evaluate")
+
+    def tell(news: "Announcement | ModelProgress") -> None:
+        if isinstance(news, Announcement) and news.kinds:
+            check_before_asking(source, news.kinds, check)
+        _tell(news, command)
+
     with _as_command_errors():
         job = _build_job(source, request, result_files)
 
@@ -77,7 +88,7 @@ def ask_models(
                 )
             return inputs
 
-        asked = ask_in_turn(list(source.models.names), read, job, lambda news: _tell(news, command))
+        asked = ask_in_turn(list(source.models.names), read, job, tell)
     if source.nodes:
         with suppress(DataError):  # The reader reports an unknown name.
             nodes, _ = choose_nodes([*asked.files], source.nodes, (), job.cache)

@@ -21,6 +21,7 @@ from poqi.evaluating.harm import Flags, Harm, Liars
 from poqi.evaluating.inputs import load_labelled_answers
 from poqi.evaluating.node_order import warnings_about_order
 from poqi.evaluating.requests import CertifyRequest, WitnessRequest
+from poqi.evaluating.voters import Voters
 from poqi.evaluating.whole_run import AttackedSequence, WholeRun
 from poqi_checker.instance import QuestionError
 from poqi_common.arguments import spell_argument
@@ -111,6 +112,25 @@ def name_protocol(profile: str) -> str:
     return f"PoQI, {profile}"
 
 
+def choose_liars(request: CertifyRequest, voters: Voters) -> Liars:
+    """Return the models that lie, or their number if the request does not name them.
+
+    Raises:
+        CommandError, DataError: the request does not fit the models.
+    """
+    nodes = len(voters.names)
+    if not 0 <= request.faults < nodes:
+        raise CommandError(
+            f"{spell_argument('faults')} must be from 0 to {nodes - 1}, not {request.faults}"
+        )
+    if request.faulty_nodes is None:
+        return request.faults
+    liars = faulty_numbers(request.faulty_nodes, voters.names, voters.aliases)
+    if len(liars) == nodes:
+        raise CommandError("every node is faulty, so there is nothing to certify")
+    return liars
+
+
 def load_scenario(
     request: CertifyRequest, warn: Callable[[str], object]
 ) -> tuple[LoadedAnswers, AttackScenario]:
@@ -121,16 +141,7 @@ def load_scenario(
     """
     reading, warnings = load_labelled_answers(request.source)
     outputs = reading.labelled_scores()
-    if not 0 <= request.faults < outputs.nodes:
-        raise CommandError(
-            f"{spell_argument('faults')} must be from 0 to {outputs.nodes - 1}, not "
-            f"{request.faults}"
-        )
-    liars: Liars = request.faults
-    if request.faulty_nodes is not None:
-        liars = faulty_numbers(request.faulty_nodes, outputs.names, reading.aliases)
-        if len(liars) == outputs.nodes:
-            raise CommandError("every node is faulty, so there is nothing to certify")
+    liars = choose_liars(request, Voters.of(reading))
     # The published protocol is attacked in a run over all samples.
     is_published = request.profile in (None, "paper") and request.rule is None
     is_simulated = is_published or isinstance(request, WitnessRequest)

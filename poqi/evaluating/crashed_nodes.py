@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from poqi.evaluating.source import list_names
+from poqi.evaluating.voters import Voters
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_core.messages.prediction import ABSTAINS
@@ -26,7 +27,7 @@ def list_crashed_nodes(given: object) -> tuple[str, ...]:
     return list_names(given) or ()
 
 
-def check_that_nodes_can_crash(reading: LoadedAnswers, rules: Rules, *, has_known: bool) -> None:
+def check_that_nodes_can_crash(voters: Voters, rules: Rules, *, has_known: bool) -> None:
     """Check that messages can be simulated, if the rules have crashed nodes.
 
     Raises:
@@ -34,15 +35,15 @@ def check_that_nodes_can_crash(reading: LoadedAnswers, rules: Rules, *, has_know
     """
     if not rules.crashed:
         return
-    if not reading.has_classes:
-        why = f"these answers are {reading.kind}"
+    if not voters.has_classes:
+        why = f"these answers are {voters.kind}"
     elif has_known or rules.weights is not None:
         why = f"with {spell_argument('known' if has_known else 'weights')} votes are only counted"
-    elif rules.faults is None and _is_crowd(reading, rules):
+    elif rules.faults is None and voters.reading is not None and _is_crowd(voters.reading, rules):
         why = f"the votes of a crowd are only counted, unless you give {spell_argument('faults')}"
     else:
         return
-    exclude = spell_argument("exclude", [reading.names[node] for node in rules.crashed])
+    exclude = spell_argument("exclude", [voters.names[node] for node in rules.crashed])
     raise CommandError(
         f"{spell_argument('crashed_nodes')} needs simulated messages about classes, but {why}; to "
         f"vote without these models, use {exclude} instead"

@@ -17,6 +17,7 @@ from poqi.evaluating.sample_run import (
     evaluate_sample,
     find_sample,
 )
+from poqi.evaluating.voters import Voters
 from poqi.evaluating.votes import warnings_about_long_simulation, warnings_about_missing_votes
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
@@ -86,7 +87,8 @@ class Evaluator:
 
     def find_sample(self, wanted: str) -> int:
         """Return the position of the sample to explain, which has this name or number."""
-        check_that_protocol_runs(self.reading, self.rules)
+        has_known = self.rules.known is not None
+        check_that_protocol_runs(Voters.of(self.reading), self.rules, has_known=has_known)
         return find_sample(self.reading, wanted)
 
     def explain(self, sample: int) -> EvaluatedSample:

@@ -4,11 +4,14 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
-from poqi.arguments.readings import select_readings_for_classes
+from poqi.arguments.readings import select_readings, select_readings_for_classes
 from poqi.evaluating.crashed_nodes import check_that_nodes_can_crash
 from poqi.evaluating.requests import EvaluateRequest
+from poqi.evaluating.sample_run import check_that_protocol_runs
+from poqi.evaluating.voters import Voters
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
+from poqi_core import Config, ConfigError
 from poqi_runner.errors import DataError
 from poqi_runner.kinds.classes.evaluation import needs_no_messages
 from poqi_runner.kinds.classes.known import KnownAnswers, known_labels, read_known
@@ -16,6 +19,7 @@ from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.models import faulty_numbers
 from poqi_runner.voting.known import KnownLabels
 from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.weights import check_weights
 
 DEFAULT_ATTACK = "random"
 
@@ -27,35 +31,83 @@ def build_rules(request: EvaluateRequest, reading: LoadedAnswers) -> Rules:
         CommandError: the request does not fit the answers.
         DataError: its faulty nodes or its known labels do not.
     """
+    rules = _choose_rules(request, Voters.of(reading))
+    return rules._replace(known=_read_known(request.known, reading))
+
+
+def check_request(request: EvaluateRequest, voters: Voters) -> None:
+    """Check all that needs no answers, so that no model runs in vain.
+
+    Raises:
+        CommandError, ValueError: the options do not fit each other, or these models.
+    """
+    rules, nodes = _choose_rules(request, voters), len(voters.names)
+    if voters.has_classes:
+        rules.check(nodes)
+        rules.config(nodes)
+    else:
+        rules.tolerated_faults(nodes)
+    if not isinstance(rules.weights, str | None):
+        if request.known is not None:
+            known, weights = map(spell_argument, ("known", "weights"))
+            raise CommandError(f"{known} chooses the weights itself; leave out {weights}")
+        try:
+            check_weights(rules.weights, voters.names)
+        except ValueError as error:
+            raise CommandError(f"{spell_argument('weights')}: {error}") from None
+    if isinstance(request.known, Path) and not request.known.exists():
+        raise CommandError(f"there is no file {request.known}")
+    if request.explain is not None:
+        check_that_protocol_runs(voters, rules, has_known=request.known is not None)
+
+
+def _choose_rules(request: EvaluateRequest, voters: Voters) -> Rules:
+    """Return the rules without the known labels, which must be matched to the samples."""
     rules = Rules(
-        faulty=faulty_numbers(request.faulty_nodes, reading.names, reading.aliases),
+        faulty=faulty_numbers(request.faulty_nodes, voters.names, voters.aliases),
         faults=request.faults,
         attack=request.attack,
         seed=request.seed,
         weights=request.weights,
         crashed=faulty_numbers(
-            request.crashed_nodes, reading.names, reading.aliases, "crashed_nodes"
+            request.crashed_nodes, voters.names, voters.aliases, "crashed_nodes"
         ),
     )
-    check_that_nodes_can_crash(reading, rules, has_known=request.known is not None)
-    if reading.has_classes:
-        return _complete_for_classes(rules, request, reading)
+    check_that_nodes_can_crash(voters, rules, has_known=request.known is not None)
+    if voters.has_classes:
+        return _complete_for_classes(rules, request, voters)
     return _complete_for_other_kinds(rules, request)
 
 
-def _default_profile(request: EvaluateRequest, reading: LoadedAnswers) -> str:
-    if request.source.runs_models:
+def _default_profile(request: EvaluateRequest, reading: LoadedAnswers | None) -> str:
+    if request.weights is not None or request.known is not None:
         return "hardened"
+    if request.source.runs_models or reading is None:
+        return "paper" if _needs_paper(request) else "hardened"
     are_votes = all(source.kind == "votes" for source in reading.sources)
-    needs_count = request.weights is not None or request.known is not None
-    return "hardened" if needs_count or (are_votes and not request.readings) else "paper"
+    return "hardened" if are_votes and not request.readings else "paper"
+
+
+def _needs_paper(request: EvaluateRequest) -> bool:
+    """Return whether ``hardened`` refuses the readings, and ``paper`` takes them."""
+
+    def takes(profile: str) -> bool:
+        try:
+            Config(1, 0, select_readings(profile, request.readings))
+        except ConfigError:
+            return False
+        return True
+
+    return not takes("hardened") and takes("paper")
 
 
 def with_profile_of_page(
     request: EvaluateRequest, reading: LoadedAnswers, warn: Callable[[str], object]
 ) -> EvaluateRequest:
     """Make ``hardened`` the default, as ``--html`` does, and warn if that changes the protocol."""
-    if request.profile or not reading.has_classes or _default_profile(request, reading) != "paper":
+    if request.profile or not reading.has_classes:
+        return request
+    if _default_profile(request, reading) != "paper" or _needs_paper(request):
         return request
     warn(
         "--html changes the default profile from paper to hardened; to keep the published "
@@ -64,10 +116,9 @@ def with_profile_of_page(
     return replace(request, profile="hardened")
 
 
-def _complete_for_classes(rules: Rules, request: EvaluateRequest, reading: LoadedAnswers) -> Rules:
-    nodes = len(reading.sources)
-    known = _read_known(request.known, reading)
-    profile = request.profile or _default_profile(request, reading)
+def _complete_for_classes(rules: Rules, request: EvaluateRequest, voters: Voters) -> Rules:
+    nodes, has_known = len(voters.names), request.known is not None
+    profile = request.profile or _default_profile(request, voters.reading)
     readings = select_readings_for_classes(profile, request.readings)
     faults = rules.faults
     if faults is not None and not 0 <= faults < nodes:
@@ -78,15 +129,14 @@ def _complete_for_classes(rules: Rules, request: EvaluateRequest, reading: Loade
         faults=faults,
         attack=(rules.attack or DEFAULT_ATTACK) if rules.faulty else None,
         profile=profile,
-        known=known,
         changed_readings=readings,
         network=request.network,
         amplitude=request.amplitude,
     )
-    if (known or rules.weights is not None) and not needs_no_messages(rules, nodes):
+    if (has_known or rules.weights is not None) and not needs_no_messages(rules, nodes):
         liars, changes, network = map(spell_argument, ("faulty_nodes", "readings", "network"))
         raise CommandError(
-            f"{spell_argument('known' if known else 'weights')} needs the profile hardened or "
+            f"{spell_argument('known' if has_known else 'weights')} needs the profile hardened or "
             "synchronous, fewer assumed faults than a third of the models, and no "
             f"{liars}, {changes} or {network}"
         )

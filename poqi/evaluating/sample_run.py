@@ -8,6 +8,7 @@ from typing import NamedTuple
 import numpy as np
 
 import poqi_traces
+from poqi.evaluating.voters import Voters
 from poqi_common.arguments import spell_argument, spell_either
 from poqi_common.errors import CommandError
 from poqi_common.words import counted, first_of
@@ -217,19 +218,20 @@ def find_sample(reading: LoadedAnswers, wanted: str) -> int:
     )
 
 
-def check_that_protocol_runs(reading: LoadedAnswers, rules: Rules) -> None:
+def check_that_protocol_runs(voters: Voters, rules: Rules, *, has_known: bool = False) -> None:
     """Check that nodes decide these answers, or that a count stands in for them.
 
     Raises:
         CommandError: they do not, so there is no run to explain.
     """
-    answers, nodes = reading.answers, len(reading.sources)
-    if not reading.has_classes:
-        why = f"these answers are {reading.kind}"
-    elif rules.known is not None or rules.weights is not None:
-        option = spell_argument("weights" if rules.known is None else "known")
+    answers = None if voters.reading is None else voters.reading.answers
+    nodes = len(voters.names)
+    if not voters.has_classes:
+        why = f"these answers are {voters.kind}"
+    elif has_known or rules.weights is not None:
+        option = spell_argument("known" if has_known else "weights")
         why = f"{option} counts votes without one"
-    elif rules.faults is None and answers.may_be_crowd and is_crowd(answers.votes):
+    elif rules.faults is None and answers and answers.may_be_crowd and is_crowd(answers.votes):
         why = "the votes of a crowd are counted without one"
     elif nodes > MOST_NODES and needs_no_messages(rules, nodes):
         why = f"the votes of more than {MOST_NODES} models are counted without one"

@@ -23,7 +23,7 @@ from poqi_runner.models.answers.true_labels import labels_of_data_set, with_trut
 from poqi_runner.models.asking.answering import AnsweringModel, Job, ModelProgress
 from poqi_runner.models.asking.calling import CalledModel
 from poqi_runner.models.asking.chatting import ChatModel
-from poqi_runner.models.asking.checks import check_classes, module_of
+from poqi_runner.models.asking.checks import Outlook, check_classes, module_of
 from poqi_runner.models.cache.order import record_order
 from poqi_runner.models.cache.reads import Dependencies
 from poqi_runner.models.cache.replies import keep_replies
@@ -57,12 +57,14 @@ class Announcement(NamedTuple):
         prompts: the name of each chat model -> its prompt for the first input, as it is sent.
         system_prompts: the name of each chat model that has a system prompt -> that.
         namesakes: the name of each model that shares its short name with another -> the model.
+        kinds: the name of each model -> its kind of answers, or ""; empty once they have run.
     """
 
     prompts: Mapping[str, str]
     system_prompts: Mapping[str, str]
     warnings: Sequence[str]
     namesakes: Mapping[str, str]
+    kinds: Mapping[str, str]
 
 
 def ask(
@@ -180,12 +182,14 @@ def ask_in_turn(
         waiting = with_caches()
         for name in waiting:
             waiting[name].take(inputs)
-        classes = _checked_classes(waiting, inputs, job)
+        outlooks = {name: model.outlook() for name, model in waiting.items()}
+        classes = _checked_classes(outlooks, inputs, job)
     warnings = [*_warnings_about_inputs(inputs, needs, job), *unused_prompts(named, job.options)]
     warnings += unprepared_checkpoints(named, job.options, job.paper_steps)
     first_prompts = _first_prompts(prompts, inputs, job.options)
     systems = {name: system for name, system in systems.items() if system}
-    tell(Announcement(first_prompts, systems, warnings, _namesakes(named)))
+    kinds = {name: outlook.kind for name, outlook in outlooks.items()}
+    tell(Announcement(first_prompts, systems, warnings, _namesakes(named), kinds))
     with TaskProgress("checking the models"), redirect_stdout(sys.stderr):
         for name in waiting:
             waiting[name].greet()
@@ -205,7 +209,7 @@ def ask_in_turn(
     arrays = {name: own.arrays for name, own in done.items()}
     if inputs.label_names is not None and inputs.truth:
         truth, warning = labels_of_data_set(inputs, arrays.values(), classes)
-        tell(Announcement({}, {}, [warning] if warning else [], {}))
+        tell(Announcement({}, {}, [warning] if warning else [], {}, {}))
         inputs = replace(inputs, truth=truth)
         arrays = {name: with_truth(own, truth) for name, own in arrays.items()}
     files = {name: job.cache / f"{name}.npz" for name in done}
@@ -273,14 +277,13 @@ def _with_their_caches(named: Mapping[str, object], job: Job) -> dict[str, Answe
 
 
 def _checked_classes(
-    models: Mapping[str, AnsweringModel], inputs: InputSet, job: Job
+    outlooks: Mapping[str, Outlook], inputs: InputSet, job: Job
 ) -> tuple[str, ...]:
-    """Check that the models can work, and return the classes for those that name none.
+    """Return the classes for the models that name none.
 
     Raises:
-        DataError: one cannot work, or the true labels fit no class.
+        DataError: the true labels fit no class.
     """
-    outlooks = {name: model.outlook() for name, model in models.items()}
     classes = (*job.options.classes,)
     if all(are_unnamed(own.classes) for own in outlooks.values()):
         classes = classes or inputs.classes

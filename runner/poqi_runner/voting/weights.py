@@ -149,6 +149,15 @@ def weights_of(given: GivenWeights, table: VoteTable, names: Sequence[str]) -> W
     """
     if isinstance(given, str) and given == "learned":
         return learned_weights(table)
+    return check_weights(given, names)
+
+
+def check_weights(given: GivenWeights, names: Sequence[str]) -> Weights:
+    """Return the weights that the user gave for the models with these names.
+
+    Raises:
+        ValueError: ``given`` is not a number from 0 for each model.
+    """
     if hasattr(given, "keys"):  # Also a series of pandas.
         by_name = {str(name): weight for name, weight in dict(given).items()}
         for name in sorted({*by_name} ^ {*names}, reverse=True):

@@ -19,6 +19,7 @@ from poqi.evaluating.sample_run import (
     evaluate_sample,
     find_sample,
 )
+from poqi.evaluating.voters import Voters
 from poqi.explorer.excerpt import ExcerptScenario
 from poqi.explorer.poqi_protocol import MOST_NODES
 from poqi.main import main
@@ -293,7 +294,7 @@ def test_a_deadlock_says_who_waits_for_what(capsys: pytest.CaptureFixture[str]) 
     assert text.startswith("Sample 35 violates termination: a deadlock leaves all honest nodes")
     assert "predicts told by 6 decision 0 resnet20 bird automobile undecided" in text
     assert "42: primary 0 proposes bird; nodes 4, 5 object; deadlock" in text
-    assert "Node 0: waiting for predictions (has 4 of 5)." in text
+    assert "Node 0: waiting for predictions (has 4 of 5), commits (has 0 of 5) or votes" in text
     facts = json.loads(_words(capsys, *words, "--json"))
     assert (facts["given_up"], facts["interventions"]) == (True, 1), "none was given up before"
     guide = (Path(__file__).parents[3] / "docs/guide/evaluating.md").read_text(encoding="utf-8")
@@ -471,7 +472,7 @@ def test_only_a_count_of_more_than_a_hundred_models_has_no_run(
     reading = read({f"m{node}": own for node, own in enumerate(votes)}, ReadRequest())
     refusal = pytest.raises(CommandError, match="more than 100 models are counted")
     with nullcontext() if has_a_run else refusal:
-        check_that_protocol_runs(reading, Rules(profile=profile))
+        check_that_protocol_runs(Voters.of(reading), Rules(profile=profile))
 
 
 def test_a_liar_that_is_no_model_is_refused() -> None:
