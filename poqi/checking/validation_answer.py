@@ -12,7 +12,6 @@ from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
 from poqi_core.version import format_fields
 from poqi_traces import Trace
 from poqi_traces.text.steps import delivery_in_words
-from poqi_traces.tla.failures import is_out_of_memory
 from poqi_traces.tla.kept_folder import keep_model
 from poqi_traces.tla.trace_model import list_unchecked
 from poqi_traces.tla.validation import Mismatch, Refusal, Validation, Verdict, validate
@@ -100,13 +99,13 @@ def _explain_undetermined(trace: Trace, result: Validation, max_seconds: float) 
     advice = "check the run with poqi trace replay"
     if result.is_out_of_time:
         why, advice = f"TLC has no answer after {max_seconds:g} s", "raise --max-seconds"
+    elif result.shortage is not None:
+        why, advice = result.shortage.value, result.shortage.advise()
     elif result.error is None:
         why = f"the specification lacks {joined(result.lacking)}"
     else:
         why = f"TLC has stopped with an error: {result.error}"
-        if is_out_of_memory(result.error):
-            advice = "give Java a larger heap, as with JAVA_TOOL_OPTIONS=-Xmx4g"
-        elif "Overflow" in result.error:
+        if "Overflow" in result.error:
             why += " (its integers have 32 bits)"
     checked = "no step"
     if result.steps_checked:

@@ -99,6 +99,61 @@ def test_a_failure_is_quoted_with_its_remedy(java, printed, status, words, capsy
     assert ("or later" in said) == ("ClassVersion" in printed)
 
 
+OVERFLOW = (
+    "Error: TLC threw an unexpected exception.\nThe exception was a java.lang.StackOverflowError"
+)
+NO_HEAP = "Error: Java ran out of memory.  Running Java with a larger memory allocation"
+NO_SYSTEM_MEMORY = "# There is insufficient memory for the Java Runtime Environment to continue."
+
+
+@pytest.mark.parametrize(
+    ("printed", "status", "cause", "setting"),
+    [
+        (ONE_STEP + OVERFLOW, 3, "out of stack; TLC has checked 1 of 2 steps", "-Xss200k"),
+        (STARTED + OVERFLOW + "\nParsing or semantic analysis failed", 3, "out of stack", "-Xss1m"),
+        (ONE_STEP + "java.lang.StackOverflowError\n" + FINISHED, 3, "out of stack", "-Xss1m"),
+        ("The Java thread stack size specified is too small.", 2, "too small", "-Xss1k"),
+        (ONE_STEP + NO_HEAP, 3, "out of memory; TLC has checked 1 of 2 steps", "-Xmx14m"),
+        (STARTED + NO_HEAP, 3, "out of memory", "@options"),
+        (STARTED + "java.lang.OutOfMemoryError", 3, "out of memory", "-XX:MaxMetaspaceSize=1m"),
+        ("Too small maximum heap", 2, "Too small", "-Xmx1m"),
+        (ONE_STEP + NO_SYSTEM_MEMORY, 3, "the system gives it no more", "-Xmx900g"),
+    ],
+    ids=range(9),
+)
+@pytest.mark.parametrize("variable", [None, "_JAVA_OPTIONS"])
+def test_a_lack_of_stack_or_memory_is_named_with_the_setting(
+    java, printed, status, cause, setting, variable, monkeypatch, capsys
+) -> None:
+    java(printed, "exit 1")
+    unrelated = "-Xmx2g" if setting.startswith("-Xss") else "-Xss2m"
+    monkeypatch.setenv("JDK_JAVA_OPTIONS", f"-Dsecret {unrelated}")
+    if variable is not None:
+        monkeypatch.setenv(variable, f"-Dsecret {setting}")
+    assert main(VALIDATE) == status
+    said = " ".join("".join(capsys.readouterr()).split())
+    assert cause in said
+    example = f"as with JAVA_TOOL_OPTIONS={'-Xss' if setting.startswith('-Xss') else '-Xmx'}"
+    assert (example if variable is None else f"than with {setting} in {variable}") in said
+    assert not [words for words in ("secret", unrelated, "32 bits") if words in said]
+
+
+def test_an_option_that_names_an_error_is_no_error(java) -> None:
+    java(
+        "Picked up JAVA_TOOL_OPTIONS: -XX:+ExitOnOutOfMemoryError -Da=StackOverflowError\n"
+        + CONFIRMS
+    )
+    assert main(VALIDATE) == 0
+
+
+@pytest.mark.slow  # Waits for the time limit.
+def test_a_java_that_hangs_after_a_lack_of_memory_needs_no_more_time(java, capsys) -> None:
+    java(ONE_STEP + "java.lang.OutOfMemoryError: Java heap space", "exec sleep 100")
+    assert main([*VALIDATE, "--max-seconds", "3"]) == 3
+    said = capsys.readouterr().out
+    assert ("out of memory" in said, "--max-seconds" in said) == (True, False)
+
+
 def test_a_bad_option_is_quoted_without_the_others(java, monkeypatch, capsys) -> None:
     monkeypatch.setenv("JDK_JAVA_OPTIONS", "-Dsecret -Xodd")
     java("NOTE: Picked up JDK_JAVA_OPTIONS: -Dsecret -Xodd\nUnrecognized option: -Xodd")

@@ -2,10 +2,11 @@
 
 import re
 import subprocess
+from enum import Enum
 
 from poqi_common.errors import CommandError, Exit
 from poqi_common.words import joined
-from poqi_traces.tla.java import list_option_variables
+from poqi_traces.tla.java import list_memory_settings, list_option_variables, list_stack_settings
 from poqi_traces.tla.tlc import SPEC, require_tlc
 
 _LONGEST_QUOTE = 400
@@ -20,13 +21,47 @@ def read_version(printed: str) -> str | None:
     return found[1] if found else None
 
 
-def is_out_of_memory(error: str) -> bool:
-    """Return whether these words of Java or TLC say that the heap is too small."""
-    return "OutOfMemoryError" in error or "out of memory" in error
+class Shortage(Enum):
+    """What Java has run out of; the value says so."""
+
+    STACK = "Java has run out of stack"
+    MEMORY = "Java has run out of memory"
+    SYSTEM_MEMORY = "Java has run out of memory, as the system gives it no more"
+
+    def advise(self) -> str:
+        """Say what to do, and name the options by which the user has set the size."""
+        is_stack = self is Shortage.STACK
+        settings = joined(list_stack_settings() if is_stack else list_memory_settings())
+        if self is Shortage.SYSTEM_MEMORY:
+            heap = f"than with {settings}" if settings else "as with JAVA_TOOL_OPTIONS=-Xmx500m"
+            return f"free some memory, or give Java a smaller heap {heap}"
+        if settings:
+            return (
+                f"give Java {'a larger stack' if is_stack else 'more memory'} than with {settings}"
+            )
+        if is_stack:
+            return "give Java a larger stack, as with JAVA_TOOL_OPTIONS=-Xss256m"
+        return "give Java a larger heap, as with JAVA_TOOL_OPTIONS=-Xmx4g"
+
+
+_WORDS_OF_SHORTAGE = {
+    Shortage.SYSTEM_MEMORY: "insufficient memory for the Java|unable to create .*native thread",
+    Shortage.MEMORY: r"\.OutOfMemoryError|out of memory|Too small maximum heap|GC triggered before",
+    Shortage.STACK: "StackOverflowError|stack size specified is too small",
+}
+"""How Java or TLC reports each, as a regular expression.  The first that matches counts."""
+
+
+def find_shortage(printed: str) -> Shortage | None:
+    """Return what Java has run out of, according to its output; None if that names nothing."""
+    said = _ECHO_OF_OPTIONS.sub("", printed)
+    return next(
+        (kind for kind, words in _WORDS_OF_SHORTAGE.items() if re.search(words, said)), None
+    )
 
 
 def read_error(ran: subprocess.CompletedProcess[str]) -> str:
-    """Return why TLC could not finish this run, such as an overflow or a lack of memory.
+    """Return why TLC could not finish this run, such as an overflow of its integers.
 
     Raises:
         CommandError: the reason is not in the run.
@@ -37,8 +72,6 @@ def read_error(ran: subprocess.CompletedProcess[str]) -> str:
         raise CommandError(
             f"java cannot start TLC from {require_tlc()}: {said}; {_advise_on_start(printed)}"
         )
-    for line in filter(is_out_of_memory, printed.splitlines()):
-        return _quote(line.removeprefix("Error: "))
     if "Parsing or semantic analysis failed" in printed:
         details = re.split(r"\*\*\* ?(?:Parse Error\*\*\*|Errors: \d+)", printed, maxsplit=1)[-1]
         details = re.sub(r"(?s).*\nParsing file [^\n]*", "", details)
@@ -56,6 +89,8 @@ def read_error(ran: subprocess.CompletedProcess[str]) -> str:
 
 
 def _advise_on_start(printed: str) -> str:
+    if shortage := find_shortage(printed):
+        return shortage.advise()
     if "UnsupportedClassVersionError" in printed:
         needed = re.search(r"class file version (\d+)", printed)
         # Java 11 has the class file version 55, and each later one the next.

@@ -25,6 +25,7 @@ _HEAP = re.compile(r"-Xm[nsx]|-XX:\w*(HeapSize|NewSize|NewRatio|RAM)")
 _STACK = re.compile(r"-Xss|-XX:ThreadStackSize")
 _COLLECTOR_AND_HEAP = re.compile(r"@|-XX:(Flags=|VMOptionsFile=|\+AggressiveHeap)")
 """The options that may set both, such as a file of further options."""
+_OTHER_MEMORY = re.compile(r"-XX:(\w*(spaceSize|SpaceSize|DirectMemorySize)|\+UseEpsilonGC)")
 
 _PR_SET_PDEATHSIG = 1
 
@@ -32,6 +33,26 @@ _PR_SET_PDEATHSIG = 1
 def list_option_variables() -> list[str]:
     """Name the environment variables in which the user has set options for Java."""
     return [name for name in _OPTION_VARIABLES if os.environ.get(name)]
+
+
+def list_stack_settings() -> list[str]:
+    """Name the user's options on the stack, such as ``-Xss1m in JAVA_TOOL_OPTIONS``."""
+    return _list_settings(_STACK)
+
+
+def list_memory_settings() -> list[str]:
+    """Name the user's options that may limit memory, such as ``-Xmx1g in JAVA_TOOL_OPTIONS``."""
+    return _list_settings(_HEAP, _COLLECTOR_AND_HEAP, _OTHER_MEMORY)
+
+
+def _list_settings(*kinds: re.Pattern[str]) -> list[str]:
+    """Name only the options of these kinds, as others can have a proxy's password."""
+    return [
+        f"{option} in {name}"
+        for name in list_option_variables()
+        for option in (word.strip("\"'") for word in os.environ[name].split())
+        if any(kind.match(option) for kind in kinds)
+    ]
 
 
 def run_java(
@@ -63,10 +84,8 @@ def run_java(
 
 
 def _without_overridden(defaults: Sequence[str]) -> list[str]:
-    words = " ".join(os.environ[name] for name in list_option_variables()).split()
-    chosen = [word.strip("\"'") for word in words]
-    kinds = [kind for kind in (_COLLECTOR, _HEAP, _STACK) if any(map(kind.match, chosen))]
-    if any(map(_COLLECTOR_AND_HEAP.match, chosen)):
+    kinds = [kind for kind in (_COLLECTOR, _HEAP, _STACK) if _list_settings(kind)]
+    if _list_settings(_COLLECTOR_AND_HEAP):
         kinds += [_COLLECTOR, _HEAP]
     return [option for option in defaults if not any(kind.match(option) for kind in kinds)]
 
