@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import poqi_traces
-from poqi.checking.plain_check import PlainReport
+from poqi.checking.default_report import DefaultReport
 from poqi.checking.question_report import QuestionReport
 from poqi.checking.report import CheckReport
 from poqi.checking.requests import CheckRequest
@@ -156,9 +156,9 @@ def _format_rules(counts: Mapping[str, int]) -> list[str]:
 
 
 def add_coverage(request: CheckRequest, check: CheckReport) -> CoverageReport:
-    """Play the runs for the report of ``request``; a plain check gets those with two samples."""
+    """Play the runs for the report of ``request``; in the default check, with two samples."""
     assert isinstance(check, QuestionReport), "a membership change has no coverage"
-    scopes = [check.four.scope, check.scope] if isinstance(check, PlainReport) else [check.scope]
+    scopes = [check.four.scope, check.scope] if isinstance(check, DefaultReport) else [check.scope]
     seconds = request.search.max_seconds
     if seconds is not None:
         seconds = max(seconds - sum(scope.answer.seconds for scope in scopes), _LEAST_SECONDS)
