@@ -116,6 +116,7 @@ def test_a_search_writes_the_field(command, network, tmp_path) -> None:
     file = tmp_path / "run.itf.json"
     question = f"-n 3 -f 1 --profile experiments --samples 2 --network {network} --trace {file}"
     assert main(shlex.split(f"{command} {question}")) == 1
+    assert read_header(file).get("order") == (["common"] if network == "ordered" else None)
     assert poqi_traces.read(file).order is (Order.COMMON if network == "ordered" else Order.ANY)
 
 
