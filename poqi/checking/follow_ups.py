@@ -10,13 +10,13 @@ from poqi.checking.scope import Scope
 from poqi.checking.spelling import build_request, chosen_engine, spell_check
 from poqi_checker.instance import MOST_LABELS
 from poqi_checker.poqi_protocol.conformance.shipped import is_edited
+from poqi_checker.poqi_protocol.monolithic.state_sets_engine import suits_state_sets
 from poqi_checker.poqi_protocol.planner.delivery import delivery_assumption
-from poqi_checker.poqi_protocol.planner.searches import suits_state_sets
 from poqi_checker.poqi_protocol.results.deciding_bounds import (
     is_bound_by_labels,
     is_bound_by_samples,
 )
-from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult
 from poqi_checker.provable import obstacle_to_termination
 from poqi_checker.question import MOST_INSTANCES, ORDERED, Question
 from poqi_common.arguments import spell_argument, spell_either
@@ -124,7 +124,7 @@ def advise_on_edits(question: Question) -> list[str]:
 
 
 def find_second_opinions(scope: Scope, *, is_verbose: bool = False) -> list[FollowUp]:
-    """Return the check of each ``holds`` by the engine ``full``, where that keeps sets of states.
+    """Return the check of each ``holds`` by sets of states, unless these have given it.
 
     The shipped rules get these checks only in a verbose answer.
     """
@@ -137,7 +137,7 @@ def find_second_opinions(scope: Scope, *, is_verbose: bool = False) -> list[Foll
     return [
         FollowUp(entry.name, runs, "by the plain search, as a second opinion", engine="full")
         for entry, result in zip(question.properties, scope.answer.results, strict=True)
-        if result and not result.vacuous
+        if result and not result.vacuous and result.method is not CheckMethod.STATE_SETS
         # No command can name a user's own property.
         if entry in EVERY_PROPERTY and suits_state_sets(question, entry)
     ]

@@ -32,16 +32,18 @@ EFFORTS = [
     (README | {"nodes": 5}, "most", "views", False),
     (README | {"readings": EXPERIMENTS}, "most", "", False),
     (README | {"fault": CRASH}, "more", "all nodes", True),
-    (README | {"fault": CRASH, "labels": 3}, "most", "", True),
+    (README | {"fault": CRASH, "labels": 3}, "most", "all nodes", True),
     (README | {"fault": CRASH, "samples": 1, "nodes": 5, "faults": 2}, "few", "all nodes", True),
-    (README | {"fault": CRASH, "nodes": 5}, "most", "", True),
+    (README | {"fault": CRASH, "nodes": 5}, "most", "all nodes", True),
     (HONEST, "more", "all nodes", True),
     (HONEST | {"engine": "reduced"}, "more", "", False),
-    (HONEST | {"case": "AAAB,AAAB"}, "few", "", False),
+    (HONEST | {"case": "AAAB,AAAB"}, "few", "all nodes", False),
     (HONEST | {"network": "asynchronous"}, "more", "views", False),
     (HONEST | {"network": "lossy", "losses": 1}, "more", "views", True),
-    (HONEST | {"nodes": 6, "samples": 1}, "few", "", True),
-    (HONEST | {"samples": 3}, "most", "", True),
+    (HONEST | {"nodes": 6, "samples": 1}, "few", "all nodes", True),
+    (HONEST | {"nodes": 8, "samples": 1}, "more", "", True),
+    (HONEST | {"samples": 3}, "most", "all nodes", True),
+    (HONEST | {"samples": 5}, "most", "", True),
 ]
 
 
@@ -67,13 +69,14 @@ def test_a_limit_on_states_adds_no_runs_and_chooses_no_search() -> None:
         assert set(searches) == {quick}
         assert runs[0] <= runs[1] <= runs[2] == plan(options)[1]
         assert min(runs[2], efforts[0].runs_after_search) <= runs[0] <= efforts[0].first_runs
-        assert efforts[0].shares_rounds == (quick == "all nodes")
+        assert efforts[0].shares_rounds == efforts[0].is_small_with_all_nodes
+        assert quick == "all nodes" or not efforts[0].shares_rounds
         assert efforts[2].shares_rounds == shares
 
 
-def test_no_search_of_edited_rules_counts_as_quick(monkeypatch) -> None:
+def test_edited_rules_count_as_quick_only_without_liars(monkeypatch) -> None:
     monkeypatch.setattr(core_rules, "EARNED", 2)
-    assert (plan(README)[2], plan(HONEST)[2]) == ("", "")
+    assert (plan(README)[2], plan(HONEST)[2]) == ("", "all nodes")
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,8 @@ import pytest
 from poqi_checker import budget
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
-from poqi_checker.poqi_protocol.planner.searches import asks_for_state_sets, suits_state_sets
+from poqi_checker.poqi_protocol.monolithic.state_sets_engine import suits_state_sets
+from poqi_checker.poqi_protocol.planner.searches import asks_for_state_sets
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict

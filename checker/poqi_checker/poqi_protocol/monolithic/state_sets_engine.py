@@ -13,6 +13,7 @@ from poqi_checker.poqi_protocol.monolithic.state_sets import GlobalState, NodeRo
 from poqi_checker.poqi_protocol.monolithic.state_sets_run import rebuild_deliveries
 from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
 from poqi_checker.poqi_protocol.results.verdicts import Finding, SearchResult, Status
+from poqi_checker.question import Question
 from poqi_core.history import Facet
 from poqi_core.properties import Property
 
@@ -21,6 +22,13 @@ MOST_LOCAL_STATES = 1_000_000
 
 _MANY_LOCAL_STATES = 50_000
 """So many take enough memory to be worth a run of the garbage collector."""
+
+
+def suits_state_sets(question: Question, entry: Property) -> bool:
+    """Return whether the plain search would take ``entry`` with a set of states per node."""
+    is_of_records = question.is_searchable(entry) and entry.of_signed is None
+    is_safety = is_of_records and not entry.when_stuck
+    return is_safety and question.network == "rounds" and not question.config.uses_evidence
 
 
 class StateSetEngine:

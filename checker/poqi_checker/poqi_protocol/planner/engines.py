@@ -14,7 +14,7 @@ from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.compositional.engine import engine_for
 from poqi_checker.poqi_protocol.evidence.engine import EvidenceEngine
 from poqi_checker.poqi_protocol.monolithic.shared_rounds import SharedRounds
-from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
+from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine, suits_state_sets
 from poqi_checker.poqi_protocol.results.counterexamples import first_steps
 from poqi_checker.poqi_protocol.results.verdicts import (
     CheckMethod,
@@ -101,7 +101,10 @@ def answer_instance(
             findings[entry.name] = Status.HOLDS
     if composed := left_to(CheckMethod.COMPOSED):
         take(_by_views(asked, composed))
-    if by_sets := left_to(CheckMethod.STATE_SETS):
+    by_sets = left_to(CheckMethod.STATE_SETS)
+    if not asked.shortest:
+        by_sets += filter(partial(suits_state_sets, question), left_to(CheckMethod.COMPOSED))
+    if by_sets:
         take(set_engine.answer(instance, by_sets, budget))
     remaining = left()
     if remaining:
@@ -118,6 +121,7 @@ def answer_instance(
         budget.work.done,
         {one.name: sum(part.states_of(one.name) for part in parts) for one in asked.properties},
         {name: views for part in parts for name, views in part.views.items()},
+        by_sets=frozenset(entry.name for entry in by_sets),
     )
 
 

@@ -1,7 +1,8 @@
 """The methods that search each case, each in one pass over the cases for its properties.
 
 The quicker passes come first, so that a limit which ends a long search loses none of their
-verdicts.  Where a quicker engine cannot settle a case, that case is searched with all nodes.
+verdicts.  Where a quicker engine cannot settle a case, that case is searched with all nodes:
+with sets of states where they apply.
 """
 
 from collections.abc import Iterable
@@ -12,6 +13,7 @@ from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
 from poqi_checker.poqi_protocol.compositional.conditions import obstacle_to_composition
 from poqi_checker.poqi_protocol.evidence.engine import obstacle_to_split
+from poqi_checker.poqi_protocol.monolithic.state_sets_engine import suits_state_sets
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult
@@ -60,16 +62,9 @@ def by_composed_alone(answer: PartialAnswer, question: Question) -> None:
         answer.take_sweep(replace(swept, results=settled))
 
 
-def suits_state_sets(question: Question, entry: Property) -> bool:
-    """Return whether the engine ``full`` would search ``entry`` with a set of states per node."""
-    is_of_records = question.is_searchable(entry) and entry.of_signed is None
-    is_safety = is_of_records and not entry.when_stuck
-    return is_safety and question.network == "rounds" and not question.config.uses_evidence
-
-
 def asks_for_state_sets(question: Question, entry: Property) -> bool:
     """Return whether ``entry`` is searched with a set of states per node."""
-    return question.engine == "full" and suits_state_sets(question, entry)
+    return question.engine in ("auto", "full") and suits_state_sets(question, entry)
 
 
 def by_state_sets(answer: PartialAnswer, question: Question) -> str | None:

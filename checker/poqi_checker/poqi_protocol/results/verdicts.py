@@ -343,6 +343,7 @@ class InstanceResult:
         shares: the states that were visited for each property, by name.
         views: the further searches that each property has needed.
         allowed_states: the limit on states under which the searches ran; None for no limit.
+        by_sets: the names of the properties that were searched with sets of states.
     """
 
     instance: Instance
@@ -356,6 +357,7 @@ class InstanceResult:
     shares: Mapping[str, int] = field(default_factory=dict)
     views: Mapping[str, Views] = field(default_factory=dict)
     allowed_states: int | None = None
+    by_sets: frozenset[str] = frozenset()
 
     @property
     def finished(self) -> bool:
