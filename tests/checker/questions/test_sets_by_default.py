@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
+from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
-from poqi_checker.poqi_protocol.answer import answer
 from poqi_checker.poqi_protocol.compositional.engine import ComposedEngine
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult
