@@ -162,7 +162,8 @@ def run(arguments: argparse.Namespace) -> int:
         print(json.dumps(document, indent=1))
     else:
         stream = STANDARD_STREAM if STANDARD_STREAM in files else None
-        print_answer(f"{result}{describe_reading(source, reading)}", stream)
+        # The result's notes state the match of the true labels.
+        print_answer(f"{result}{describe_reading(source, reading.with_label_match(None))}", stream)
     for file in files:
         changes: list[str] = []
         write_result(file, file_content(result, file, changes))

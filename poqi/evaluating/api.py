@@ -120,7 +120,8 @@ class Certification:
         return None if self.vote is None else self.report().fragment()
 
     def __repr__(self) -> str:
-        return self._answer().sentence
+        match = self.vote and self.vote.label_match
+        return "\n".join([self._answer().sentence, *([match.describe()] if match else [])])
 
 
 def certify(

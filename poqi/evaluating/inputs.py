@@ -7,7 +7,7 @@ from poqi.evaluating.votes import all_warnings, warnings_about_first
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_common.progress import StepProgress, TaskProgress
-from poqi_common.terminal import fitted
+from poqi_common.terminal import fitted, printable
 from poqi_runner.errors import DataError
 from poqi_runner.guessing.guess import understood
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -46,7 +46,9 @@ def load_answers(
     if inputs is not None:
         request = request._replace(hashes=lambda: dict(zip(inputs, inputs.hashes, strict=True)))
     with StepProgress(None, "files read") as progress:
-        return replace(read(paths, request, progress.of), previews=inputs)
+        reading = replace(read(paths, request, progress.of), previews=inputs)
+    # The bundled outputs have their own true labels, in which nothing can be mismatched.
+    return reading.with_label_match(None) if source.is_bundled and source.truth is None else reading
 
 
 def load_labelled_answers(
@@ -73,10 +75,17 @@ def load_labelled_answers(
 def describe_reading(
     source: AnswerSource, reading: LoadedAnswers, *, is_verbose: bool = False
 ) -> str:
-    """Return the end of a report: the unused true labels, and how the files were understood."""
-    unused = fitted(reading.describe_unused_labels())
-    paragraphs = unused, describe_files(source, reading, is_verbose=is_verbose)
+    """Return the end of a report: how the true labels and the files were understood."""
+    labels = fitted("\n".join(describe_labels(reading)))
+    paragraphs = labels, describe_files(source, reading, is_verbose=is_verbose)
     return "".join(f"\n\n{paragraph}" for paragraph in paragraphs if paragraph)
+
+
+def describe_labels(reading: LoadedAnswers) -> list[str]:
+    """Return the lines that say how the true labels have met the samples, and count the unused."""
+    match = reading.label_match
+    lines = printable(match.describe()) if match else "", reading.describe_unused_labels()
+    return [*filter(None, lines)]
 
 
 def describe_files(source: AnswerSource, reading: LoadedAnswers, *, is_verbose: bool) -> str:

@@ -121,7 +121,8 @@ class Robustness:
         )
 
     def __repr__(self) -> str:
-        return as_text(self)
+        match = self.vote and self.vote.label_match
+        return "\n\n".join([as_text(self), *([fitted(match.describe())] if match else [])])
 
     def save(self, path: str | Path) -> None:
         """Write the report to an ``.html`` file.

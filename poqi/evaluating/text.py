@@ -10,7 +10,7 @@ from statistics import fmean
 from poqi.evaluating.between_machines import suggest_robustness
 from poqi.evaluating.details import list_details
 from poqi.evaluating.evaluator import Evaluator
-from poqi.evaluating.inputs import describe_files, describe_reading
+from poqi.evaluating.inputs import describe_files, describe_labels, describe_reading
 from poqi.evaluating.source import AnswerSource
 from poqi_common.arguments import spell_argument, spell_either
 from poqi_common.core_edits import describe_edits
@@ -82,9 +82,9 @@ def format_report(
     if is_brief:
         guarantee = _paragraph(suggest_robustness(evaluator, vote, robustness))
         renumbered = fitted(f"Renumbered: {vote.renumbering}.") if vote.renumbering else ""
-        unused = fitted(reading.describe_unused_labels())
+        labels = _paragraph(describe_labels(reading))
         hints = "\n".join([*_suggest_truth(evaluator), *_suggest_profiles(evaluator)])
-        return _join([fitted(vote_report(vote).text()), renumbered, unused, guarantee, hints, more])
+        return _join([fitted(vote_report(vote).text()), renumbered, labels, guarantee, hints, more])
     return _join(
         _about_classes(
             evaluator,
@@ -241,16 +241,18 @@ def _what_was_read(
     given: AnswerSource, reading: LoadedAnswers, *, is_verbose: bool
 ) -> Iterator[str]:
     kinds, truth = " and ".join(sorted({source.kind for source in reading.sources})), reading.truth
-    used = columns_in_words(reading.columns)
-    if ColumnRole.TRUTH not in reading.columns.values():
+    roles = reading.columns
+    if reading.label_match:  # It has a line of its own.
+        roles = {name: role for name, role in roles.items() if role is not ColumnRole.TRUTH}
+    used = columns_in_words(roles)
+    if not reading.label_match and ColumnRole.TRUTH not in roles.values():
         used += f"; true labels: {truth.path.name if truth else 'none'}"
     yield f"outputs: {kinds}{used}"
+    yield from describe_labels(reading)
     if reading.renumbering:
         yield reading.renumbering
     if truth and 0 < (labelled := (truth.values >= 0).sum()) < reading.samples:
         yield f"accuracy is measured on the {counted(labelled, 'sample')} with a true label"
-    if unused := reading.describe_unused_labels():
-        yield unused
     files = [source.path.name for source in reading.sources]
     if given.paths and len({Path(name).suffix for name in files}) > 1:
         yield f"files: {', '.join(files)}"

@@ -73,7 +73,7 @@ def conduct_experiment(
     for warning in warn_of_memory(first_labels, decide_without_liars(ensemble, design)):
         warn(warning)
     advice = advise_on_liars(request, design, outputs.nodes, source_options)
-    return reading, replace(result, advice=advice)
+    return reading, replace(result, advice=advice, label_match=reading.label_match)
 
 
 def _depends_on_order(ensemble: Ensemble, design: Design, liars: Iterable[object]) -> bool:

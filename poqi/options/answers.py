@@ -245,9 +245,14 @@ def _read_schemas(words: list[str]) -> tuple[Schema, ...]:
     if not words:
         return ()
     files = [word for word in words if "=" not in word or Path(word).is_file()]
-    if files and len(words) > 1:
+    if not files:
+        return schemas_of(keys_in(words), "--schema")
+    # Messages advise this key whatever else the command has.
+    keys = keys_in([word for word in words if word not in files])
+    if files[1:] or keys.keys() - {"match"}:
         raise CommandError(f"--schema takes one file, or keys such as answer=pred; not {files[0]}")
-    return schemas_of(files[0] if files else keys_in(words), "--schema")
+    (settings,) = schemas_of(keys, "--schema")
+    return tuple(map(settings.over, schemas_of(files[0], "--schema")))
 
 
 def _read_classes(text: str | None, encoding: str | None) -> tuple[str, ...]:

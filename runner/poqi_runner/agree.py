@@ -39,6 +39,7 @@ def agree(
     faults: int | None = None,
     samples: Sequence[Hashable] | str = (),
     min_support: int = 1,
+    match: str = ...,
     schema: GivenSchema | None = None,
     **keys: Unpack[SchemaKeys],
 ) -> AgreedNumbers: ...
@@ -80,7 +81,7 @@ def agree(
     weights: GivenWeights | None = None,
     known: KnownAnswers | None = None,
     options: Options = (),
-    match: Match = match_option,
+    match: Match | str = match_option,
     text_type: TextType | None = None,
     schema: GivenSchema | None = None,
     **keys: Unpack[SchemaKeys],
@@ -104,7 +105,7 @@ def agree(
     weights: GivenWeights | None = None,
     known: KnownAnswers | None = None,
     options: Options = (),
-    match: Match = match_option,
+    match: Match | str = match_option,
     text_type: TextType | None = None,
     schema: GivenSchema | None = None,
     **keys: Unpack[SchemaKeys],
@@ -154,7 +155,7 @@ def agree(
         options: the possible answers to look for in free text: one list for all samples, or one
             list per sample.
         match: a function ``(text, options)`` that returns the option named in the text, or None if
-            the text names none or several.
+            the text names none or several.  A text in its place is the schema's key ``match``.
         text_type: what the texts state: ``letter``, ``yes-no``, ``number`` or ``formula``.  A text
             that states something else does not count.  By default, its form decides.
         schema: where samples, models and answers are in tables: a dict, or a TOML or JSON file.
@@ -180,10 +181,12 @@ def agree(
     """
     if isinstance(answers, Iterator):
         answers = [*answers]
+    told, match = (match, match_option) if isinstance(match, str) else (None, match)
     if match is not match_option and not len(options):
         raise ValueError("match= chooses among options; list them with options=[...]")
     column = {"sample": samples} if isinstance(samples, str) else {}
-    request = python_request(schema, {**keys, **column, "kind": kind}, classes)._replace(
+    settings = {**keys, **column, "kind": kind, "match": told}
+    request = python_request(schema, settings, classes)._replace(
         samples=()
         if column
         else [name.item() if isinstance(name, np.generic) else name for name in samples],
@@ -197,7 +200,7 @@ def agree(
     said = request.parts[0]
     if said.labels and not paths:
         raise ValueError("labels names a file beside files of answers; name a column with truth=")
-    if not (said.truth or said.labels or isinstance(answers, AskedModels)):
+    if not (said.truth or said.labels or said.match or isinstance(answers, AskedModels)):
         request = request._replace(truth=False)
     rules = Rules(
         faults=faults,

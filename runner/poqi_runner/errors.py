@@ -27,6 +27,7 @@ _WITHOUT_OPTION = (
     "quotes",
     "extract",
     "json_field",
+    "match",
 )
 """Keys of a schema that the command line takes only through ``--schema``."""
 
@@ -38,6 +39,8 @@ def setting(name: str, value: str | int | Sequence[object] | None = None) -> str
         >>> setting("kind", "texts")
         "kind='texts'"
     """
+    if not IN_COMMAND.get() and name == "match":  # Only poqi.agree has an argument of this name.
+        return f"schema={{'match': {value!r}}}"
     if not IN_COMMAND.get() and value is None:
         return f"{name}="
     if IN_COMMAND.get() and name in _WITHOUT_OPTION:

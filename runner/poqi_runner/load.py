@@ -32,10 +32,12 @@ from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.pictures import GivenPictures
 from poqi_runner.kinds.registry import ANSWER_KINDS
 from poqi_runner.models.answers.tables import described, files_of, with_own_labels
+from poqi_runner.models.inputs.input_set import InputSet
 from poqi_runner.models.result import AskedModels
 from poqi_runner.reading.containers import ALL_MODELS, by_model, table_of_all, tables_of_models
 from poqi_runner.reading.file_names import files_named, warnings_about_names
 from poqi_runner.reading.files import GivenFiles, files_in, options_for, root_of
+from poqi_runner.reading.label_match import LabelSource
 from poqi_runner.reading.request import ReadProgress, ReadRequest, unwatched
 from poqi_runner.reading.schema import SCHEMA_FILE, GivenSchema, Schema, schemas_of
 
@@ -102,6 +104,10 @@ def read(
             fields, and offers schemas.
     """
     request = request or ReadRequest()
+    if request.match_by and request.schemas == (Schema(match=request.match_by),):
+        # The key says nothing about the answers, so their own schema still counts.
+        settings = request.settings._replace(match=request.match_by)
+        request = request._replace(schemas=(), settings=settings)
     paths = paths_in(source, request.kind)
     if paths and isinstance(source, Mapping):
         request = request._replace(file_names=dict(zip(paths, map(str, source), strict=True)))
@@ -123,7 +129,19 @@ def read(
         reading = by_schema()
         if not paths and not request.parts[0].role:
             reading = with_doubt_about_models(reading, request, lambda: source)
-    return replace(reading, previews=source.inputs) if isinstance(source, AskedModels) else reading
+    return _with_inputs(reading, source.inputs) if isinstance(source, AskedModels) else reading
+
+
+def _with_inputs(reading: LoadedAnswers, inputs: InputSet) -> LoadedAnswers:
+    """Add the inputs of asked models, from which the true labels in their outputs are copied."""
+    match = reading.label_match
+    if match is not None and match.source is LabelSource.OUTPUTS:
+        match = match._replace(
+            source=LabelSource.SUBFOLDERS if inputs.has_folder_truth else LabelSource.INPUTS,
+            path=inputs.truth_file,
+            columns=(inputs.truth_column,) if inputs.truth_column else (),
+        )
+    return replace(reading.with_label_match(match), previews=inputs)
 
 
 def _read_files(

@@ -4,6 +4,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from poqi_common.deprecation import renamed
+from poqi_common.terminal import fitted
 from poqi_runner.agreement.export import results_of, save
 from poqi_runner.report.vote import vote_report
 from poqi_runner.voting.findings import VoteFindings
@@ -58,7 +59,8 @@ class Agreement(VoteFindings):
         save(Path(path), results_of(self))
 
     def __repr__(self) -> str:
-        return "\n\n".join(list_paragraphs(self))
+        match = [fitted(self.label_match.describe())] if self.label_match else []
+        return "\n\n".join([*list_paragraphs(self), *match])
 
     def _repr_html_(self) -> str:
         return vote_report(self).fragment()

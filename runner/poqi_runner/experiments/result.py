@@ -17,6 +17,7 @@ from poqi_runner.experiments.figure import FIGURES, NEEDS_MATPLOTLIB, draw, rend
 from poqi_runner.experiments.rows import ExperimentRow
 from poqi_runner.experiments.schedule import Runs
 from poqi_runner.experiments.table import as_html, as_latex, as_markdown, as_text
+from poqi_runner.reading.label_match import LabelMatch
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -41,6 +42,7 @@ class Experiment:
         caveats: the last of the :attr:`notes`, which say what the figures do not show.
         edited_rules: the places in ``poqi_core`` that were edited; empty if none were.
         advice: the note that says how to find the worst liars; empty if no model lies.
+        label_match: how your true labels have met the samples; None for the bundled ones.
     """
 
     rows: tuple[ExperimentRow, ...]
@@ -51,6 +53,7 @@ class Experiment:
     caveats: tuple[str, ...] = ()
     edited_rules: tuple[str, ...] = ()
     advice: str = ""
+    label_match: LabelMatch | None = None
 
     def to_frame(self, package: str = "pandas") -> "DataFrame":
         """Return a table with a row for each attack, number of liars and method.
@@ -129,6 +132,8 @@ class Experiment:
                 f"p: exact paired test against {self.rows[0].method}, over the samples; not "
                 "corrected for the number of tests."
             )
+        if self.label_match:
+            notes.append(self.label_match.describe())
         if self.advice:
             notes.append(self.advice)
         if self.edited_rules:

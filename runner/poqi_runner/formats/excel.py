@@ -29,14 +29,30 @@ def read_workbook(path: Path, options: TableOptions, _: FileProgress) -> Iterato
             formula results are missing.
     """
     is_empty = True
+    lists: dict[str, list[list[str]]] = {}
     for sheet in sheets_in(path):
         rows = [*sheet.rows]
         if sum(sum(map(bool, row)) > 1 for row in rows) > 1:
             # A table needs two rows with several filled cells; anything less is notes.
             is_empty = False
             yield table_of_rows(path, rows, options)._replace(sheet=sheet.name)
-    if is_empty:
+        elif _is_one_column(rows):
+            lists[sheet.name] = [row for row in rows if any(row)]
+    if not is_empty:
+        return
+    if not lists:
         raise DataError(f"{path} has no rows; save a table with a row for each sample")
+    # Without a table, the longest column has the data; a shorter one with another head is notes.
+    longest = max(lists.values(), key=len)
+    for name, rows in lists.items():
+        if len(rows) == len(longest) or rows[0] == longest[0]:
+            yield table_of_rows(path, rows, options)._replace(sheet=name)
+
+
+def _is_one_column(rows: Sequence[Sequence[str]]) -> bool:
+    """Return whether a sheet has several filled cells, and all are in the same column."""
+    columns = [index for row in rows for index, cell in enumerate(row) if cell]
+    return len(columns) > 1 and len({*columns}) == 1
 
 
 class Sheet(NamedTuple):

@@ -56,6 +56,7 @@ def as_json(reading: LoadedAnswers) -> dict[str, object]:
         "first_samples": first_samples(reading),
         "fields_not_used": reading.unused,
         "files_not_used": [*reading.left_out, *reading.other_files],
+        "true_labels": reading.label_match and reading.label_match._asdict(),
         "labels_without_output": reading.labels_without_output,
         **({"renumbering": reading.renumbering} if reading.renumbering else {}),
     }

@@ -24,6 +24,7 @@ from poqi_runner.reading.answers import ModelAnswers
 from poqi_runner.reading.containers import value_column
 from poqi_runner.reading.fields import select
 from poqi_runner.reading.files import GivenFiles
+from poqi_runner.reading.paths import fields_at
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Schema
 
@@ -138,7 +139,7 @@ def _inferred(
         return Found(models, {}, files), False
     hints = request._replace(models_in=request.models_in or next(iter(settings.model), None))
     try:
-        found = propose(replace(files, models=rest), hints, choice)
+        found = _proposed(replace(files, models=rest), hints, choice)
     except DataError as error:
         if len(own) <= len(rest):
             raise
@@ -150,3 +151,32 @@ def _inferred(
             own[place] = [ModelAnswers(place, fault=f"{place} has several answers for each sample")]
         found = found._replace(models=[m for one in files.tables for m in own.get(one.place, ())])
     return found, len(own) <= len(rest)
+
+
+def _proposed(
+    files: GivenFiles, hints: ReadRequest, choice: tuple[Table, TableLayout] | None
+) -> Found:
+    """Propose schemas; if need be, answers are in a column that is called like the true one.
+
+    Raises:
+        DataError: no layout fits, or only the user can settle it.
+    """
+    try:
+        return propose(files, hints, choice)
+    except DataError as error:
+        name, true = hints.label_col, files.truth
+        tables = [table for table in files.tables if table.place not in files.failed]
+        if name is None or true is None or not fields_at(true, name, Schema()):
+            raise
+        is_question = isinstance(error, LayoutError) and error.rivals
+        if is_question or not any(name in table.scalars for table in tables):
+            raise
+    # The user has named the column of the true labels' own file.
+    others = hints._replace(
+        settings=hints.settings._replace(truth=None),
+        schemas=tuple(schema._replace(truth=None) for schema in hints.schemas),
+        # Beside numbers, a name such as "target" would mark the true ones.
+        usecols=hints.usecols or ((name,) if hints.kind == "numbers" else ()),
+    )
+    found = propose(files, others, choice)
+    return found._replace(schemas=tuple(one._replace(truth=name) for one in found.schemas))

@@ -1,7 +1,6 @@
 """Look for true labels that the user has not named: beside the answers, or in a file nearby."""
 
 from collections.abc import Sequence
-from contextlib import suppress
 
 from poqi_common.result_files import is_result
 from poqi_runner.errors import DataError
@@ -84,10 +83,15 @@ def _labels_in_folder(search: TruthSearch, known: Known) -> TrueLabels | None:
         files.root.absolute().parent if files.in_folder else files.tables[0].path.absolute().parent
     )
     own = {table.path.absolute() for table in files.tables}
+    errors = []
     for path in sorted(folder.iterdir()):
         if is_labels(path) and path.is_file() and path not in own and not is_result(path):
-            with suppress(DataError):
+            try:
                 table = table_in(path, search.schema.dialect, {search.total})
                 if not has_agreed_labels(table):
                     return labels_in(table, search, known, search.schema.truth)
+            except DataError as error:
+                errors.append(error)
+    if errors and search.request.match_by:  # The user expects a file of labels.
+        raise errors[0]
     return None

@@ -24,6 +24,7 @@ from poqi_runner.kinds.classes.encoding import turned
 from poqi_runner.kinds.copies import Repetitions, warnings_about_twins
 from poqi_runner.kinds.encoding import Encoding, usual_role
 from poqi_runner.kinds.key_columns import find_unused_names, key_columns_of
+from poqi_runner.kinds.match_key import check_match_applies
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.registry import ANSWER_KINDS
 from poqi_runner.kinds.rival_labels import warnings_about_rivals
@@ -32,6 +33,7 @@ from poqi_runner.reading.align import SampleAxis, align, column_beside
 from poqi_runner.reading.answers import Complaints, ModelAnswers, most
 from poqi_runner.reading.file_patterns import without_needless_ignores
 from poqi_runner.reading.files import GivenFiles
+from poqi_runner.reading.label_match import MatchedBy
 from poqi_runner.reading.models import choose_nodes
 from poqi_runner.reading.names import has_word_for_truth
 from poqi_runner.reading.paths import captured, is_ignored, path_of
@@ -107,7 +109,7 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
         finds_classes=request.finds_classes,
         keeps_probabilities=request.keeps_probabilities,
     )
-    if files.truth is not None and _has_header_as_row(files.truth, selected.used):
+    if files.truth is not None and _has_header_as_row(files.truth, selected.used, request.match_by):
         files.truth = table_in(files.truth.path, schema.dialect._replace(header=0), set())
     search = TruthSearch(
         files,
@@ -121,6 +123,7 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
     )
     reader = ANSWER_KINDS[_name_of_reader(job, kind)]
     reading = reader.read(AlignedAnswers(job, search, bool(selected.schemas)))
+    check_match_applies(request, reading.label_match)
     complaints.warn(*warnings_about_rivals(reading, search))
     repetitions = Repetitions(reading)
     reading = replace(
@@ -345,12 +348,14 @@ def _with_findings(
     return replace(reading, answers=answers, caveats=caveats, has_invalid_answers=is_flawed)
 
 
-def _has_header_as_row(truth: Table, used: Mapping[str, str]) -> bool:
+def _has_header_as_row(truth: Table, used: Mapping[str, str], told: str | None) -> bool:
     """Return whether the first row of the true labels has the name of the column of samples.
 
     With the header, a file that lacks one sample has as many lines as there are samples.
     """
-    keys = {name for name, key in used.items() if key == "sample" and not name.isdecimal()} - {""}
+    names = [name for name, key in used.items() if key == "sample"]
+    names = [told] if told and told != MatchedBy.POSITION else names
+    keys = {name for name in names if name and not name.isdecimal()}
     first = {name for column in truth.scalars.values() for name in as_text(column.cells[:1])}
     return not keys & {*truth.scalars} and bool(keys & first)
 

@@ -14,6 +14,7 @@ from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.errors import DataError, setting
 from poqi_runner.kinds.boxes.tables import not_for_boxes
 from poqi_runner.kinds.truth import TrueLabels
+from poqi_runner.reading.label_match import LabelMatch
 from poqi_runner.reading.models import faulty_numbers
 from poqi_runner.reading.names import ColumnRole
 from poqi_runner.reading.paths import path_of
@@ -168,6 +169,15 @@ class LoadedAnswers:
     def has_truth(self) -> bool:
         """True if there are true answers to compare with."""
         return self.truth is not None
+
+    @property
+    def label_match(self) -> LabelMatch | None:
+        """How the user's true labels have met the samples; None without any."""
+        return self.truth.match if self.truth else None
+
+    def with_label_match(self, match: LabelMatch | None) -> "LoadedAnswers":
+        """Return these answers with another account of their true labels."""
+        return replace(self, truth=self.truth and self.truth._replace(match=match))
 
     @property
     def renumbering(self) -> str:

@@ -6,7 +6,7 @@ match rows to samples come from :mod:`.truth_rows`.
 """
 
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import compress, product
 from pathlib import Path
@@ -25,18 +25,24 @@ from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.numpy import table_of_arrays
 from poqi_runner.formats.table import Column, Table, column_of_text
 from poqi_runner.kinds.checks import SAME_LABELS, compared_samples
+from poqi_runner.kinds.match_key import (
+    advise_on_match,
+    check_repeated_ids,
+    find_id_column,
+    match_as_told,
+)
+from poqi_runner.kinds.output_samples import OutputSamples, RowMatch
 from poqi_runner.kinds.truth_rows import (
-    BY_ROW,
-    OutputSamples,
     are_shuffled_numbers,
     count_unmet_rows,
     match_given_rows,
-    warnings_about_unmatched_ids,
     ways_to_match_rows,
 )
+from poqi_runner.kinds.truth_warnings import warnings_about_unmatched_ids
 from poqi_runner.reading.align import SampleAxis, column_beside
 from poqi_runner.reading.answers import ModelAnswers
 from poqi_runner.reading.files import GivenFiles, how_to_name_labels
+from poqi_runner.reading.label_match import LabelMatch, LabelSource, MatchedBy
 from poqi_runner.reading.names import (
     TRUE_ROLES,
     ColumnRole,
@@ -48,6 +54,7 @@ from poqi_runner.reading.paths import fields_at, path_of
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Schema
 from poqi_runner.reading.spelling import (
+    are_consecutive_in_any_order,
     classes_of_labels,
 )
 from poqi_runner.votes import NodeAnswers, SparseVotes
@@ -70,6 +77,9 @@ class TrueLabels(NamedTuple):
         meaning: how the labels were converted to ``values``; empty if they name or number the
             classes as the models do.
         without_output: the number of further true labels, whose samples are in no output.
+        match: how the labels have met the samples; None in a result of an earlier release.
+        has_row: whether each sample has met a row; None if all have.
+        other_order: the advice to match by position, if row numbers may have passed for ids.
     """
 
     path: Path
@@ -78,6 +88,9 @@ class TrueLabels(NamedTuple):
     never_predicted: tuple[str, ...] = ()
     meaning: str = ""
     without_output: int = 0
+    match: LabelMatch | None = None
+    has_row: NDArray[np.bool_] | None = None
+    other_order: str = ""
 
     @property
     def is_counted_from_1(self) -> bool:
@@ -93,25 +106,29 @@ class TrueLabels(NamedTuple):
 
     def first(self, samples: int) -> "TrueLabels":
         """Return the labels of the first ``samples`` samples."""
-        return self._replace(values=self.values[:samples])
+        has_row = None if self.has_row is None else self.has_row[:samples]
+        matched = samples if has_row is None else int(np.count_nonzero(has_row))
+        match = self.match and self.match._replace(matched=matched, samples=samples)
+        return self._replace(values=self.values[:samples], match=match, has_row=has_row)
 
 
 class _Interpretation(NamedTuple):
     """One way to interpret a table of true labels.
 
-    In error messages, the attributes form one phrase, such as ``label by id, counted from 1``.
-
     Attributes:
         column: the column with the labels.
-        order: how rows are matched to samples, such as ``by id``; empty if the rows have the order
-            of the samples.
+        way: how rows are matched to samples.
         meaning: how labels are matched to classes, such as ``counted from 1``; empty if the labels
             are the names or numbers of the classes.
     """
 
     column: str
-    order: str
+    way: RowMatch
     meaning: str
+
+    def describe(self) -> str:
+        """Return a phrase for an error, such as ``label by id, counted from 1``."""
+        return f"{self.column} {self.way.summarize(None, ()).describe_way()}{self.meaning}".strip()
 
 
 _BY_ALPHABET = ", classes in the order of the alphabet"
@@ -155,7 +172,16 @@ class TruthSearch(NamedTuple):
     @property
     def outputs(self) -> OutputSamples:
         """The samples to which the true answers are matched."""
-        return OutputSamples(self.files, self.models, self.axis, self.total, self.used)
+        dialect = self.schema.dialect
+        return OutputSamples(self.files, self.models, self.axis, self.total, self.used, dialect)
+
+    def match_beside(self, column: str) -> LabelMatch:
+        """Return the match of true answers that are in a column of the models' tables."""
+        path, *others = {model.path for model in self.models}
+        name, size = str(path) if path and not others else None, self.axis.size
+        return LabelMatch(
+            LabelSource.OUTPUTS, name, (column,), MatchedBy.SAME_ROW, matched=size, samples=size
+        )
 
 
 class Known(NamedTuple):
@@ -223,7 +249,7 @@ def true_labels(search: TruthSearch, known: Known) -> TrueLabels | None:
         try:
             found = labels_in(search.files.truth, search, known, column)
         except DataError as error:
-            if search.files.is_truth_sure:
+            if search.files.is_truth_sure or search.request.match_by:
                 raise
             # The file may be that of a model, which must not be able to stop the vote.
             search.files.leave_out(search.files.truth.path, str(error))
@@ -270,16 +296,16 @@ def _given_labels(given: Sequence[object], search: TruthSearch, known: Known) ->
     known = known._replace(are_votes=bool(known.classes) or known.are_votes)
     keys = search.request.truth_keys
     lead_of = partial(_lead_over_position, texts, search.schema, known)
-    order, rows = match_given_rows(texts, keys, search.outputs, lead_of)
+    way = match_given_rows(texts, keys, search.outputs, lead_of)
+    rows = way.rows
     if numbers := _given_numbers(texts, known):
         meaning, values = numbers
         labels = TrueLabels(path, np.where(rows < 0, ABSTAINS, values[rows]), meaning=meaning)
     else:
         table = Table(path, (Column("truth", column_of_text(texts)),))
-        labels = _choose_labels(
-            table, _candidates(table, None, known), {order: rows}, search, known
-        )
-    if not order or keys is None:
+        labels = _choose_labels(table, _candidates(table, None, known), [way], search, known)
+    labels = labels._replace(match=way.summarize(None, ()), has_row=rows >= 0, other_order="")
+    if way.by is MatchedBy.POSITION or keys is None:
         return labels
     is_given = _with_blanks(column_of_text(texts), search.schema, known) != ""
     unmet = {*compress(keys.texts, is_given)} - {keys.texts[row] for row in rows[rows >= 0]}
@@ -419,7 +445,8 @@ def labels_in_column(
             return None
         raise _unknown_label_error(source, cells, known)
     meaning, values = meanings[0]
-    labels = TrueLabels(source, values, name, _labels_never_predicted(cells, known), meaning)
+    never_predicted, match = _labels_never_predicted(cells, known), search.match_beside(name)
+    labels = TrueLabels(source, values, name, never_predicted, meaning, match=match)
     if (
         is_doubtful
         and np.median(known.accuracy(labels.values)) > SAME_LABELS
@@ -456,25 +483,31 @@ def labels_in(table: Table, search: TruthSearch, known: Known, column: str | Non
 def _labels_of_table(
     table: Table, column: str | None, search: TruthSearch, known: Known
 ) -> TrueLabels:
-    candidates = _candidates(table, column, known)
+    told = search.request.match_by
+    key = find_id_column(table, told) if told else None
+    rest = table._replace(columns=tuple(one for one in table.columns if one is not key))
+    candidates = _candidates(rest, column, known)
     is_named = search.request.truth or search.request.parts[0].labels
     if is_named and not (candidates or column) and len(search.schema.answer) == 1:
         # The user's file is written like those of the models.
-        candidates = _candidates(table, search.schema.answer[0], known)
+        candidates = _candidates(rest, search.schema.answer[0], known)
     if not candidates:
         shown = [f"{one.name} {one.cells.dtype} {one.cells.shape}" for one in table.columns[:5]]
         raise DataError(
             f"{table.path} has no column of labels, only {', '.join(shown).strip()}; labels must "
             "be whole numbers or names, one for each sample, or one-hot vectors"
         )
-    orders = ways_to_match_rows(table, candidates, search.outputs, known.size)
-    return _choose_labels(table, candidates, orders, search, known)
+    if told:
+        ways = [match_as_told(table, told, search.outputs)]
+    else:
+        ways = ways_to_match_rows(table, candidates, search.outputs, known.size)
+    return _choose_labels(table, candidates, ways, search, known)
 
 
 def _choose_labels(
     table: Table,
     candidates: Mapping[str, AnyArray],
-    orders: Mapping[str, LabelNumbers],
+    ways: Sequence[RowMatch],
     search: TruthSearch,
     known: Known,
 ) -> TrueLabels:
@@ -484,35 +517,68 @@ def _choose_labels(
         DataError: the labels do not match the classes, or the choice is open.
     """
     candidates = {name: _with_blanks(one, search.schema, known) for name, one in candidates.items()}
-    found = _interpretations(orders, candidates, known)
+    found = _interpretations(ways, candidates, known)
     if not found:
         raise _unknown_label_error(table.path, next(iter(candidates.values())), known)
-    best = _best(found, table, candidates, known)
+    best = _best(found, table, candidates, search, known)
+    outputs, told = search.outputs, search.request.match_by
+    way, cells, columns = best.way, candidates[best.column], _list_label_columns(table, best.column)
+    is_by_position = way.by is MatchedBy.POSITION
     # Without names, a gap is more likely a shifted row than an unknown label.
-    is_by_name = best.order not in ("", BY_ROW) or any(map(names_samples, table.scalars))
-    if not is_by_name and (lacking := np.flatnonzero(found[best] < 0)).size:
+    may_lack = not is_by_position or way.allows_gaps or any(map(names_samples, table.scalars))
+    if not may_lack and (lacking := np.flatnonzero(found[best] < 0)).size:
         raise DataError(
             f"{table.path} has no label for {counted(len(lacking), 'sample')}, the first in row "
             f"{lacking[0]}; name the samples in all files, or leave these samples out"
+            + _advise(table, columns, search)
         )
-    if not best.order:
-        search.files.warnings += warnings_about_unmatched_ids(table, best.column, search.outputs)
-    cells = candidates[best.column]
-    never_predicted = _labels_never_predicted(cells, known)
-    unmet = count_unmet_rows(table, cells, orders[best.order], search.outputs)
-    return TrueLabels(table.path, found[best], best.column, never_predicted, best.meaning, unmet)
+    if told:
+        check_repeated_ids(table, told, way, cells)
+    elif is_by_position:
+        search.files.warnings += warnings_about_unmatched_ids(table, columns, outputs)
+    # Consecutive ids may only count the rows of one side.
+    is_reordered = not told and not way.keeps_order
+    may_be_in_order = is_reordered and are_consecutive_in_any_order(outputs.list_names())
+    return TrueLabels(
+        table.path,
+        found[best],
+        best.column,
+        _labels_never_predicted(cells, known),
+        best.meaning,
+        count_unmet_rows(table, cells, way.rows, outputs),
+        way.summarize(table.path, columns),
+        way.rows >= 0,
+        advise_on_match(table, (), outputs) if may_be_in_order else "",
+    )
+
+
+def _list_label_columns(table: Table, name: str) -> list[str]:
+    """Return the columns from which the candidate ``name`` is read; several if they are one-hot."""
+    if any(one.name == name for one in table.columns):
+        return [name]
+    columns = (one for one in table.scalars.values() if _may_hold_labels(one, None))
+    return [one.name for one in columns if _are_marks(as_text(one.cells))]
+
+
+def _advise(table: Table, labels: Collection[str], search: TruthSearch) -> str:
+    """Return the advice on ``match`` for a file with the columns ``labels``; "" for Python's."""
+    if isinstance(search.request.truth, Sequence):
+        return ""
+    others = [one for name, one in table.scalars.items() if name not in labels]
+    return advise_on_match(table, others, search.outputs)
 
 
 def _interpretations(
-    orders: Mapping[str, LabelNumbers], candidates: Mapping[str, AnyArray], known: Known
+    ways: Sequence[RowMatch], candidates: Mapping[str, AnyArray], known: Known
 ) -> dict[_Interpretation, LabelNumbers]:
-    """Return the true classes under each combination of order, column and meaning that fits."""
+    """Return the true classes under each combination of way, column and meaning that fits."""
     found: dict[_Interpretation, LabelNumbers] = {}
-    for (how, order), (name, cells) in product(orders.items(), candidates.items()):
+    for way, (name, cells) in product(ways, candidates.items()):
+        rows = way.rows
         # Only all labels together show whether the labels begin with 0 or 1.
-        meanings = [(meaning, labels[order]) for meaning, labels in _meanings(cells, known)]
-        for meaning, labels in meanings or _meanings(np.where(order < 0, "", cells[order]), known):
-            found[_Interpretation(name, how, meaning)] = np.where(order < 0, ABSTAINS, labels)
+        meanings = [(meaning, labels[rows]) for meaning, labels in _meanings(cells, known)]
+        for meaning, labels in meanings or _meanings(np.where(rows < 0, "", cells[rows]), known):
+            found[_Interpretation(name, way, meaning)] = np.where(rows < 0, ABSTAINS, labels)
     # A column of remarks has gaps too, so a full column comes first.
     full = {name for name, one in candidates.items() if not names_samples(name) and "" not in one}
     return {one: labels for one, labels in found.items() if one.column in full} or found
@@ -553,9 +619,8 @@ def _candidates(table: Table, column: str | None, known: Known) -> dict[str, Any
                 found[one.name] = _name_columns(marked, known) if is_scored else marked.astype(str)
             continue
         texts = as_text(cells)
-        truths = [*map(str.casefold, texts)]
-        if {*truths} <= {"0", "1", "true", "false"}:
-            one_hot[one.name] = np.isin(truths, ("1", "true"))
+        if _are_marks(texts):
+            one_hot[one.name] = np.isin([*map(str.casefold, texts)], ("1", "true"))
         if column or len(table.columns) == 1 or _look_like_labels(one.name, texts, known):
             found[one.name] = column_of_text(texts)
     marks = np.array([*one_hot.values()]).T
@@ -565,6 +630,10 @@ def _candidates(table: Table, column: str | None, known: Known) -> dict[str, Any
             return {"columns": _name_columns(marked, known)}
         return {"columns": np.array([*one_hot])[marked]}
     return _best_named(found)
+
+
+def _are_marks(texts: Sequence[str]) -> bool:
+    return {*map(str.casefold, texts)} <= {"0", "1", "true", "false"}
 
 
 def _are_columns_of_scores(marked: LabelNumbers, width: int, known: Known) -> bool:
@@ -753,6 +822,7 @@ def _best(
     found: dict[_Interpretation, LabelNumbers],
     table: Table,
     candidates: Mapping[str, AnyArray],
+    search: TruthSearch,
     known: Known,
 ) -> _Interpretation:
     """Choose the interpretation of the true labels under which the models are most accurate.
@@ -766,24 +836,46 @@ def _best(
     """
     interpretations = [*found]
     is_open = len({labels.tobytes() for labels in found.values()}) > 1
-    guesses = {one for one in interpretations if one.meaning == _BY_ALPHABET or one.order == BY_ROW}
+    guesses = {one for one in interpretations if one.meaning == _BY_ALPHABET or one.way.is_guess}
     if not is_open and interpretations[0] not in guesses:
         return interpretations[0]
     # The median is safe from a model that tries to favour a wrong interpretation.
     right = {one: float(np.median(known.accuracy(found[one]))) for one in interpretations}
     compared = min(int((labels[known.compared] >= 0).sum()) for labels in found.values())
     clear = 1 / max(compared, 1) ** 0.5
-    # A guess counts only if it makes the models right more often than by chance.
+    # A guess counts only if it makes the models right more often than by chance.  Unread texts have
+    # no classes, and so confirm none.
     sure = [
         one
         for one in sorted(interpretations, key=right.__getitem__, reverse=True)
-        if one not in guesses or right[one] > 1 / known.size + clear
+        if one not in guesses or (known.size and right[one] > 1 / known.size + clear)
     ]
     if not sure:
-        raise _unknown_label_error(table.path, candidates[interpretations[0].column], known)
-    if len(sure) == 1 or right[sure[0]] - right[sure[1]] > 2 * clear:
-        return sure[0]
-    shown = " or ".join("".join(one) for one in sure[:3])
-    raise DataError(
-        f"the true labels in {table.path} could be in {shown}; choose with {setting('truth')}"
+        first = interpretations[0]
+        if first.meaning == _BY_ALPHABET and not first.way.is_guess:
+            raise _unknown_label_error(table.path, candidates[first.column], known)
+        raise _other_ids_error(table, first.column, search)
+    best, *rivals = (one for one in sure if right[sure[0]] - right[one] <= 2 * clear)
+    is_one_column = all(one.column == best.column for one in rivals)
+    are_positions = all(one.way.by is MatchedBy.POSITION for one in rivals)
+    if not rivals or (best.way.wins_ties and is_one_column and are_positions):
+        return best
+    shown = " or ".join(one.describe() for one in sure[:3])
+    advice = "" if is_one_column else f"; choose with {setting('truth')}"
+    if any(one.way is not best.way for one in rivals):
+        advice += _advise(table, [best.column], search)
+    raise DataError(f"the true labels in {table.path} could be in {shown}{advice}")
+
+
+def _other_ids_error(table: Table, labels: str, search: TruthSearch) -> DataError:
+    """Return the error for a table whose ids lack samples, and whose order is not confirmed."""
+    theirs = {
+        name for one in table.scalars.values() if one.name != labels for name in as_text(one.cells)
+    }
+    ours = search.outputs.list_names()
+    lacking = next((name for name in ours if name not in theirs), ours[0])
+    return DataError(
+        f"{table.path} has other ids than the outputs, whose sample {lacking!r} it lacks, and the "
+        "models' answers do not confirm that its rows go by position; use the same ids in all "
+        f"files{_advise(table, [labels], search)}"
     )

@@ -1,27 +1,27 @@
 """Match the rows of true answers to the samples of the outputs: by ids, or by position.
 
 Classes and texts get every possible way, and the models' accuracy chooses among these.  Tags and
-numbers get one way, which follows from the ids alone.
+numbers get one way, which follows from the ids alone.  If the user says how rows are matched,
+:mod:`.match_key` takes the place of this module.
 """
 
 import re
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import product
-from pathlib import Path
-from typing import NamedTuple
 
 import numpy as np
 
 from poqi_common.words import counted, inflected
 from poqi_runner.arrays import AnyArray
-from poqi_runner.errors import DataError, setting
+from poqi_runner.errors import DataError, extend_message, setting
 from poqi_runner.formats.cells import as_text
-from poqi_runner.formats.coded import Coded, Indices, are_distinct, first_rows, text_of
+from poqi_runner.formats.coded import Coded, Indices, first_rows, text_of
 from poqi_runner.formats.table import Column, Table
-from poqi_runner.reading.align import SampleAxis, align, column_beside
+from poqi_runner.kinds.match_key import advise_on_match
+from poqi_runner.kinds.output_samples import OutputSamples, RowMatch, are_row_numbers, counts_rows
+from poqi_runner.reading.align import align, column_beside
 from poqi_runner.reading.answers import Complaints, ModelAnswers
-from poqi_runner.reading.files import GivenFiles
+from poqi_runner.reading.label_match import MatchedBy
 from poqi_runner.reading.names import (
     ColumnRole,
     is_name,
@@ -43,66 +43,14 @@ from poqi_runner.reading.truth_keys import (
     match_keys,
 )
 
-BY_ROW = " in the order of the rows"
-"""Phrase that marks an interpretation as a guess: row i has the true label of sample i.
-
-A guess is accepted only if it makes the models better than chance.  Errors show the phrase.
-"""
-
-
-class OutputSamples(NamedTuple):
-    """The samples of the outputs; :class:`.TruthSearch` describes the attributes."""
-
-    files: GivenFiles
-    models: Sequence[ModelAnswers]
-    axis: SampleAxis
-    total: int
-    used: Mapping[str, str]
-
-    def count_without_output(self, unmet: Collection[Sequence[str]], matched: int) -> int:
-        """Count the true labels whose sample is in no output.
-
-        ``unmet`` has the possible names of each label that none of the first ``matched`` samples
-        has got.  The names of later samples are not read, so each is taken to have such a label.
-        """
-        if not unmet:
-            return 0
-        # A sample of too few models is left out with a warning of its own.
-        strays = {
-            text_of(name)
-            for model in self.models
-            if model.samples and (at := self.axis.positions[model.name]) is not None
-            for name in map(model.samples.values.__getitem__, model.samples.codes[at < 0].tolist())
-        }
-        return max(sum(map(strays.isdisjoint, unmet)) - (self.total - matched), 0)
-
-    def list_names(self) -> list[str]:
-        """Return the name of each sample, or else its number."""
-        return [*map(text_of, self.axis.names or range(self.axis.size))]
-
-    def has_ids(self) -> bool:
-        """Return whether the outputs name their samples, and do not only count their rows."""
-        if columns := self.key_columns():
-            return not all(_counts_rows(name, self.list_names()) for name in columns)
-        return bool(self.axis.names)
-
-    def key_columns(self) -> set[str]:
-        """Return what the user's columns or indexes with the names of the samples are called."""
-        if self.files.authors:  # In the files of models that PoQI has asked, the column is its own.
-            return set()
-        if self.used:
-            return {name for name, key in self.used.items() if key == "sample"}
-        # No schema reads a Series for each model, whose table begins with the index.
-        return {table.columns[0].name for table in self.files.tables if table.columns[1:]}
-
 
 def match_given_rows(
     texts: Sequence[str],
     keys: TruthKeys | None,
     outputs: OutputSamples,
     lead_of: Callable[[Indices, Indices], float],
-) -> tuple[str, Indices]:
-    """Return how labels from Python are matched to the samples, as :func:`_orders` does.
+) -> RowMatch:
+    """Return how labels from Python are matched to the samples.
 
     ``lead_of`` is that of :func:`.match_integers`.
 
@@ -117,8 +65,13 @@ def match_given_rows(
         samples = outputs.axis.names or range(outputs.total)
         has_column = bool(outputs.key_columns())
         rows = match_keys(keys, texts, samples, outputs.files.warnings, has_key_column=has_column)
-    if rows is not None:
-        return " by name", rows
+    if keys is not None and rows is not None:
+        way = RowMatch(MatchedBy.INDEX if keys.is_index else MatchedBy.KEY, rows)
+        # An index of integers that has lost against the position still lets labels be empty.
+        if keys.are_integers and way.keeps_order and len(texts) == outputs.total:
+            if [*keys.texts[: outputs.axis.size]] != outputs.list_names():
+                return RowMatch(MatchedBy.POSITION, rows, allows_gaps=True)
+        return way
     if len(texts) != outputs.total:
         # Unnamed integers may number former rows, and then the advice would mix up the labels.
         may_be_names = keys is not None and (keys.name or not keys.are_integers)
@@ -129,13 +82,13 @@ def match_given_rows(
         )
     if "" in texts:
         raise DataError(f"the true label of sample {texts.index('')} is missing")
-    return "", np.arange(outputs.total)
+    return RowMatch(MatchedBy.POSITION, np.arange(outputs.total))
 
 
 def ways_to_match_rows(
     table: Table, candidates: Mapping[str, AnyArray], outputs: OutputSamples, classes: int
-) -> dict[str, Indices]:
-    """Return the description of each way -> the row of each sample, or -1.
+) -> list[RowMatch]:
+    """Return the possible ways to match the rows of a table to the samples.
 
     ``candidates`` are the columns that can have the labels of so many ``classes``.
 
@@ -144,46 +97,47 @@ def ways_to_match_rows(
     """
     # With one sample of each class, the labels look like the numbers of shuffled samples.
     keys = [key for key in table.columns if key.cells.ndim == 1 and {key.name} != candidates.keys()]
-    orders = dict(_orders(table, keys, outputs))
-    # A file that was merely found nearby, and lacks samples, may belong to another test set.
-    if not orders and outputs.files.truth is not None and outputs.files.is_truth_sure:
-        orders = dict(_partial_orders(table, outputs))
-    if not orders:
-        raise _unknown_order_error(table, outputs, classes)
-    return orders
+    try:
+        ways = [*_orders(table, keys, outputs)]
+        # A file that was merely found nearby, and lacks samples, may belong to another test set.
+        if not ways and outputs.files.truth is not None and outputs.files.is_truth_sure:
+            ways = [*_partial_orders(table, outputs)]
+        if not ways:
+            raise _unknown_order_error(table, outputs, classes)
+    except DataError as error:
+        extend_message(error, advise_on_match(table, keys, outputs))
+        raise
+    return ways
 
 
-def _orders(
-    table: Table, keys: Sequence[Column], outputs: OutputSamples
-) -> Iterator[tuple[str, Indices]]:
-    """Yield each possible way to match the rows of a table to the samples.
-
-    Rows are matched by the sample names in one of the columns ``keys``, or by their order.
-
-    Yields:
-        ``(description, rows)``: a phrase such as ``by id``, and the row index of each sample.
+def _orders(table: Table, keys: Sequence[Column], outputs: OutputSamples) -> Iterator[RowMatch]:
+    """Yield each way to give all samples a row: by one of the columns ``keys``, or by position.
 
     Raises:
         DataError: the table has no sample names, and the output files order their samples
             differently.
     """
     ours, size = [*map(text_of, outputs.axis.names)], outputs.axis.size
-    are_row_numbers = False
+    may_count_rows = has_common_column = False
     for key in keys:
         theirs = as_text(key.cells)
         if not ours and are_shuffled_numbers(theirs, outputs.total):
-            yield f" by {key.name}", np.argsort([*map(int, theirs)])[:size]
+            numbers = [*map(int, theirs)]
+            yield RowMatch(MatchedBy.COLUMN, np.argsort(numbers)[:size], (key.name,), min(numbers))
             return
-        are_row_numbers |= _count_differently(ours, theirs)
+        may_count_rows |= _count_differently(ours, theirs)
         if (rows := _rows_by_name(ours, theirs)) is not None:
-            yield f" by {key.name}", rows
+            # Shuffled numbers in the outputs do not count rows, whatever their column is called.
+            is_common = key.name in outputs.key_columns() and not are_consecutive(ours)
+            has_common_column |= is_common
+            yield RowMatch(MatchedBy.COLUMN, rows, (key.name,), wins_ties=is_common)
             # Numbers may only count the rows, unless the outputs have the very same column.
-            if not are_row_numbers or (key.name in outputs.used and not is_name(key.name)):
+            if not may_count_rows or (key.name in outputs.used and not is_name(key.name)):
                 return
-    if (rows := _rows_by_several_columns(table, outputs)) is not None:
-        yield " by several columns", rows
-    elif (order := _order_of_rows(table, outputs, are_row_numbers=are_row_numbers)) is not None:
-        yield order, np.arange(size)
+    if way := _match_by_several_columns(table, outputs):
+        yield way
+    elif outputs.axis.ordered or not has_common_column:
+        yield from _match_by_position(table, outputs, may_count_rows=may_count_rows)
 
 
 def are_shuffled_numbers(names: Sequence[str], samples: int) -> bool:
@@ -213,7 +167,7 @@ def _rows_by_name(ours: list[str], theirs: list[str]) -> Indices | None:
     return np.array([rows[names[name]] for name in ours])
 
 
-def _rows_by_several_columns(table: Table, outputs: OutputSamples) -> Indices | None:
+def _match_by_several_columns(table: Table, outputs: OutputSamples) -> RowMatch | None:
     """Match rows by all columns that the outputs have too, such as a query and a document."""
     shared: dict[str, Coded] = {}
     for name in table.scalars:
@@ -227,11 +181,13 @@ def _rows_by_several_columns(table: Table, outputs: OutputSamples) -> Indices | 
     wanted = Coded.together([*shared.values()]).decoded().tolist()
     if len(rows) < table.rows or not rows.keys() >= {*wanted}:
         return None
-    return np.array([rows[name] for name in wanted])
+    return RowMatch(MatchedBy.COLUMN, np.array([rows[name] for name in wanted]), (*shared,))
 
 
-def _order_of_rows(table: Table, outputs: OutputSamples, *, are_row_numbers: bool) -> str | None:
-    """Describe the match of row i to sample i; None if the table rules it out.
+def _match_by_position(
+    table: Table, outputs: OutputSamples, *, may_count_rows: bool
+) -> Iterator[RowMatch]:
+    """Yield the match of row i to sample i, unless the table rules it out.
 
     Raises:
         DataError: the output files order their samples differently.
@@ -241,15 +197,17 @@ def _order_of_rows(table: Table, outputs: OutputSamples, *, are_row_numbers: boo
     is_bare_list = [column.name for column in table.columns] == [""]
     # If both sides name their samples, and the names do not match, these are other samples.
     is_unnamed = not ours or is_bare_list or not any(map(_has_names_of_samples, table.columns))
-    if (has_all and is_unnamed) or (are_row_numbers and table.rows >= outputs.total):
+    if (has_all and is_unnamed) or (may_count_rows and table.rows >= outputs.total):
         if not outputs.axis.ordered:
+            order = "a shuffled order" if outputs.have_one_order() else "different orders"
             raise DataError(
                 f"{table.path} does not say which sample is which, but the output files have them "
-                "in different orders; add a column with their names"
+                f"in {order}; add a column with their names"
             )
-        return ""
+        yield RowMatch(MatchedBy.POSITION, np.arange(outputs.axis.size))
     # The numbers of the outputs may merely count their rows, which the accuracy has to confirm.
-    return BY_ROW if has_all and are_consecutive(ours) else None
+    elif has_all and are_consecutive(ours):
+        yield RowMatch(MatchedBy.POSITION, np.arange(outputs.axis.size), is_guess=True)
 
 
 def _has_names_of_samples(column: Column) -> bool:
@@ -261,13 +219,10 @@ def _has_names_of_samples(column: Column) -> bool:
     )
 
 
-def _partial_orders(table: Table, outputs: OutputSamples) -> Iterator[tuple[str, Indices]]:
+def _partial_orders(table: Table, outputs: OutputSamples) -> Iterator[RowMatch]:
     """Yield the ways to match a table by name that has only some of the samples.
 
     At least half of the table's names, or of the samples, must meet.
-
-    Yields:
-        ``(description, rows)`` as :func:`_orders` does, with -1 for a sample without a row.
     """
     if all(one.samples is None for one in outputs.models):
         return
@@ -286,21 +241,18 @@ def _partial_orders(table: Table, outputs: OutputSamples) -> Iterator[tuple[str,
                 f"such as {strangers[0]!r}, and lacks {samples - len(names):,} of theirs"
             )
         rows = {names[name]: row for row, name in enumerate(theirs) if name in names}
-        yield f" by {one.name}", np.array([rows.get(name, -1) for name in ours])
+        yield RowMatch(
+            MatchedBy.COLUMN, np.array([rows.get(name, -1) for name in ours]), (one.name,)
+        )
 
 
 def _can_be_key(column: str, cells: list[str], outputs: OutputSamples) -> bool:
     """Return whether a column of a partial table can name its samples."""
-    if _counts_rows(column, cells) or len({*cells}) < len(cells):
+    if counts_rows(column, cells) or len({*cells}) < len(cells):
         return False
     # Any numbers, such as those of the rows, meet samples that are called by numbers.
     is_key = outputs.used.get(column) == "sample" or names_samples(column)
     return is_key or not all(map(str.isdecimal, cells))
-
-
-def _counts_rows(column: str, cells: Sequence[str]) -> bool:
-    """Return whether a column only counts the rows, as the index that pandas writes does."""
-    return (is_name(column) or column == "row") and are_consecutive(cells)
 
 
 def _unknown_order_error(table: Table, outputs: OutputSamples, classes: int) -> DataError:
@@ -352,12 +304,12 @@ def place_rows(true: ModelAnswers, outputs: OutputSamples) -> Indices | None:
     return axis.positions[true.name]
 
 
-def sort_by_ids(
-    true: ModelAnswers, others: Sequence[Column], outputs: OutputSamples
-) -> ModelAnswers | None:
-    """Sort true answers by a column among ``others`` that has the names of all samples.
+def match_by_ids(
+    table: Table, true: ModelAnswers, others: Sequence[Column], outputs: OutputSamples
+) -> RowMatch | None:
+    """Match true answers by a column among ``others`` that has the names of all samples.
 
-    Rows of other samples come last.  The result is None if there is no such column.
+    The result is None if there is no such column.
     """
     if not outputs.has_ids():
         return None
@@ -373,23 +325,27 @@ def sort_by_ids(
     if not found:
         return None
     (key, rows), *rivals = found.items()
-    outputs.files.warnings += [
-        f"the rows of {true.path} go by its column {path_of(key.name)}, but {path_of(rival.name)} "
-        "has the same ids in another order; keep only the right column"
+    way = RowMatch(MatchedBy.COLUMN, rows, (key.name,))
+    doubts = [
+        f"{path_of(rival.name)} has the same ids in another order"
         for rival, own in rivals
         if not np.array_equal(own, rows)
     ]
-    codes = key.texts.codes
-    rows = np.concatenate([rows, np.flatnonzero(~np.isin(codes, codes[rows]))])
-    values = true.values.take(rows) if isinstance(true.values, Coded) else true.values[rows]
-    return replace(true, values=values, samples=key.texts.take(rows))
+    if key.name not in outputs.key_columns() and are_row_numbers(ours) and not way.keeps_order:
+        doubts.append("the ids of the outputs may only count their rows")
+    outputs.files.warnings += [
+        f"the rows of {table.path} go by its column {path_of(key.name)}, but {doubt}"
+        + advise_on_match(table, [*found], outputs)
+        for doubt in doubts
+    ]
+    return way
 
 
 def _can_have_ids(column: Column, outputs: OutputSamples) -> bool:
     """Return whether a column may match rows; whole numbers can as well be ranks or ages."""
     cells = as_text(column.cells)
     if names_samples(column.name) or column.name in outputs.key_columns():
-        return not _counts_rows(column.name, cells)
+        return not counts_rows(column.name, cells)
     return not all(re.fullmatch(r"-?\d*", cell) for cell in cells)
 
 
@@ -405,82 +361,3 @@ def _first_rows_by_name(ours: list[str], column: Column) -> Indices | None:
     names, codes = column.texts
     places = _rows_by_name(ours, [*map(str, names)]) if len(names) >= len({*ours}) else None
     return None if places is None else first_rows(codes, len(names))[places]
-
-
-def warnings_about_position(
-    path: Path, others: Sequence[Column], outputs: OutputSamples
-) -> list[str]:
-    """Return a warning if true answers go by position, although the columns ``others`` have ids."""
-    start = f"the rows of {path} go by position, but its column"
-    if outputs.has_ids():
-        return [
-            f"{start} {path_of(column.name)} seems to have ids; to match by these, give both "
-            "sides the same ids under the same column name"
-            for column in _find_other_ids(others, outputs.list_names())[:1]
-        ]
-    return [
-        f"{start} {column.name} numbers them in another order; if the outputs have that order, "
-        "sort the rows by it"
-        for column in others
-        if names_samples(column.name) or outputs.key_columns()
-        if are_shuffled_numbers(as_text(column.cells), len(column.cells))
-    ]
-
-
-def warnings_about_unmatched_ids(table: Table, labels: str, outputs: OutputSamples) -> list[str]:
-    """Return a warning if the classes in the column ``labels`` go by position, beside other ids."""
-    others = [
-        column
-        for name, column in table.scalars.items()
-        if name != labels and not are_consecutive(as_text(column.cells))
-    ]
-    return warnings_about_position(table.path, others, outputs)
-
-
-def _find_other_ids(columns: Sequence[Column], ours: list[str]) -> list[Column]:
-    """Return the columns that seem to have ids, and do not have ``ours`` row by row."""
-    meeting, called, is_confirmed = [], [], False
-    for column in columns:
-        cells = as_text(column.cells)
-        theirs = [*dict.fromkeys(cells)]
-        name_of = samples_in_common(ours, theirs) if 2 * len(theirs) > len({*ours}) else {}
-        is_counter = _counts_rows(column.name, cells)
-        if [*map(name_of.get, cells[: len(ours)])] == ours:
-            is_confirmed |= not is_counter
-        elif name_of:
-            meeting.append(column)
-        elif names_samples(column.name) and not is_counter:
-            called.append(column)
-    if meeting or is_confirmed or not called:
-        return meeting
-    # Several columns can name a sample together, such as a query and a document.
-    return called if are_distinct(Coded.together([one.texts for one in called]).codes) else []
-
-
-def warnings_about_last_column(table: Table, outputs: OutputSamples) -> list[str]:
-    """Return a warning if the last of several columns, which is read as the answers, has ids."""
-    *others, last = table.columns
-    if not (others and last.name in table.scalars and outputs.has_ids()):
-        return []
-    if not {*outputs.list_names()} <= {*last.texts.values}:
-        return []
-    return [
-        f"the true answers are taken from the last column of {table.path}, {last.name}, but it "
-        f"has the ids of the samples; name the right column with {setting('truth')}"
-    ]
-
-
-def warnings_about_unread_ids(table: Table, outputs: OutputSamples) -> list[str]:
-    """Return a warning if arrays of masks have ids beside them, the true ones in another order."""
-
-    def list_ids(own: Table) -> list[list[str]]:
-        arrays = [*own.other_arrays.values(), *(one.cells for one in own.scalars.values())]
-        return [as_text(cells) for cells in arrays if cells.shape == (outputs.total,)]
-
-    for ours, theirs in product(list_ids(outputs.files.tables[0]), list_ids(table)):
-        if ours != theirs and len({*ours} & {*theirs}) == outputs.total:
-            return [
-                f"the masks in {table.path} go by position, but its ids have another order than "
-                "those of the outputs; save both in the same order"
-            ]
-    return []

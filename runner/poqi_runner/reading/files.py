@@ -319,9 +319,22 @@ def _open(
     for name, (table, *_) in [*found.models.items()]:
         # An unreadable file of another format is probably not a model.
         is_other = table.place in found.failed and ending_of(table.path) not in read
-        if is_other and found.in_folder and not request.parts[0].files:
-            found.leave_out(table.path, str(found.failed.pop(table.place)))
+        is_other = table.place in found.failed and ending_of(table.path) not in read
+        is_chosen = not found.in_folder or request.parts[0].files
+        if not is_chosen and (is_other or _has_notes(table, found)):
+            reason = found.failed.pop(table.place, "its only column lacks a row for each sample")
+            found.leave_out(table.path, str(reason))
             del found.models[name]
+
+
+def _has_notes(table: Table, found: GivenFiles) -> bool:
+    """Return whether a sheet with one column lacks the length of the files in other formats."""
+    if not table.sheet or len(table.columns) + len(table.skipped) > 1:
+        return False
+    others = [one for one in found.tables if one.columns and not one.sheet]
+    # It may not be settled yet whether a first row is a header.
+    rows = table.rows + table.unread
+    return bool(others) and all(abs(one.rows + one.unread - rows) > 1 for one in others)
 
 
 def _report(progress: ReadProgress, done: float, parts: int, files: int, read: float) -> None:

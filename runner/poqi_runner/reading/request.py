@@ -97,6 +97,11 @@ class ReadRequest(NamedTuple):
         return self.parts[0].truth
 
     @property
+    def match_by(self) -> str | None:
+        """The schema's key ``match``: a column of the true labels, or ``position``."""
+        return self.parts[0].match
+
+    @property
     def model_col(self) -> str | None:
         """The column that ``models_in`` names; None if it names another place."""
         return None if self.models_in in ("files", "columns", "rows", "folder") else self.models_in

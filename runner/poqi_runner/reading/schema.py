@@ -104,6 +104,7 @@ class Schema(NamedTuple):
         header: the row with the names of the columns, from 0, or ``NO_HEADER``.
         quotes: False if quotation marks do not protect separators.
         json_field: the field with the answer, if each text has an object in JSON.
+        match: how the rows of the true labels meet the samples: by this column, or ``position``.
     """
 
     files: Paths = ()
@@ -131,6 +132,7 @@ class Schema(NamedTuple):
     header: int | None = None
     quotes: bool | None = None
     json_field: str | None = None
+    match: str | None = None
 
     @property
     def role(self) -> str:
@@ -202,7 +204,10 @@ def schemas_of(given: GivenSchema, where: str = "the schema") -> tuple[Schema, .
     if not isinstance(parts, list) or not parts or not all(isinstance(one, dict) for one in parts):
         raise DataError(f"{where} must have keys, such as answer, or a list '{_PART}' of such")
     common = {key: value for key, value in given.items() if key != _PART}
-    return tuple(_schema({**common, **part}, where) for part in parts)
+    schemas = tuple(_schema({**common, **part}, where) for part in parts)
+    if len({schema.match for schema in schemas}) > 1:
+        raise DataError(f"{where}: match is about the true labels; put it above the first part")
+    return schemas
 
 
 def keys_in(pairs: Sequence[str]) -> dict[str, object]:
@@ -271,8 +276,8 @@ def _value(key: str, value: object) -> object:
         raise ValueError(f"there is no kind {value!r}; the kinds are {', '.join(KINDS)}")
     if key in ("sep", "decimal") and len(texts[0].replace("\\t", "\t")) != 1:
         raise ValueError(f"{key} must be one character, not {value!r}")
-    if key == "split" and not value:
-        raise ValueError("split must not be empty")
+    if (key == "split" and not value) or (key == "match" and not texts[0]):
+        raise ValueError(f"{key} must not be empty")
     return texts if default == () else texts[0]
 
 

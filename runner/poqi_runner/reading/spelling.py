@@ -89,6 +89,21 @@ def samples_in_common(ours: Sequence[str], theirs: Sequence[str]) -> dict[str, s
     return names if is_enough and not is_shifted else {}
 
 
+def pair_samples(ours: Sequence[str], theirs: Sequence[str]) -> dict[str, str]:
+    """Return each of ``ours`` that is among ``theirs`` -> its spelling there, however few meet.
+
+    Neither side may repeat a name.
+    """
+    if found := same_samples(ours, theirs):
+        return found
+    for spelled in (_number, _clean, file_stem):
+        own, known = ({spelled(name): name for name in side} for side in (ours, theirs))
+        are_distinct = len(own) == len(ours) and len(known) == len(theirs)
+        if are_distinct and (shared := own.keys() & known.keys()):
+            return {own[name]: known[name] for name in shared}
+    return {name: name for name in {*ours} & {*theirs}}
+
+
 def _known_end(name: str, known: Mapping[str, str]) -> str:
     """Return the longest suffix of ``name`` that is in ``known``: ``cat`` for ``1a2b-cat``.
 

@@ -257,6 +257,8 @@ def _facts(findings: VoteFindings, dissent: Dissent) -> Iterator[str]:
 
 
 def _notes(findings: VoteFindings, names: Sequence[Hashable]) -> Iterator[str]:
+    if findings.label_match:
+        yield findings.label_match.describe()
     if findings.renumbering:
         yield f"Renumbered: {findings.renumbering}."
     first = [*map(str, names[:_TRIED] or range(_TRIED))]

@@ -9,6 +9,7 @@ from numpy.typing import NDArray
 
 from poqi_core.history import Entry
 from poqi_core.node.step_outputs import DecisionRule
+from poqi_runner.reading.label_match import LabelMatch
 from poqi_runner.simulation.run import SimulatedRun
 from poqi_runner.votes import KeyColumns, NodeAnswers
 from poqi_runner.voting.accuracy import Accuracy, VoterRecords
@@ -80,6 +81,8 @@ class VoteFindings:
             votes were only counted.  In the repaired protocols, they are the agreed evidence.  In
             the published protocol, and for a sample without evidence, they are the honest votes.
             ``support``, ``cast``, ``tied`` and ``liars_withstood`` come from them.
+        label_match: how your true labels have met the samples, with the fields of ``true_labels``
+            in ``--json``; None without such labels.
     """
 
     labels: NDArray[np.int64]
@@ -113,6 +116,7 @@ class VoteFindings:
     crashed: tuple[int, ...] = ()
     unsent: NDArray[np.int64] | None = None
     recorded_votes: NDArray[np.int64] | None = None
+    label_match: LabelMatch | None = None
 
     def __setstate__(self, state: dict[str, object]) -> None:
         # Earlier releases stored the votes as predictions.

@@ -207,7 +207,9 @@ def test_a_sample_that_a_lie_leaves_undecided_is_not_certified() -> None:
 
 def test_a_certificate_for_fewer_faults_than_the_default_says_so() -> None:
     seven = poqi.certify([["dog", "cat"]] * 7, ["dog", "cat"])
-    assert repr(seven).endswith("That is in a vote with faults=1; by default, f is 2.")
+    assert (
+        repr(seven).splitlines()[0].endswith("That is in a vote with faults=1; by default, f is 2.")
+    )
 
 
 @pytest.fixture

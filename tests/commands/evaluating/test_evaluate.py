@@ -139,7 +139,7 @@ def test_the_report_says_what_the_files_hold(
 ) -> None:
     np.save(data / "outputs" / "net1.npy", np.load(data / "outputs" / "net1.npy") - 1)
     assert main(_command(data)) == 0
-    assert "outputs: logits and probabilities; true labels: lab" in capsys.readouterr().out
+    assert "outputs: logits and probabilities\ntrue labels: lab" in capsys.readouterr().out
 
 
 def test_a_network_with_shifted_classes_gets_a_warning(

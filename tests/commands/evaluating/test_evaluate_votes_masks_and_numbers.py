@@ -73,7 +73,7 @@ def test_a_column_that_marks_right_answers_is_no_answer(
     agreed.parent.mkdir()
     command = ["evaluate", "--profile", "hardened", "--outputs", str(tmp_path)]
     assert main([*command, "--save-labels", str(agreed)]) == 0
-    assert "true labels: human; not used: correct" in capsys.readouterr().out
+    assert "not used: correct\ntrue labels: votes.csv, column human," in capsys.readouterr().out
     assert [row["agreed_label"] for row in saved(agreed)] == ["A", "C", "C", "D"]
 
 
@@ -102,7 +102,8 @@ def test_free_texts_are_read_and_the_table_says_how_sure_each_answer_is(
     command = ["evaluate", "--outputs", str(votes), "--profile", "hardened", "--kind", "texts"]
     assert main([*command, "--save-labels", "agreed.csv"]) == 0
     shown = " ".join(capsys.readouterr().out.split())
-    assert "names of the samples: id; true labels: correct answer; not used: choices" in shown
+    assert "names of the samples: id; not used: choices" in shown
+    assert "true labels: votes.csv, column correct answer," in shown
     rows_saved = saved(Path("agreed.csv"))
     assert [row["id"] for row in rows_saved][::3] == ["Capital of France?"] * 2
     assert [row["agreed_label"] for row in rows_saved] == ["Paris", "Rome", "Madrid", "Paris"]

@@ -83,7 +83,10 @@ def test_shuffled_rows_and_renamed_ids_change_nothing_in_silence(load, kind):
                 continue
             reading = load(ids, changed, kind, is_guess=is_guess)
             is_right = np.array_equal(reading.truth.values, wanted)
-            assert is_right != bool(doubts_of(reading)), (seed, form, name)
+            # Ids that only count rows may not be those of the other column.
+            is_unsure = form in ("from 0", "from 1") and name != "image_id" and kind != "votes"
+            is_doubted = not is_right or (is_unsure and kind != "texts")
+            assert is_doubted == bool(doubts_of(reading)), (seed, form, name)
             assert is_right or (name == "photo" and form != "files"), (seed, form, name)
             met[is_right] += 1
     assert met[True]
@@ -95,7 +98,7 @@ def test_shuffled_rows_and_renamed_ids_change_nothing_in_silence(load, kind):
     [
         (NAMES, {"photo": NAMES}),
         (NAMES, {"id": ROWS, "photo": [f"test/{name}" for name in NAMES], "file": NAMES}),
-        (ROWS, {"rank": MIXED, "uid": ROWS}),
+        (ROWS + 2, {"rank": MIXED + 2, "uid": ROWS + 2}),
     ],
 )
 def test_a_column_with_all_names_matches_the_rows(load, ids, columns):
@@ -371,7 +374,9 @@ def test_another_cell_with_the_id_of_a_sample_does_not_hide_an_unused_class(load
 
 def test_outputs_have_ids_if_one_of_their_columns_is_called_so(load_frames):
     outputs = [prices(**{key: ROWS}) for key in ("image_id", "image_id", "index")]
-    assert outcome(load_frames(outputs, prices(uid=ROWS)[::-1], kind="numbers")) == (True, "")
+    is_right, said = outcome(load_frames(outputs, prices(uid=ROWS)[::-1], kind="numbers"))
+    assert is_right
+    assert "go by its column uid, but the ids of the outputs may only count their rows" in said
 
 
 def test_a_file_that_is_only_guessed_to_be_the_truth_needs_all_samples(tmp_path):

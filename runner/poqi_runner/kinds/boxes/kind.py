@@ -12,6 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.output import AGREEING_MODELS
+from poqi_common.terminal import fitted
 from poqi_common.words import counted
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.agreement.export import Columns, Results
@@ -25,6 +26,7 @@ from poqi_runner.kinds.boxes.result import AgreedBoxes, Detections
 from poqi_runner.kinds.boxes.tables import BoxColumns, BoxTables, from_corners
 from poqi_runner.kinds.boxes.truth import TrueBoxes
 from poqi_runner.kinds.comparison import TruthComparison
+from poqi_runner.kinds.match_key import check_kind_takes_match
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.pictures import GivenPictures
 from poqi_runner.reading.names import words_of
@@ -68,6 +70,7 @@ def read(given: GivenPictures) -> LoadedBoxes:
     Raises:
         DataError: half of the models are unusable.
     """
+    check_kind_takes_match(given.request, "boxes")
     tables: BoxTables | None
     if given.paths:
         (tables, truth), are_named = (
@@ -203,6 +206,10 @@ def compare(reading: LoadedBoxes, rules: Rules) -> TruthComparison[AgreedBoxes]:
     for model, row in enumerate(rows[2:]):
         row[0] = mark_liar(result.vote, model, row[0])
     paragraphs = [*result._list_paragraphs(), *note_own_figures(result.vote)]
+    if truth is not None:
+        match = truth.match_images(reading.boxes.samples)
+        result = replace(result, vote=replace(result.vote, label_match=match))
+        paragraphs.append(fitted(match.describe()))
     if truth and (count := truth.count_other_images(reading.named_pictures)):
         fate = "not used" if reading.is_part else "counted as missed"
         paragraphs.append(

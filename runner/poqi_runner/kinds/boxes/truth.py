@@ -2,7 +2,7 @@
 
 import io
 import json
-from collections.abc import Hashable, Iterable, Mapping
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from contextlib import redirect_stdout
 from pathlib import Path
 
@@ -12,6 +12,7 @@ from poqi_runner.errors import DataError, naming_errors
 from poqi_runner.kinds.boxes.detections import Detected
 from poqi_runner.kinds.boxes.tables import from_corners
 from poqi_runner.provenance import Json
+from poqi_runner.reading.label_match import LabelMatch
 
 
 class TrueBoxes:
@@ -72,6 +73,11 @@ class TrueBoxes:
                             f"{self._path} has no {kind} {name}; it has {', '.join([*known][:5])}"
                         )
         return ""
+
+    def match_images(self, pictures: Sequence[Hashable]) -> LabelMatch:
+        """Return how the annotations meet ``pictures``."""
+        met = sum(str(name) in self._pictures for name in pictures)
+        return LabelMatch.of_images(self._path, met, len(pictures))
 
     def count_other_images(self, pictures: Iterable[Hashable]) -> int:
         """Count the images that have a true box, and are not among ``pictures``."""

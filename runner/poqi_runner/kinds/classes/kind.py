@@ -162,8 +162,13 @@ def warnings_about_models(reading: LoadedAnswers) -> tuple[str, ...]:
         warnings += warnings_about_accuracy(
             names, answers.votes[models], true, classes, answers.classes, label_names=labels
         )
-    warnings += warnings_about_vote(answers.votes, values, classes, models_are_named=bool(warnings))
-    if answers.key_columns or any(schema.sample for schema in reading.schemas):
+    about_vote = warnings_about_vote(
+        answers.votes, values, classes, models_are_named=bool(warnings)
+    )
+    warnings += [warning + truth.other_order for warning in about_vote]
+    if truth.other_order:
+        warnings = [warning.replace(_ORDER_OF_LABELS, truth.other_order) for warning in warnings]
+    elif answers.key_columns or any(schema.sample for schema in reading.schemas):
         warnings = [warning.removesuffix(_ORDER_OF_LABELS) for warning in warnings]
     return (*unread, *warnings)
 
@@ -182,6 +187,7 @@ def _completed(result: Agreement, reading: LoadedAnswers, rules: Rules) -> Agree
         result,
         truth=truth,
         renumbering=reading.renumbering,
+        label_match=reading.label_match,
         previews=reading.previews,
         versions=reading.versions,
         caveats=(*result.caveats, *reading.caveats),

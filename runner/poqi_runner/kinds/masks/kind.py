@@ -1,5 +1,6 @@
 """Masks: the models vote pixel by pixel, even if the pictures differ in size."""
 
+import os
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -25,9 +26,11 @@ from poqi_runner.kinds.masks.pixels import (
     without_ignored,
 )
 from poqi_runner.kinds.masks.result import AgreedMasks
+from poqi_runner.kinds.match_key import check_kind_takes_match
 from poqi_runner.kinds.outputs import LoadedAnswers, Source
 from poqi_runner.kinds.pictures import GivenPictures
 from poqi_runner.kinds.truth import TrueLabels
+from poqi_runner.reading.label_match import LabelMatch
 from poqi_runner.reading.models import choose_nodes
 from poqi_runner.reading.names import true_columns
 from poqi_runner.votes import NodeAnswers
@@ -49,6 +52,7 @@ def read(given: GivenPictures) -> LoadedAnswers:
         DataError: half of the models are unusable, or the true masks do not fit.
     """
     paths, request = given.paths, given.request
+    check_kind_takes_match(request, "masks")
     true: Mapping[str, Path] | None = None
     models: Mapping[str, object]
     about_names: list[str] = []
@@ -57,8 +61,9 @@ def read(given: GivenPictures) -> LoadedAnswers:
         samples, are_named = cast("Sequence[Hashable]", ()), True
         for name in true_columns([*files]):
             true = files.pop(name)
+            place = Path(os.path.commonpath([*true.values()] or paths))
         if isinstance(request.truth, Path):
-            true = pictures_in(request.truth)
+            true, place = pictures_in(request.truth), request.truth
         names = [name for name in files if files[name] != true]
         if names:
             entries = paths[0].iterdir() if len(paths) == 1 and paths[0].is_dir() else paths
@@ -82,7 +87,11 @@ def read(given: GivenPictures) -> LoadedAnswers:
         unmet = len(true.keys() - answered) if len(true) > 1 else 0
         pixels, warnings = true_masks(true, masks)
         answers = answers._replace(warnings=(*answers.warnings, *warnings))
-        truth = TrueLabels(paths[0], pixels.astype(np.int64, copy=False))
+        images = len(masks.shapes)
+        # A single image has its mask, or else there was an error.
+        met = sum(str(name) in true for name in masks.pictures) if images > 1 else 1
+        match = LabelMatch.of_images(place, met, images)
+        truth = TrueLabels(paths[0], pixels.astype(np.int64, copy=False), match=match)
     sources = given.sources(models, "masks")
     return LoadedMasks(
         answers,
@@ -105,9 +114,13 @@ def masks_of_arrays(
     """
     truth = None
     if (table := aligned.true_table) is not None:
-        aligned.truth_as_model(table, "answer")
+        check_kind_takes_match(aligned.search.request, "masks")
+        match = aligned.truth_as_model(table, "answer").match._replace(unit="image")
         pixels = table.columns[-1].cells[: aligned.job.axis.size]
-        truth = TrueLabels(table.path, cast("Indices", pixels))
+        columns = tuple(filter(None, [table.columns[-1].name]))
+        truth = TrueLabels(
+            table.path, cast("Indices", pixels), match=match._replace(columns=columns)
+        )
     return LoadedAnswers(answers, sources, truth=truth, kind="masks")
 
 
@@ -117,7 +130,8 @@ def vote(reading: LoadedAnswers, rules: Rules) -> Agreement | AgreedMasks:
     if reading.truth is not None:
         true = np.nan_to_num(true_like(result.labels, reading.truth.values), nan=-1)
         true, is_counted = counted_pixels(true, result.labels)
-        result = replace(result, truth=np.where(is_counted, true, -1).astype(np.int64))
+        truth = np.where(is_counted, true, -1).astype(np.int64)
+        result = replace(result, truth=truth, label_match=reading.label_match)
     if isinstance(reading, LoadedMasks) and len({*reading.masks.shapes}) > 1:
         return AgreedMasks(result, reading.masks.pictures, reading.masks.shapes)
     return result

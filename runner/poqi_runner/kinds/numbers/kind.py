@@ -58,15 +58,16 @@ def _true_numbers(aligned: AlignedAnswers) -> TrueLabels | None:
     """Read the true numbers from their own table, or from a column beside the answers."""
     search = aligned.search
     if (table := aligned.true_table) is not None:
-        job = aligned.truth_as_model(table, "number")
-        (numbers,), unmet = matched(job).nodes.values(), aligned.count_without_output(job)
-        return TrueLabels(table.path, cast("Indices", numbers), without_output=unmet)
+        true = aligned.truth_as_model(table, "number")
+        (numbers,) = matched(true.job).nodes.values()
+        return aligned.as_labels(table, true, cast("Indices", numbers))
     name = None if search.request.truth is False else search.named_column()
     if not name or (beside := column_beside(search.models, search.axis, name)) is None:
         return None
     cells, _ = beside
     column = np.array([*map(_number_or_nan, cells.values)])[cells.codes]
-    return TrueLabels(search.models[0].path or Path(), column[: aligned.job.axis.size], name)
+    path, match = search.models[0].path or Path(), search.match_beside(name)
+    return TrueLabels(path, column[: aligned.job.axis.size], name, match=match)
 
 
 def _number_or_nan(text: Hashable) -> float:

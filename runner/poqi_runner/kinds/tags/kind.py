@@ -51,19 +51,19 @@ def _true_tags(
     aligned: AlignedAnswers, table: Table, tags: tuple[Hashable, ...]
 ) -> TrueLabels | None:
     """Read the true marks for the models' ``tags``, followed by those that no model gives."""
-    if (job := select_true_tags(aligned, table, tags)) is None:
+    if (selected := select_true_tags(aligned, table, tags)) is None:
         return None
-    true, unmet = _encoded(job._replace(classes=tags)), aligned.count_without_output(job)
+    true = _encoded(selected.job._replace(classes=tags))
     spelled = spell_like(tags, true.labels_of_sets)
     columns = {spelled[text_of(tag)]: index for index, tag in enumerate(true.labels_of_sets)}
     marks, known = true.labels[0], [*map(text_of, tags)]
     if not known:
-        return TrueLabels(table.path, marks, without_output=unmet)
+        return aligned.as_labels(table, selected, marks)
     unknown = columns.keys() - known
     missed = tuple(tag for tag in columns if tag in unknown and marks[:, columns[tag]].max() > 0)
     marks = np.hstack([marks, np.minimum(marks[:, :1], 0)])
     marks = marks[:, [columns.get(tag, -1) for tag in (*known, *missed)]]
-    return TrueLabels(table.path, marks, never_predicted=missed, without_output=unmet)
+    return aligned.as_labels(table, selected, marks)._replace(never_predicted=missed)
 
 
 def vote(reading: LoadedAnswers, rules: Rules) -> Agreement:
@@ -71,7 +71,8 @@ def vote(reading: LoadedAnswers, rules: Rules) -> Agreement:
     result = replace(vote_on(reading.answers, rules), previews=reading.previews)
     if reading.truth is None:
         return result
-    return replace(result, truth=true_like(result.labels, reading.truth.values).astype(np.int64))
+    truth = true_like(result.labels, reading.truth.values).astype(np.int64)
+    return replace(result, truth=truth, label_match=reading.label_match)
 
 
 def compare(reading: LoadedAnswers, rules: Rules) -> TruthComparison[Agreement]:

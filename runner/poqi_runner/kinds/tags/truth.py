@@ -13,8 +13,8 @@ from poqi_runner.formats.cells import is_missing
 from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import Column, Table
-from poqi_runner.kinds.aligned import AlignedAnswers
-from poqi_runner.kinds.encoding import Encoding
+from poqi_runner.kinds.aligned import AlignedAnswers, TrueAnswers
+from poqi_runner.kinds.match_key import find_id_column
 from poqi_runner.reading.answers import most
 from poqi_runner.reading.names import names_samples
 from poqi_runner.reading.paths import path_of
@@ -27,7 +27,7 @@ _SHOWN = 10
 
 def select_true_tags(
     aligned: AlignedAnswers, table: Table, tags: Sequence[Hashable]
-) -> Encoding | None:
+) -> TrueAnswers | None:
     """Select the true tags like the answers of a model; None, with a warning, if no column fits.
 
     Raises:
@@ -36,7 +36,8 @@ def select_true_tags(
     search, last, names = aligned.search, table.columns[-1], [*map(text_of, tags)]
     if search.schema.truth or len(last.shape) > 1:
         return aligned.truth_as_model(table, "tags")
-    columns = [one for one in table.columns if not _is_id(one, aligned)]
+    key = find_id_column(table, search.request.match_by) if search.request.match_by else None
+    columns = [one for one in table.columns if one is not key and not _is_id(one, aligned)]
     spelled = spell_like([*names, *aligned.job.classes], (one.name for one in columns))
     column_of = {tag: name for name, tag in spelled.items()}
     own = tuple(column_of.get(tag, tag) for tag in map(text_of, search.models[0].classes))
@@ -124,11 +125,12 @@ def _match_columns(
 
 def _select_marks(
     aligned: AlignedAnswers, table: Table, marks: Mapping[str, Column], tag_of: Mapping[str, str]
-) -> Encoding:
+) -> TrueAnswers:
     """Select the columns in ``tag_of``, each under the name of its tag."""
     table = table._replace(columns=tuple(marks.get(one.name, one) for one in table.columns))
-    job = aligned.truth_as_model(table, "tags", tuple(map(path_of, tag_of)))
-    return job._replace(models=[replace(job.models[0], classes=(*tag_of.values(),))])
+    true = aligned.truth_as_model(table, "tags", tuple(map(path_of, tag_of)))
+    named = replace(true.job.models[0], classes=(*tag_of.values(),))
+    return true._replace(job=true.job._replace(models=[named]))
 
 
 def _select_last_column(
@@ -137,7 +139,7 @@ def _select_last_column(
     columns: Sequence[Column],
     marks: Mapping[str, Column],
     tags: Sequence[str],
-) -> Encoding | None:
+) -> TrueAnswers | None:
     """Select the last column if it has a tag in each cell, and warn of the unused ``columns``."""
     last = table.columns[-1]
     with_tags = [one for one in columns if _has_any(tags, one.texts.values)]

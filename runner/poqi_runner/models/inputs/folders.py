@@ -33,8 +33,9 @@ def inputs_in_folder(folder: Path) -> InputSet:
     meaning += "; true labels: the subfolders" if any(truth) else ""
     if others := sorted({*files} - {*chosen}):
         meaning += f"; files left out: {listed([one.name for one in others])}"
+    names = [one.as_posix() for one in places]
     return InputSet(
-        chosen, [one.as_posix() for one in places], truth if any(truth) else (), meaning
+        chosen, names, truth if any(truth) else (), meaning, has_folder_truth=any(truth)
     )
 
 

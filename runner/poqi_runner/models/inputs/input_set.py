@@ -81,6 +81,9 @@ class InputSet(Mapping[str, str | bytes]):
         label_choice: for a data set, the parts of its items from which ``truth`` was chosen.
         parts: the other parts of the items; None unless there are items with arrays, or a data set.
         has_pillow_images: True if the cells are the pixels of Pillow images.
+        truth_file: the file with the inputs and their true labels, if there is just one.
+        truth_column: the column or array with the true labels; empty if it has no name.
+        has_folder_truth: True if the true labels are the names of the inputs' subfolders.
     """
 
     cells: Sequence[object] | Inputs
@@ -106,6 +109,9 @@ class InputSet(Mapping[str, str | bytes]):
     label_choice: LabelChoice | None = None
     parts: ItemParts | None = None
     has_pillow_images: bool = False
+    truth_file: str | None = None
+    truth_column: str = ""
+    has_folder_truth: bool = False
 
     def __getstate__(self) -> dict[str, object]:
         # A stored result opens without pandas and torch.

@@ -55,6 +55,8 @@ def inputs_of_records(
         if sample
         else found.names,
         truth=labels,
+        truth_file=str(path) if path else None,
+        truth_column=truth or "",
         meaning=_meaning_of_fields(used, truth, sample),
         revealing=tuple(one for one in (truth, *leaks.withheld) if one and one not in used),
         are_named=bool(columns.used),

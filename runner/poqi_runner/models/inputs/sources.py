@@ -136,6 +136,8 @@ def _joined(parts: Mapping[Path, InputSet]) -> InputSet:
         ),
         frame=_joined_frame([one.frame for one in sets]),
         fields=sets[0].fields,
+        truth_column=sets[0].truth_column if len({one.truth_column for one in sets}) == 1 else "",
+        has_folder_truth=all(one.has_folder_truth for one in sets),
     )
 
 

@@ -145,6 +145,7 @@ def inputs_of_arrays(path: Path, columns: InputColumns) -> InputSet:
     meaning = f"the array {names[0]}" + (f"; true labels: {truth}" if truth else "")
     samples = distinct_names(keys[columns.sample], path) if columns.sample else found.names
     read = InputSet(found.cells, samples, keys.get(truth or "", ()), meaning, given=found.given)
+    read = replace(read, truth_file=str(path), truth_column=truth or "")
     if columns.used[1:]:
         warning = f"{path}: the models get only one array, {names[0]}, of {listed(columns.used)}"
         return replace(read, warnings=(warning,))

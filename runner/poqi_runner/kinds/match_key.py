@@ -1,0 +1,174 @@
+"""The schema's key ``match``, by which the user says how the true labels meet the samples."""
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from poqi_common.words import counted, first_of
+from poqi_runner.arrays import AnyArray
+from poqi_runner.errors import RequestError, setting
+from poqi_runner.formats.cells import as_text
+from poqi_runner.formats.coded import Indices, first_rows
+from poqi_runner.formats.table import Column, Table
+from poqi_runner.kinds.output_samples import OutputSamples, RowMatch
+from poqi_runner.reading.files import how_to_name_labels
+from poqi_runner.reading.label_match import LabelMatch, LabelSource, MatchedBy
+from poqi_runner.reading.names import names_samples
+from poqi_runner.reading.paths import fields_at, path_of
+from poqi_runner.reading.request import ReadRequest
+from poqi_runner.reading.schema import Schema
+from poqi_runner.reading.spelling import are_consecutive_in_any_order, pair_samples
+
+_SHOWN, _OFFERED = 20, 2
+"""Maximum number of columns that an error lists, and that an advice offers."""
+
+
+def check_kind_takes_match(request: ReadRequest, kind: str) -> None:
+    """Refuse ``match`` for a kind of answers that has no rows, such as ``masks``."""
+    if told := request.match_by:
+        raise _refusal(
+            told, f"the key is for classes, texts, tags and numbers, not for {kind}; leave it out"
+        )
+
+
+def check_match_applies(request: ReadRequest, match: LabelMatch | None) -> None:
+    """Refuse ``match`` unless the true labels, which have met by ``match``, are from a file."""
+    told, source = request.match_by, match and match.source
+    if not told or source is LabelSource.FILE:
+        return
+    if source is LabelSource.ARGUMENT:
+        reason = "truth is no file; pass a list to match by position, or a dict to match by name"
+    else:
+        where = "these come with the samples" if source else "none was found"
+        remedy = f"leave it out, or {how_to_name_labels()}"
+        reason = f"the key is for a file of true labels, but {where}; {remedy}"
+    raise _refusal(told, reason)
+
+
+def find_id_column(table: Table, told: str) -> Column | None:
+    """Return the column that ``match`` names; None for ``position``.
+
+    Raises:
+        DataError: the table has no such column.
+    """
+    if told == MatchedBy.POSITION:
+        return None
+    fields = fields_at(table, told, Schema())
+    if len(fields) != 1 or fields[0].column.name not in table.scalars:
+        columns = first_of([*map(path_of, table.scalars)], _SHOWN) or "none"
+        raise _refusal(
+            told,
+            f"{table.path} has no such column of ids (it has {columns}); name one, or position",
+        )
+    return fields[0].column
+
+
+def match_as_told(table: Table, told: str, outputs: OutputSamples) -> RowMatch:
+    """Match the rows of a table as ``match`` says; of rows with the same id, the first counts.
+
+    Raises:
+        DataError: they cannot be matched so.
+    """
+    column = find_id_column(table, told)
+    if column is None:
+        if reason := _reason_against_position(table, outputs):
+            advice = advise_on_match(table, [*table.scalars.values()], outputs)
+            raise _refusal(told, f"{reason}{advice or '; give both sides a column of ids'}")
+        return RowMatch(MatchedBy.POSITION, np.arange(outputs.axis.size), allows_gaps=True)
+    ours, theirs = outputs.list_names(), as_text(column.cells)
+    rows = _find_rows(ours, theirs)
+    unused = [] if outputs.axis.names else outputs.list_unused(column.name)
+    remedy = f"to use their own column, add {setting('sample', column.name)}"
+    if rows.max() < 0:
+        have = "have ids such as" if outputs.axis.names or outputs.key_columns() else "count from"
+        others = [one for one in table.scalars.values() if one is not column]
+        advice = f"; {remedy}" if unused else advise_on_match(table, others, outputs)
+        raise _refusal(
+            told,
+            f"no id meets: {table.path} has ids such as {theirs[0]!r}, and the outputs {have} "
+            f"{ours[0]!r}{advice or '; use the same ids in all files'}",
+        )
+    if unused and unused != ours:
+        outputs.files.warnings.append(
+            f"the ids in {table.path} meet the outputs' row numbers from 0; {remedy}"
+        )
+    return RowMatch(MatchedBy.COLUMN, rows, (column.name,))
+
+
+def check_repeated_ids(table: Table, told: str, way: RowMatch, answers: AnyArray) -> None:
+    """Check that the rows with the id of one sample have the same ``answers``.
+
+    Raises:
+        DataError: they do not.
+    """
+    column = find_id_column(table, told)
+    if column is None or column.is_distinct:
+        return
+    ids, codes = column.texts
+    own = answers.reshape(len(codes), -1)
+    first = own[first_rows(codes, len(ids))[codes]]
+    are_both_nan = (own != own) & (first != first)
+    differs = ((own != first) & ~are_both_nan).any(axis=1)
+    differs &= np.isin(codes, codes[way.rows[way.rows >= 0]])
+    if differs.any():
+        raise _refusal(
+            told,
+            f"{table.path} has several rows with different answers for the id "
+            f"{ids[codes[differs.argmax()]]!r}; keep one row for each",
+        )
+
+
+def advise_on_match(table: Table, columns: Sequence[Column], outputs: OutputSamples) -> str:
+    """Return the end of a message, with the values of ``match`` that work; "" if none does.
+
+    ``columns`` are those of the table that may have ids.
+    """
+    values = [path_of(one.name) for one in columns if _is_worth_offering(one, outputs)][:_OFFERED]
+    if not _reason_against_position(table, outputs):
+        values.append(MatchedBy.POSITION.value)
+    offers = " or ".join(setting("match", value) for value in values)
+    return offers and f"; to say how the rows meet the samples, add {offers}"
+
+
+def _refusal(told: str, reason: str) -> RequestError:
+    return RequestError(f"{setting('match', told)}: {reason}")
+
+
+def _reason_against_position(table: Table, outputs: OutputSamples) -> str:
+    """Say why row i of a table cannot be that of sample i; "" if it can."""
+    count = table.columns[0].shape[0] if table.columns else 0
+    if count != outputs.total:
+        rows, samples = counted(count, "row"), counted(outputs.total, "sample")
+        return f"{table.path} has {rows}, and the outputs have {samples}"
+    if not outputs.have_one_order():
+        return f"the outputs have their samples in different orders, so {table.path} needs ids"
+    return ""
+
+
+def _find_rows(ours: Sequence[str], theirs: Sequence[str]) -> Indices:
+    """Return the first row of ``theirs`` that has each of ``ours``, or -1."""
+    row_of = {name: row for row, name in reversed([*enumerate(theirs)]) if name}
+    pairs = pair_samples([*dict.fromkeys(ours)], [*row_of])
+    return np.array([row_of[pairs[name]] if name in pairs else -1 for name in ours])
+
+
+def _is_worth_offering(column: Column, outputs: OutputSamples) -> bool:
+    """Return whether a column has ids of the samples, and does not only meet them by accident."""
+    if column.name == MatchedBy.POSITION or len(column.shape) > 1 or column.is_nested:
+        return False
+    ours, theirs = outputs.list_names(), as_text(column.cells)
+    if 2 * len({*theirs}) <= len(theirs):
+        return False
+    rows = _find_rows(ours, theirs)
+    met = np.count_nonzero(rows >= 0)
+    codes = column.texts.codes
+    if not met or np.bincount(codes)[codes[rows[rows >= 0]]].max() > 1:
+        return False
+    if met == len(ours):
+        return True
+    # One side counts from 0 and the other from 1, so that every match is off by one.
+    are_counted = are_consecutive_in_any_order(ours) and are_consecutive_in_any_order(theirs)
+    if are_counted and {min(map(int, ours)), min(map(int, theirs))} == {0, 1}:
+        return False
+    is_called = names_samples(column.name) or column.name in outputs.key_columns()
+    return is_called or not all(map(str.isdecimal, theirs))
