@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from typing import TypeAlias
 
 import poqi_traces
+from poqi.checking.cross_check_notes import describe_cross_checks
 from poqi.checking.follow_ups import find_follow_ups, group_follow_ups, spell_follow_ups
 from poqi.checking.paper_question import SAMPLES, question_of_the_paper
 from poqi.checking.requests import PaperComparisonRequest, QuestionRequest
@@ -114,7 +115,7 @@ class PaperComparison:
         if self.if_named:
             lines.append(self._describe_named_samples())
         for heading, scope in self._columns.items():
-            notes = failure_notes(scope.question, scope.answer)
+            notes = [*failure_notes(scope.question, scope.answer), *describe_cross_checks(scope)]
             shown = notes if is_verbose else select_main_notes(notes, list_obstacles(scope.answer))
             lines += [f"note ({heading}): {note}" for note in shown]
         lines += ["", self._tabulate_scope() if is_verbose else self._describe_premises()]

@@ -6,6 +6,7 @@ from functools import cached_property
 from pathlib import Path
 
 import poqi_traces
+from poqi.checking.cross_check_notes import describe_cross_checks
 from poqi.checking.follow_ups import (
     WITHOUT_A_LIMIT,
     FollowUp,
@@ -245,7 +246,7 @@ def build_report(
             )
             verdict = replace(verdict, trace=trace)
         verdicts.append(verdict)
-    notes = tuple(failure_notes(question, scope.answer))
+    notes = *failure_notes(question, scope.answer), *describe_cross_checks(scope)
     unasked = [
         replace(build_verdict(question, scope.answer, result), is_unchecked=not result)
         for result in omitted

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from poqi.checking.scope import Scope
 from poqi.checking.scope_table import scope_table
+from poqi.checking.trust import describe_trust, describe_unsearched
 from poqi_checker.budget import STOP_REASONS, Resource
 from poqi_checker.instance import pattern_text
 from poqi_checker.poqi_protocol.conformance.duties import timeouts_needed
@@ -41,6 +42,13 @@ _CASE_BY_CASE = (
     CheckMethod.FAST,
 )
 """The methods that go through the runs of each case."""
+
+_TITLES = {
+    "assumed": "Assumed",
+    "only tested": "Tested, not proved",
+    "only sampled": "Not searched, only sampled",
+}
+"""A key of the JSON's ``limits`` -> its title on the screen."""
 
 _NETWORKS = {
     "asynchronous": ("asynchronous network", " (the paper assumes synchrony)"),
@@ -147,8 +155,7 @@ def describe_any_size(scope: Scope) -> list[str]:
 
 def describe_premises(scopes: Sequence[Scope]) -> list[str]:
     """Return the sentences on what the answers for one protocol assume, or only test."""
-    rows = zip(("Assumed", "Tested, not proved"), _list_premises(scopes), strict=True)
-    return [f"{title}: {text}." for title, (_, text) in rows if text]
+    return [f"{_TITLES[name]}: {text}." for name, text in _list_premises(scopes) if text]
 
 
 def list_limits(scope: Scope) -> list[tuple[str, str]]:
@@ -182,9 +189,11 @@ def _list_premises(scopes: Sequence[Scope]) -> list[tuple[str, str]]:
             )
         if scope.answer.rests_on_proof or CheckMethod.DUTIES in scope.answer.methods:
             tested.append(only_tested_of_the_code(scope.question.config))
-        if scope.has_holds:
-            tested.append(Premise("the search's reductions"))
-    return [("assumed", "; ".join(dict.fromkeys(assumed))), ("only tested", _join_premises(tested))]
+    if trusted := describe_trust(scopes):
+        tested.append(Premise(trusted))
+    rows = [("assumed", "; ".join(dict.fromkeys(assumed))), ("only tested", _join_premises(tested))]
+    unsearched = describe_unsearched(scopes)
+    return [*rows, ("only sampled", unsearched)] if unsearched else rows
 
 
 def _join_premises(premises: Sequence[Premise]) -> str:
@@ -238,15 +247,18 @@ def _list_trusted(scope: Scope) -> Iterator[str]:
         yield f"it is assumed that the code keeps to the proof at N={scope.question.nodes} too"
     if scope.has_holds and has_rounds(scope.question.network):
         yield f"it is assumed that {SAME_ROUND}"
-    if scope.has_holds:
-        yield describe_reductions([scope])
+    if reductions := describe_reductions([scope]):
+        yield reductions
+    if unsearched := describe_unsearched([scope]):
+        yield f"{unsearched} are not searched, only sampled"
 
 
 def describe_reductions(scopes: Sequence[Scope]) -> str:
-    """Say who has tested the conditions of the reductions."""
+    """Name the premises of the shortcuts, and who has tested them; empty if there are none."""
     is_left = any(scope.answer.premises_left_to_ci for scope in scopes)
     tester = " by PoQI's test suite" if is_left else ""
-    return f"symmetry and other reductions are tested on random events{tester}, not proved"
+    trusted = describe_trust(scopes)
+    return trusted and f"tested{tester}, not proved: {trusted}"
 
 
 def describe_search(scope: Scope, extent: str = "every run within these bounds") -> str:

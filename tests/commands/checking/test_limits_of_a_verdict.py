@@ -133,7 +133,7 @@ def test_the_cause_of_an_obstacle_counts_and_not_its_words(reason, is_shown, mon
     assert (reason in " ".join(compared.split())) == is_shown
 
 
-PREMISES = "ignores_impostors", "compares_labels", "views_are_independent", "meets_premises"
+PREMISES = "ignores_impostors", "ignores_quotes", "compares_labels", "views_are_independent", "meets_premises"
 
 
 @pytest.mark.parametrize("broken", PREMISES)
@@ -179,6 +179,4 @@ def test_several_sizes_share_the_words_of_a_premise(monkeypatch) -> None:
     results = (holding("agreement", method=CheckMethod.BROADCAST),)
     questions = [asked(readings=SYNCHRONOUS, nodes=n, network="rounds") for n in (5, 5, 7)]
     scopes = [Scope("synchronous", one, found(one, results=results)) for one in questions]
-    assert scope_text.describe_premises(scopes) == [
-        "Tested, not proved: it at N=5 and 7; the search's reductions."
-    ]
+    assert scope_text.describe_premises(scopes) == ["Tested, not proved: it at N=5 and 7."]

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from poqi.checking import scope, scope_text
+from poqi.checking import scope, scope_text, trust
 from poqi.checking.scope import Scope
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.conformance.explanation import Premise
@@ -18,6 +18,7 @@ from poqi_core.readings import HARDENED
 def proved_with_four_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make up what is proved of the code, as finding that out takes a proof."""
     monkeypatch.setattr(scope, "is_proved_at_its_size", lambda config: config.nodes <= 4)
+    monkeypatch.setattr(trust, "ignored_events_have_no_effect", lambda config: True)
     monkeypatch.setattr(scope_text, "proved_of_the_code", lambda config: "every step")
     monkeypatch.setattr(scope_text, "only_tested_of_the_code", lambda config: Premise("the rest"))
 
@@ -52,7 +53,7 @@ def test_agreement_is_only_assumed_beyond_the_size_of_the_proof(
     assert ("so nodes agree" in scope_text.describe_proved_code(asked)) == is_agreed
     limits = dict(scope_text.list_limits(asked))
     assert ("follows its proof with 5 nodes" in limits["assumed"]) == is_assumed
-    assert limits["only tested"] == "the rest; the search's reductions"
+    assert limits["only tested"] == "the rest"
 
 
 @pytest.mark.parametrize(
@@ -60,12 +61,12 @@ def test_agreement_is_only_assumed_beyond_the_size_of_the_proof(
     [
         (["ASSUMED"], False, False),
         (["FULL", ""], True, False),
-        (["RANDOM_RUN", "DUTIES"], True, True),
+        (["RANDOM_RUN", "DUTIES"], False, True),
     ],
 )
 def test_each_holds_brings_its_own_limits(methods, has_shortcuts, is_timely) -> None:
     limits = dict(scope_text.list_limits(answered(*methods)))
-    assert ("the search's reductions" in limits["only tested"]) == has_shortcuts
+    assert ("stay ignored" in limits["only tested"]) == has_shortcuts
     assert ("partial synchrony" in limits["assumed"]) == is_timely
     sentence = scope_text.describe_scope(answered(*methods))
     assert ("each step does its duties" in sentence) == is_timely
@@ -100,7 +101,7 @@ def test_two_scopes_merge_into_one_table_that_says_each_thing_once() -> None:
         *scope_text.merge_limits(first, None)[:3],
         ("bounds", "2 ballots per sample; with 2 samples, any number of ballots"),
         ("assumed", ""),
-        ("only tested", "the search's reductions; the rest"),
+        ("only tested", "the rest; ignored messages stay ignored (the plain search)"),
     ]
 
 

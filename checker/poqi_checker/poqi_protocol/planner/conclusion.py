@@ -1,4 +1,4 @@
-"""What follows the methods: random runs test each ``holds``, and counterexamples are shortened."""
+"""What follows the methods: each ``holds`` is tested, and counterexamples are shortened."""
 
 from collections.abc import Sequence
 from contextlib import suppress
@@ -8,6 +8,8 @@ from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.adversary.simulation import run_without_faults
 from poqi_checker.poqi_protocol.conformance.check import MOST_NODES
 from poqi_checker.poqi_protocol.conformance.shipped import is_edited
+from poqi_checker.poqi_protocol.planner.common_order import by_ordered_search
+from poqi_checker.poqi_protocol.planner.cross_check import cross_check
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.methods import COMPOSED
@@ -42,6 +44,8 @@ def conclude(answer: PartialAnswer) -> QuestionResult:
         _take_fallbacks(answer)
         answer.count_cases_without_a_search(question.properties)
         _test_what_holds(answer, question)
+        with answer.up_to_a_limit():
+            _cross_check(answer, question)
         _doubt_large_edits(answer, question)
         _note_partition(answer, question)
         with answer.up_to_a_limit():
@@ -88,6 +92,19 @@ def _test_what_holds(answer: PartialAnswer, question: Question) -> None:
     if question.config.uses_evidence:
         with answer.up_to_a_limit():
             answer.take(_vacuous_without_decisions(question, _results(answer, question)))
+
+
+def _cross_check(answer: PartialAnswer, question: Question) -> None:
+    """Cross-check edited rules; the ordered search takes up what no longer holds in rounds."""
+    refuted = cross_check(answer, question)
+    if refuted and question.is_ordered:
+        records = [answer.result_of(entry).cross_check for entry in refuted]
+        by_ordered_search(answer, question.about(refuted))
+        _test_what_holds(answer, question)
+        answer.take(
+            replace(answer.result_of(entry), cross_check=record)
+            for entry, record in zip(refuted, records, strict=True)
+        )
 
 
 def _vacuous_without_decisions(
@@ -145,5 +162,8 @@ def _shorten(answer: PartialAnswer, question: Question) -> None:
     if found.exhausted in (None, Resource.PROPERTIES) and found.forbidden_step is None:
         # Only then are its cases searched for a shorter run.
         question = with_true_symmetry(question)
-    shortened = shorten_runs(question, found, answer.limits, answer.teller, COMPOSED.applies)
+    limits = answer.limits
+    if any(result.cross_check and result.cross_check.is_refuted for result in found.results):
+        limits = replace(limits, shortest_work=0)  # That search has the same broken premises.
+    shortened = shorten_runs(question, found, limits, answer.teller, COMPOSED.applies)
     answer.take_shortened(shortened)

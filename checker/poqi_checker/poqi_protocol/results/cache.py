@@ -83,15 +83,28 @@ def search_cached_on_disk(
     @wraps(search)
     def cached(subject: Subject) -> SearchSize | None:
         check = search.__name__, subject
-        if has_passed(check):
-            with suppress(OSError, TypeError, ValueError):  # A file that is cut short is not JSON.
-                return SearchSize._make(json.loads(_file_of(check).read_bytes()))
+        if isinstance(known := recall_result(check), list):
+            with suppress(TypeError):
+                return SearchSize._make(known)
         visited = search(subject)
         if visited is not None:
-            note_passes(check, text=json.dumps(visited))
+            note_result(check, visited)
         return visited
 
     return cached
+
+
+def note_result(check: Hashable, result: object) -> None:
+    """Remember that ``check`` has passed, with a ``result`` that JSON can hold."""
+    note_passes(check, text=json.dumps(result))
+
+
+def recall_result(check: Hashable) -> object:
+    """Return what :func:`note_result` has noted for the running code; None if nothing."""
+    if has_passed(check):
+        with suppress(OSError, ValueError):  # A file that is cut short is not JSON.
+            return json.loads(_file_of(check).read_bytes())
+    return None
 
 
 def has_passed(check: Hashable) -> bool:

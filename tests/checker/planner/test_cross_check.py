@@ -1,0 +1,160 @@
+"""The plain search cross-checks a ``holds`` of edited rules.  Most of these are made up."""
+
+from dataclasses import replace
+
+import pytest
+
+from poqi.checking.cross_check_notes import describe_cross_checks
+from poqi.checking.scope import Scope
+from poqi_checker.budget import Resource
+from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
+from poqi_checker.poqi_protocol.planner import cross_check
+from poqi_checker.poqi_protocol.planner.conclusion import conclude
+from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.poqi_protocol.results.counterexamples import violates
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
+from poqi_checker.verdict import Verdict
+from tests.checker.helpers.check_command import report
+from tests.checker.helpers.partial_answers import asked, begun, holding
+from tests.checker.helpers.unsafe_edits import decide_on_three_labels, harmless
+
+SMALL = {"nodes": 3, "views": 1}
+
+
+@pytest.fixture(autouse=True)
+def _own_cache(monkeypatch, tmp_path) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+
+
+def checked(question, method=CheckMethod.SINGLE_VIEWS, **limits):
+    """Return the answer and its notes, if ``method`` has said that every property holds."""
+    notice_edits()
+    partial = begun(question, **limits)
+    partial.take(holding(entry.name, method=method) for entry in question.properties)
+    answer = conclude(partial)
+    return answer, "\n".join(describe_cross_checks(Scope("paper", question, answer)))
+
+
+def forbid_searches(monkeypatch, error: type[BaseException] = AssertionError) -> None:
+    def fail(*_):
+        raise error
+
+    monkeypatch.setattr(StateSetEngine, "answer", fail)
+
+
+def test_shipped_rules_pay_nothing(monkeypatch) -> None:
+    forbid_searches(monkeypatch)
+    answer, notes = checked(asked(**SMALL))
+    assert (bool(answer), notes) == (True, "")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("method", "name", "engine", "is_checked"),
+    [
+        (CheckMethod.ONE_NODE, "integrity", "auto", True),
+        (CheckMethod.COMPOSED, "agreement", "composed", True),
+        (CheckMethod.REDUCED, "agreement", "auto", True),  # Views have settled some cases.
+        (CheckMethod.REDUCED, "agreement", "reduced", False),
+        (CheckMethod.STATE_SETS, "agreement", "auto", False),
+        (CheckMethod.COMPOSED, "termination", "auto", False),
+    ],
+)
+def test_only_safety_by_views_is_cross_checked(method, name, engine, is_checked, monkeypatch):
+    harmless(monkeypatch)
+    answer, notes = checked(asked(name, engine=engine, case="AA?", **SMALL), method)
+    assert answer
+    assert ("in 1 of 1 case with 1 sample" in notes) == is_checked
+
+
+@pytest.mark.slow
+def test_the_note_counts_the_cases_and_the_cache_keeps_them(monkeypatch) -> None:
+    harmless(monkeypatch)
+    question = asked("agreement,unanimity", samples=2, byzantine=(2,), labels=1, **SMALL)
+    note = (
+        "the plain search has cross-checked agreement and unanimity in rounds, in 1 of 1 case with "
+        "1 sample and 1 of 1 case with 2 samples"
+    )
+    assert checked(question)[1] == note
+    forbid_searches(monkeypatch)
+    assert checked(question)[1] == note
+    with pytest.raises(AssertionError):
+        checked(replace(question, views=2))
+
+
+@pytest.mark.slow
+def test_each_faulty_node_gets_a_case_before_the_rest(monkeypatch) -> None:
+    harmless(monkeypatch)
+    liars, search = [], StateSetEngine.answer
+
+    def note_liar(engine, case, *rest):
+        liars.extend(case.byzantine)
+        return search(engine, case, *rest)
+
+    monkeypatch.setattr(StateSetEngine, "answer", note_liar)
+    assert checked(asked(**SMALL))[1].endswith("in 6 of 6 cases with 1 sample")
+    assert liars == [0, 0, 1, 2, 1, 2]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("limits", "ending"),
+    [
+        ({"seconds": 0.0}, "then the time was up"),
+        ({"states": 1}, "then the state limit was reached"),
+        ({"mebibytes": 1}, "then the memory limit was reached"),
+        ({}, "it gets a fixed amount of work"),
+    ],
+)
+def test_a_limit_leaves_the_holds_and_says_so(limits, ending, monkeypatch) -> None:
+    harmless(monkeypatch)
+    if not limits:
+        monkeypatch.setattr(cross_check, "WORK", 100)
+    answer, notes = checked(asked(**SMALL), **limits)
+    assert (bool(answer), answer.exhausted) == (True, None)
+    assert notes.endswith(f"in 0 of 6 cases with 1 sample; {ending}")
+
+
+@pytest.mark.slow
+def test_ctrl_c_leaves_the_holds(monkeypatch) -> None:
+    harmless(monkeypatch)
+    forbid_searches(monkeypatch, KeyboardInterrupt)
+    answer, notes = checked(asked(**SMALL))
+    assert (bool(answer), answer.exhausted) == (True, Resource.CTRL_C)
+    assert notes.endswith("then Ctrl-C was pressed")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "options",
+    [{}, {"samples": 2}, {"network": "rounds", "samples": 2}, {"network": "lossy", "losses": 1}],
+    ids=str,
+)
+def test_a_violation_is_a_run_of_the_question(options, monkeypatch) -> None:
+    decide_on_three_labels(monkeypatch)
+    question = asked(**SMALL, **options)
+    answer, notes = checked(question)
+    (result,) = answer.results
+    assert (result.verdict, result.engine, result.shortest) == (Verdict.VIOLATED, "full", False)
+    assert (result.run.network, result.run.config) == (question.network, question.config)
+    assert violates(result.run, question.properties[0])
+    assert "these rules break a premise" in notes
+
+
+@pytest.mark.slow
+def test_a_run_outside_the_bounds_gets_a_note_with_its_command(monkeypatch) -> None:
+    decide_on_three_labels(monkeypatch, "node.config.samples == 1")
+    answer, notes = checked(asked(case="AB?,AA?", **SMALL))
+    assert answer
+    assert "does not replay within the bounds and network of this check" in notes
+    (result,) = report(notes.splitlines()[-1].removeprefix("  poqi check"))["results"]
+    assert result["verdict"] == "violated"
+
+
+@pytest.mark.slow
+def test_the_ordered_search_decides_what_no_longer_holds_in_rounds(monkeypatch) -> None:
+    decide_on_three_labels(monkeypatch)
+    answer, notes = checked(asked(network="ordered", case="AB?", **SMALL))
+    assert answer.results[0].method is CheckMethod.ORDERED
+    assert "so the ordered search ran" in notes
+    assert "--network rounds" in notes

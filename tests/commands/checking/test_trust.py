@@ -1,0 +1,91 @@
+"""Each ``holds`` names what its own method trusts.  The answers are made up."""
+
+from dataclasses import replace
+
+import pytest
+
+from poqi.checking import scope_text, trust
+from poqi.checking.scope import Scope
+from poqi_checker.poqi_protocol.conformance.explanation import Premise
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
+from poqi_checker.verdict import Verdict
+from poqi_core.readings import HARDENED, PAPER
+from poqi_core.runs.faults_and_networks import SILENCE
+from tests.checker.helpers.partial_answers import asked, found, holding
+
+VIEWS = "views are independent", "labels and nodes can be renamed"
+IGNORED, LABELS, VOTES = (
+    "ignored messages stay ignored",
+    "labels can be renamed",
+    "liars' votes can wait",
+)
+LIES = "quoted rewards and forged senders are ignored"
+UNSEARCHED = "lies that are too early for every node"
+
+PREMISES = "ignored_events_have_no_effect", "compares_labels", "can_postpone_votes"
+
+
+@pytest.fixture(autouse=True)
+def _without_tests_of_the_rules(monkeypatch) -> None:
+    for name in *PREMISES, "ignores_impostors":
+        monkeypatch.setattr(trust, name, lambda _: True)
+    monkeypatch.setattr(trust, "may_heed_quotes", lambda _: False)
+    monkeypatch.setattr(Scope, "assumes_agreement", False)
+    monkeypatch.setattr(scope_text, "only_tested_of_the_code", lambda _: Premise("the code"))
+
+
+def held(method: CheckMethod, readings=PAPER, **options) -> Scope:
+    question = asked(readings=readings, **options)
+    results = (holding("agreement", method=method),)
+    profile = "paper" if readings == PAPER else "hardened"
+    return Scope(profile, question, found(question, results=results))
+
+
+def line(*premises: str) -> str:
+    return f"Tested, not proved: {'; '.join(premises)}."
+
+
+@pytest.mark.parametrize(
+    ("scope", "premises"),
+    [
+        (held(CheckMethod.PROOF, HARDENED), ["the code"]),
+        (held(CheckMethod.SINGLE_VIEWS), [*VIEWS, LIES]),
+        (held(CheckMethod.STATE_SETS, network="rounds"), [IGNORED, LABELS, LIES]),
+        (held(CheckMethod.FULL, case="AAB?", fault=SILENCE), [IGNORED]),
+        (held(CheckMethod.REDUCED, engine="reduced"), [IGNORED, LABELS, VOTES, LIES]),
+        (held(CheckMethod.REDUCED, engine="reduced", network="rounds"), [IGNORED, LABELS, LIES]),
+    ],
+)
+def test_each_method_has_its_own_line(scope, premises) -> None:
+    assert scope_text.describe_premises([scope]) == [line(*premises)]
+
+
+def test_the_ordered_search_says_which_lies_it_leaves_out() -> None:
+    scope = held(CheckMethod.ORDERED, network="ordered")
+    assert scope_text.describe_premises([scope]) == [
+        line(IGNORED, LABELS, VOTES, LIES),
+        f"Not searched, only sampled: {UNSEARCHED}.",
+    ]
+    assert dict(scope_text.list_limits(scope))["only sampled"] == UNSEARCHED
+    assert UNSEARCHED in " ".join(scope_text.tabulate_scope(scope).split())
+    violated = replace(scope.answer.results[0], verdict=Verdict.VIOLATED)
+    others = (
+        held(CheckMethod.ORDERED, network="ordered", fault=SILENCE),
+        held(CheckMethod.SINGLE_VIEWS, network="ordered"),
+        replace(scope, answer=replace(scope.answer, results=(violated,))),
+    )
+    assert not any(UNSEARCHED in scope_text.describe_scope(other) for other in others)
+
+
+def test_a_shortcut_that_the_rules_forbid_is_not_trusted(monkeypatch) -> None:
+    for name in PREMISES:
+        monkeypatch.setattr(trust, name, lambda _: False)
+    monkeypatch.setattr(trust, "may_heed_quotes", lambda _: True)
+    scope = held(CheckMethod.REDUCED, engine="reduced")
+    assert scope_text.describe_premises([scope]) == [line("forged senders are ignored")]
+
+
+def test_beside_another_method_the_premises_name_theirs() -> None:
+    scopes = held(CheckMethod.PROOF, HARDENED), held(CheckMethod.COMPOSED)
+    views = f"{', '.join([*VIEWS, LIES])} (the search by views)"
+    assert scope_text.describe_premises(scopes) == [line("the code", views)]
