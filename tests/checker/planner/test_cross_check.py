@@ -17,6 +17,7 @@ from poqi_checker.verdict import Verdict
 from tests.checker.helpers.check_command import report
 from tests.checker.helpers.partial_answers import asked, begun, holding
 from tests.checker.helpers.unsafe_edits import decide_on_three_labels, harmless
+from tests.soaking import scaled
 
 SMALL = {"nodes": 3, "views": 1}
 
@@ -40,6 +41,16 @@ def forbid_searches(monkeypatch, error: type[BaseException] = AssertionError) ->
         raise error
 
     monkeypatch.setattr(StateSetEngine, "answer", fail)
+
+
+@pytest.mark.slow
+def test_the_shipped_rules_pass_the_cross_check(monkeypatch) -> None:
+    """Commands leave it out, so it runs here before an edit counts as shipped."""
+    monkeypatch.setattr(cross_check, "is_edited", lambda _: True)
+    answer, notes = checked(asked("agreement,decided-validity", case=scaled(ci="?AAB", soak=None)))
+    assert answer
+    assert answer.results[0].cross_check.searched[0].finished > 0
+    assert "violates" not in notes
 
 
 def test_shipped_rules_pay_nothing(monkeypatch) -> None:

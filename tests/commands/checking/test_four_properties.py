@@ -150,7 +150,8 @@ def test_side_by_side_named_samples_are_checked_only_on_request(capsys, monkeypa
     main(["compare", "--paper", "-n", "2", "-f", "0", "--workers", "1"])
     first = capsys.readouterr().out
     assert not any(named)
-    assert "\nTested, not proved: the search's reductions. --verbose has details, and" in first
+    assert "\nTested, not proved: " in first
+    assert ". --verbose has details, and" in " ".join(first.split())
     assert "agreement (repaired): undetermined; the time was up." in first
     main(["compare", "--paper", "-n", "2", "-f", "0", "--workers", "1", "--verbose"])
     verbose = capsys.readouterr().out

@@ -122,7 +122,7 @@ def hindered(question, reason: str):
     [(CausedByRules("this edit leaks"), True), ("its size rules it out", False)],
 )
 def test_the_cause_of_an_obstacle_counts_and_not_its_words(reason, is_shown, monkeypatch, capsys):
-    for module in "search", "plain_check":
+    for module in "search", "default_check":
         monkeypatch.setattr(f"poqi.checking.{module}.answer", lambda one, *_: hindered(one, reason))
     command = ["check", "-n", "4", "-f", "1", "--profile", "synchronous"]
     main(command)
@@ -133,7 +133,13 @@ def test_the_cause_of_an_obstacle_counts_and_not_its_words(reason, is_shown, mon
     assert (reason in " ".join(compared.split())) == is_shown
 
 
-PREMISES = "ignores_impostors", "ignores_quotes", "compares_labels", "views_are_independent", "meets_premises"
+PREMISES = (
+    "ignores_impostors",
+    "ignores_quotes",
+    "compares_labels",
+    "views_are_independent",
+    "meets_premises",
+)
 
 
 @pytest.mark.parametrize("broken", PREMISES)

@@ -11,8 +11,8 @@ import pytest
 import poqi_traces
 from poqi.checking import question_report
 from poqi.checking.custom_report import CustomSimulationReport
+from poqi.checking.default_report import DefaultReport
 from poqi.checking.four_properties import PaperComparison
-from poqi.checking.plain_check import PlainReport
 from poqi.checking.question_report import QuestionReport, build_report
 from poqi.checking.report import print_report
 from poqi.checking.scope import Scope
@@ -30,7 +30,9 @@ def wide_screen_and_no_notes(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(question_report, "failure_notes", lambda *_: ())  # They test the rules.
 
 
-def made_up(verdicts: str, samples: int = 1, stop: Resource | None = None) -> QuestionReport:
+def made_up(
+    verdicts: str, samples: int = 1, stop: Resource | None = None, method=None
+) -> QuestionReport:
     """Return a report with ``verdicts`` such as ``agreement=holds integrity=vacuous``."""
     by_name = dict(pair.split("=") for pair in verdicts.split())
     question = Question(4, 1, samples=samples, properties=properties_named(by_name))
@@ -40,12 +42,13 @@ def made_up(verdicts: str, samples: int = 1, stop: Resource | None = None) -> Qu
         else PropertyResult(name, Verdict(verdict))
         for name, verdict in by_name.items()
     )
+    results = tuple(replace(one, method=method) if one else one for one in results)
     answer = replace(unanswered(question, stop), results=results)
     return build_report(Scope("paper", question, answer), judge_omitted(question))
 
 
-def plain(four: QuestionReport, usual: QuestionReport) -> PlainReport:
-    return PlainReport(**vars(usual), four=four)
+def plain(four: QuestionReport, usual: QuestionReport) -> DefaultReport:
+    return DefaultReport(**vars(usual), four=four)
 
 
 def test_the_papers_properties_come_first_and_share_the_commands_for_more() -> None:
@@ -61,7 +64,7 @@ def test_the_papers_properties_come_first_and_share_the_commands_for_more() -> N
         "",
         "for a verdict on integrity with two samples:",
         "  poqi check -n 4 -f 1 --samples 2 --property integrity",
-        "Tested, not proved: the search's reductions. --verbose has details.",
+        "--verbose has details.",
         "3 hold, 1 vacuous.",
     ]
     lines = report.as_text(is_verbose=True).splitlines()
@@ -123,7 +126,7 @@ def test_the_four_count_for_the_status(verdict: Verdict, status: int, capsys) ->
     assert (fields["verdict"], fields["four_properties"]["verdict"]) == ("holds", verdict.value)
 
 
-def test_ctrl_c_in_either_question_interrupts_the_plain_check() -> None:
+def test_ctrl_c_in_either_question_interrupts_the_default_check() -> None:
     whole, cut = (made_up("agreement=holds", stop=stop) for stop in (None, Resource.CTRL_C))
     pairs = (whole, whole), (whole, cut), (cut, whole)
     assert [plain(*pair).is_interrupted for pair in pairs] == [False, True, True]
@@ -171,7 +174,7 @@ def test_the_last_line_leads_to_the_counterexample_unless_it_is_printed(file, po
     assert text.splitlines()[-1] == f"1 violated, 1 holds.{pointer}"
 
 
-def test_a_plain_check_advises_on_what_a_limit_has_left_open_for_one_sample() -> None:
+def test_the_default_check_advises_on_what_a_limit_has_left_open_for_one_sample() -> None:
     usual = made_up("unanimity=undetermined acceptance=vacuous", stop=Resource.SECONDS)
     text = plain(made_up("agreement=holds", 2), usual).as_text(is_verbose=False)
     assert "on unanimity without a limit:\n  poqi check -n 4 -f 1 --property unanimity\n" in text
@@ -196,7 +199,8 @@ def test_a_violation_within_the_bounds_keeps_its_run_beside_runs_with_two_sample
 def test_the_four_have_a_scope_in_json_once_one_of_them_has_a_verdict() -> None:
     usual = made_up("unanimity=violated")
     for agreement, has_limit in ("holds", True), ("undetermined", False):
-        four = made_up(f"agreement={agreement} integrity=undetermined", 2)
+        verdicts = f"agreement={agreement} integrity=undetermined"
+        four = made_up(verdicts, 2, method=CheckMethod.SINGLE_VIEWS)
         assert ("only tested" in plain(four, usual).as_json(None)["limits"]) == has_limit
 
 

@@ -119,7 +119,7 @@ def test_termination_says_what_it_assumes() -> None:
 def test_the_first_screen_says_if_the_code_is_only_tested(nodes, is_proved) -> None:
     limits = dict(limits_of_holds(*holding(nodes, {"agreement": CheckMethod.PROOF})))
     assert ("follows its proof with 11 nodes" not in limits["assumed"]) == is_proved
-    assert limits["only tested"].startswith("the retries; ")
+    assert limits["only tested"] == "the retries"
 
 
 def row(summary: str, name: str = "agreement") -> dict:
@@ -130,7 +130,7 @@ def row(summary: str, name: str = "agreement") -> dict:
 
 
 def plain(one_sample: str, two_samples: str) -> dict:
-    """Return the JSON of a plain check with these verdicts on agreement."""
+    """Return the JSON of the default check with these verdicts on agreement."""
     four = {"heading": "Four:", "samples": 2, "network": "rounds", "scope": "Scope: two."}
     return {
         "results": [row(one_sample), row("holds for one sample", "unanimity")],
@@ -334,11 +334,12 @@ def test_only_a_holds_tells_its_random_runs_and_what_is_left_to_the_test_suite(f
 
 
 def test_the_scope_of_a_holds_says_who_has_tested_the_reductions() -> None:
-    own, left = searched_scope(), searched_scope(premises_left_to_ci=True)
-    assert describe_scope(own).endswith("reductions are tested on random events, not proved.")
-    assert describe_reductions([own, left]).endswith("by PoQI's test suite, not proved")
-    violated = searched_scope(replace(HOLDS, verdict=Verdict.VIOLATED))
-    assert "reductions" not in describe_scope(violated)
+    by_views = replace(HOLDS, method=CheckMethod.COMPOSED)
+    own, left = searched_scope(by_views), searched_scope(by_views, premises_left_to_ci=True)
+    assert "; tested, not proved: views are independent" in describe_scope(own)
+    assert describe_reductions([own, left]).startswith("tested by PoQI's test suite, not proved")
+    violated = searched_scope(replace(by_views, verdict=Verdict.VIOLATED))
+    assert "not proved" not in describe_scope(violated)
 
 
 def test_a_column_of_short_verdicts_leaves_its_room_to_the_other(monkeypatch) -> None:

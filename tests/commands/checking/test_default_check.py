@@ -1,4 +1,4 @@
-"""The plain check leads with the paper's four properties, and a verdict has one wording."""
+"""The default check leads with the paper's four properties, and a verdict has one wording."""
 
 import json
 import pickle
@@ -10,7 +10,7 @@ import pytest
 
 import poqi
 import poqi_traces
-from poqi.checking import plain_check, search
+from poqi.checking import default_check
 from poqi.checking.paper_question import question_of_the_paper
 from poqi.checking.requests import CheckRequest
 from poqi.help import arguments_of
@@ -56,7 +56,7 @@ def verdict_lines(text: str) -> list[tuple[str, str]]:
 
 
 @pytest.mark.parametrize(
-    ("options", "is_plain"),
+    ("options", "is_default"),
     [
         ("", True),
         ("--profile literal --reading quorum=majority --json --first --trace t --verbose", True),
@@ -71,9 +71,9 @@ def verdict_lines(text: str) -> list[tuple[str, str]]:
         ),
     ],
 )
-def test_a_check_is_plain_if_it_names_only_a_protocol(options: str, is_plain: bool) -> None:
+def test_a_check_is_default_if_it_names_only_a_protocol(options: str, is_default: bool) -> None:
     arguments = arguments_of("check", f"-n 4 -f 1 {options}".split())
-    assert read_check(arguments).is_plain == is_plain
+    assert read_check(arguments).is_default == is_default
 
 
 @pytest.mark.parametrize("profile", PROFILES)
@@ -139,7 +139,7 @@ def test_a_violation_of_the_four_alone_fails_the_check(only_termination, tmp_pat
 
 @pytest.mark.slow  # Runs a search.
 def test_the_four_are_finished_beyond_their_share_of_work(monkeypatch, capsys) -> None:
-    monkeypatch.setattr(plain_check, "MOST_STATES", 1)
+    monkeypatch.setattr(default_check, "MOST_STATES", 1)
     status, text = checked("-n 3 -f 0 --reading quorum=majority --workers 2", capsys)
     words = [wording.split()[0] for _, wording in verdict_lines(text)[1:4]]
     assert (status, words) == (0, ["holds"] * 3)
@@ -158,8 +158,10 @@ def test_the_users_limit_also_ends_the_four_and_a_refusal_of_theirs_is_none(caps
 
 
 def test_ctrl_c_in_the_four_ends_a_python_program(only_termination, monkeypatch) -> None:
-    monkeypatch.setattr(plain_check, "answer", lambda asked, *_: unanswered(asked, Resource.CTRL_C))
-    with pytest.warns(UserWarning, match="samples=2"), pytest.raises(KeyboardInterrupt):
+    monkeypatch.setattr(
+        default_check, "answer", lambda asked, *_: unanswered(asked, Resource.CTRL_C)
+    )
+    with pytest.raises(KeyboardInterrupt):
         poqi.check(2, 0)
 
 
@@ -179,7 +181,7 @@ def test_verbose_has_the_audit_and_the_first_screen_what_limits_a_holds(capsys) 
         assert (audit in first, audit in verbose) == (False, True), audit
     assert verbose.count("\nScope\n") == 2
     assert {*verdict_lines(first)} < {*verdict_lines(verbose)}
-    assert "\nTested, not proved: the search's reductions. --verbose has details.\n" in first
+    assert "\nTested, not proved: views are independent" in first
 
 
 def test_a_verdict_has_the_same_words_everywhere(capsys) -> None:
@@ -217,8 +219,7 @@ def test_ctrl_c_during_the_four_reaches_the_caller(monkeypatch):
     def stopped(question, *_):
         return unanswered(question, Resource.CTRL_C)
 
-    monkeypatch.setattr(plain_check, "answer", stopped)
-    monkeypatch.setattr(search, "answer", lambda question, *_: unanswered(question, None))
+    monkeypatch.setattr(default_check, "answer", stopped)
     monkeypatch.setattr("poqi.checking.question_report.failure_notes", lambda *_: ())
     with pytest.raises(KeyboardInterrupt):
         poqi.check(4, 1)
