@@ -41,7 +41,7 @@ EVIDENCE = {
     "The common order": ("Fails", "each lie reaches all nodes", "agreement violated"),
     "The conflict rules": ("Fail", "decides the conflict sample 0 alone", "agreement violated"),
     "Rewards expose liars": ("In part", "the liars rank 1 and 2 of 7"),
-    "Table I": ("In part", "PoQI is better: may be chance"),
+    "Table I": ("In part", "PoQI's lead may be chance"),
     "Table II": ("In part", "may be chance", "agreement violated"),
 }
 """Claim -> its verdict on the page, and what its command must print."""
