@@ -181,7 +181,7 @@ def test_verbose_has_the_audit_and_the_first_screen_what_limits_a_holds(capsys) 
         assert (audit in first, audit in verbose) == (False, True), audit
     assert verbose.count("\nScope\n") == 2
     assert {*verdict_lines(first)} < {*verdict_lines(verbose)}
-    assert "\nTested, not proved: views are independent" in first
+    assert "\nTested, not proved: ignored messages stay ignored" in first
 
 
 def test_a_verdict_has_the_same_words_everywhere(capsys) -> None:
