@@ -1,6 +1,7 @@
 """The schema's key ``match``, by which the user says how the true labels meet the samples."""
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
+from itertools import islice
 
 import numpy as np
 
@@ -102,20 +103,24 @@ def check_repeated_ids(table: Table, told: str, way: RowMatch, answers: AnyArray
         DataError: they do not.
     """
     column = find_id_column(table, told)
-    if column is None or column.is_distinct:
-        return
+    if column is not None and (name := _find_disputed_id(column, way.rows, answers)) is not None:
+        raise _refusal(
+            told,
+            f"{table.path} has several rows with different answers for the id {name!r}; keep one "
+            "row for each",
+        )
+
+
+def _find_disputed_id(column: Column, rows: Indices, answers: AnyArray) -> Hashable | None:
+    """Return an id in one of the ``rows`` that another row repeats with other ``answers``."""
+    if column.is_distinct:
+        return None
     ids, codes = column.texts
     own = answers.reshape(len(codes), -1)
     first = own[first_rows(codes, len(ids))[codes]]
-    are_both_nan = (own != own) & (first != first)
-    differs = ((own != first) & ~are_both_nan).any(axis=1)
-    differs &= np.isin(codes, codes[way.rows[way.rows >= 0]])
-    if differs.any():
-        raise _refusal(
-            told,
-            f"{table.path} has several rows with different answers for the id "
-            f"{ids[codes[differs.argmax()]]!r}; keep one row for each",
-        )
+    are_both_nan = (own != own) & (first != first)  # noqa: PLR0124 (The cells can be texts.)
+    differs = ((own != first) & ~are_both_nan).any(axis=1) & np.isin(codes, codes[rows[rows >= 0]])
+    return ids[codes[differs.argmax()]] if differs.any() else None
 
 
 def advise_on_match(table: Table, columns: Sequence[Column], outputs: OutputSamples) -> str:
@@ -123,7 +128,9 @@ def advise_on_match(table: Table, columns: Sequence[Column], outputs: OutputSamp
 
     ``columns`` are those of the table that may have ids.
     """
-    values = [path_of(one.name) for one in columns if _is_worth_offering(one, outputs)][:_OFFERED]
+    answers = [one for one in table.columns if one not in columns] or table.columns
+    offered = (one for one in columns if _is_worth_offering(one, answers, outputs))
+    values = [path_of(one.name) for one in islice(offered, _OFFERED)]
     if not _reason_against_position(table, outputs):
         values.append(MatchedBy.POSITION.value)
     offers = " or ".join(setting("match", value) for value in values)
@@ -152,7 +159,7 @@ def _find_rows(ours: Sequence[str], theirs: Sequence[str]) -> Indices:
     return np.array([row_of[pairs[name]] if name in pairs else -1 for name in ours])
 
 
-def _is_worth_offering(column: Column, outputs: OutputSamples) -> bool:
+def _is_worth_offering(column: Column, answers: Sequence[Column], outputs: OutputSamples) -> bool:
     """Return whether a column has ids of the samples, and does not only meet them by accident."""
     if column.name == MatchedBy.POSITION or len(column.shape) > 1 or column.is_nested:
         return False
@@ -161,8 +168,7 @@ def _is_worth_offering(column: Column, outputs: OutputSamples) -> bool:
         return False
     rows = _find_rows(ours, theirs)
     met = np.count_nonzero(rows >= 0)
-    codes = column.texts.codes
-    if not met or np.bincount(codes)[codes[rows[rows >= 0]]].max() > 1:
+    if not met or any(_find_disputed_id(column, rows, one.cells) is not None for one in answers):
         return False
     if met == len(ours):
         return True

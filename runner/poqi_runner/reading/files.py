@@ -319,7 +319,6 @@ def _open(
     for name, (table, *_) in [*found.models.items()]:
         # An unreadable file of another format is probably not a model.
         is_other = table.place in found.failed and ending_of(table.path) not in read
-        is_other = table.place in found.failed and ending_of(table.path) not in read
         is_chosen = not found.in_folder or request.parts[0].files
         if not is_chosen and (is_other or _has_notes(table, found)):
             reason = found.failed.pop(table.place, "its only column lacks a row for each sample")

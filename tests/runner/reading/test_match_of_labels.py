@@ -167,6 +167,15 @@ def test_other_ids_are_not_blamed_on_the_classes(kind):
         load(kind=kind)
 
 
+def test_a_repeated_id_gets_the_advice_only_with_the_same_answer():
+    rows = [*MIXED, 0]
+    for last, has_advice in (PETS[0], True), (PETS[1], False):
+        save({"id": NAMES, "pred": PETS}, {"id": NAMES[rows], "label": [*PETS[MIXED], last]})
+        with pytest.raises(DataError, match="several rows for one sample") as refusal:
+            load()
+        assert ("{'match': 'id'}" in str(refusal.value)) == has_advice
+
+
 def test_a_rare_class_leaves_the_order_to_the_key():
     health = np.where(ROWS == 4, "ill", "well")
     rows = MIXED[::-1]
