@@ -53,7 +53,10 @@ def _describe_run(scope: Scope, record: CrossCheck, names: Sequence[str]) -> str
         return note  # No command can name a user's own property.
     request = replace(
         build_request(scope.profile, scope.question, *names),
-        **dict.fromkeys(("samples", "labels", "faulty_nodes", "partition")),
+        samples=None,
+        labels=None,
+        faulty_nodes=None,
+        partition=None,
         network="rounds",
         losses=0,
         predictions=",".join(record.violating_case or ()),

@@ -106,11 +106,11 @@ def test_early_messages_wait_once_and_are_handled_oldest_first() -> None:
     assert net.held == [waiting, (), ()]
 
 
-def test_a_waiting_message_is_dropped_with_its_view_and_a_later_one_stays() -> None:
+def test_a_waiting_message_is_dropped_once_it_is_ignored_and_a_later_one_stays() -> None:
     net = Network("?AAA")
     net.broadcast(Prepare, 0, 0)
     net.broadcast(Commit, 0, view=2)
-    net.broadcast(PrePrepare, 1)
+    assert net.broadcast(PrePrepare, 1) == [(node, PrePrepare) for node in (1, 2, 3)]
     net.begin_round()
     while net.world.due:
         assert all(form is ViewChange for _, form in net.deliver())
