@@ -25,7 +25,7 @@ from pathlib import Path
 
 from poqi.evaluating.asking import ask_models
 from poqi.evaluating.inputs import describe_reading
-from poqi.experimenting.preparation import conduct_experiment
+from poqi.experimenting.preparation import conduct_experiment, place_liars
 from poqi.experimenting.request import (
     DEFAULT_ATTACKS,
     DEFAULT_METHODS,
@@ -134,7 +134,12 @@ def run(arguments: argparse.Namespace) -> int:
     try:
         request = read_request(arguments)
         design = request.load_design()  # A mistake in it shows before any model runs.
-        source = ask_models(request.source, "experiment", needs_truth=True)
+        source = ask_models(
+            request.source,
+            "experiment",
+            needs_truth=True,
+            check=lambda voters: place_liars(request, voters),
+        )
         with redirect_stdout(sys.stderr):  # What a user's function prints is not the result.
             reading, result = conduct_experiment(
                 replace(request, source=source), design, warn, [*spell_source(arguments)]

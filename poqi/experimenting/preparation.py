@@ -6,6 +6,7 @@ from functools import partial
 
 from poqi.evaluating.inputs import load_labelled_answers
 from poqi.evaluating.node_order import warnings_about_order
+from poqi.evaluating.voters import Voters
 from poqi.evaluating.votes import warnings_about_missing_votes
 from poqi.experimenting.certified import certify_design
 from poqi.experimenting.request import ExperimentRequest
@@ -26,6 +27,7 @@ from poqi_runner.experiments.methods import Ensemble, ProtocolMethod, build_ense
 from poqi_runner.experiments.result import Experiment
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.models.cache.order import are_positional
+from poqi_runner.voting.rules import Rules
 
 
 def conduct_experiment(
@@ -44,13 +46,8 @@ def conduct_experiment(
     reading, warnings = load_labelled_answers(request.source, keeps_probabilities=True)
     ensemble = build_ensemble(reading.labelled_scores(), request.faults)
     outputs = ensemble.outputs
-    if ensemble.faults >= outputs.nodes:
-        raise CommandError(
-            f"{spell_argument('faults')} must be from 0 to {outputs.nodes - 1}, not "
-            f"{ensemble.faults}"
-        )
     liars = range(ensemble.faults + 1) if request.liars is None else request.liars
-    design = design._replace(placements=placements_of(liars, outputs.names, reading.aliases))
+    design = design._replace(placements=place_liars(request, Voters.of(reading)))
     most_liars = max(design.placements, key=len)
     for protocol in filter(None, map(find_protocol, design.methods)):
         _check_protocol(protocol, ensemble)
@@ -84,6 +81,22 @@ def _depends_on_order(ensemble: Ensemble, design: Design, liars: Iterable[object
     protocols = filter(None, map(find_protocol, design.methods))
     most_liars = max(design.placements, key=len)
     return not all(protocol.is_counted(ensemble, most_liars) for protocol in protocols)
+
+
+def place_liars(request: ExperimentRequest, voters: Voters) -> list[tuple[int, ...]]:
+    """Return the choices of liars among these models.
+
+    Raises:
+        CommandError, DataError: f or the liars do not fit them.
+    """
+    nodes = len(voters.names)
+    faults = Rules(faults=request.faults).assumed_faults(nodes)
+    if faults >= nodes:
+        raise CommandError(
+            f"{spell_argument('faults')} must be from 0 to {nodes - 1}, not {faults}"
+        )
+    liars = range(faults + 1) if request.liars is None else request.liars
+    return placements_of(liars, voters.names, voters.aliases)
 
 
 def _check_protocol(method: ProtocolMethod, ensemble: Ensemble) -> None:

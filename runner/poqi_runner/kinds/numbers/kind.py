@@ -78,14 +78,11 @@ def _number_or_nan(text: Hashable) -> float:
         return np.nan
 
 
-def vote(reading: LoadedNumbers, rules: Rules) -> AgreedNumbers:
-    """Let models agree on the median of their numbers.
-
-    ``rules`` supplies f and ``min_support``, the minimum number of answers per sample.
+def check_rules(rules: Rules) -> None:
+    """Check that a median can follow the rules.
 
     Raises:
-        ValueError: there are too few models for f liars, or ``rules`` asks for an attack or the
-            published protocol.
+        ValueError: they ask for an attack, the published protocol, or weights.
     """
     if rules.exchanges_messages:
         raise ValueError(
@@ -95,6 +92,17 @@ def vote(reading: LoadedNumbers, rules: Rules) -> AgreedNumbers:
     if rules.weights is not None or rules.known is not None:
         option = setting("weights" if rules.known is None else "known")
         raise ValueError(f"the median of numbers has no weights; leave out {option}")
+
+
+def vote(reading: LoadedNumbers, rules: Rules) -> AgreedNumbers:
+    """Let models agree on the median of their numbers.
+
+    ``rules`` supplies f and ``min_support``, the minimum number of answers per sample.
+
+    Raises:
+        ValueError: there are too few models for f liars, or :func:`check_rules` refuses the rules.
+    """
+    check_rules(rules)
     _refuse_ignored_edits(rules)
     numbers, answers = reading.numbers, reading.answers
     gate = rules.gate(np.where(np.isnan(numbers), -1, 0), may_be_crowd=answers.may_be_crowd)
