@@ -118,7 +118,7 @@ def _find_disputed_id(column: Column, rows: Indices, answers: AnyArray) -> Hasha
     ids, codes = column.texts
     own = answers.reshape(len(codes), -1)
     first = own[first_rows(codes, len(ids))[codes]]
-    are_both_nan = (own != own) & (first != first)  # noqa: PLR0124 (The cells can be texts.)
+    are_both_nan = (own != own) & (first != first)  # np.isnan takes no texts.
     differs = ((own != first) & ~are_both_nan).any(axis=1) & np.isin(codes, codes[rows[rows >= 0]])
     return ids[codes[differs.argmax()]] if differs.any() else None
 
