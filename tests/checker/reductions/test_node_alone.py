@@ -8,6 +8,7 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.planner.all_cases import INTEGRITY
+from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.question import Question
 from poqi_core.node.node_in_step import Node
@@ -55,7 +56,8 @@ TIMERS = replace(PAPER, timeout="vote")
         ),
     ],
 )
-def test_the_plain_search_agrees(question: Question) -> None:
+def test_the_plain_search_agrees(question: Question, monkeypatch) -> None:
+    monkeypatch.setattr(Effort, "is_one_quick_case", False)
     assert holds_alone(question)
     (alone,) = answer(question).results
     (plain,) = answer(replace(question, engine="full")).results
