@@ -11,7 +11,7 @@ from poqi.checking.spelling import spell_violation
 from poqi.checking.verdict_table import Row, VerdictTable, format_table
 from poqi.main import main
 from poqi_checker.budget import Resource
-from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult
 from poqi_checker.verdict import Verdict
 from poqi_core.readings import HARDENED
 from tests.checker.helpers.check_command import report
@@ -70,6 +70,12 @@ ROUNDS = asked(network="rounds")
 def test_no_second_opinion_where_that_search_gives_none(change) -> None:
     scope = made_up(replace(ROUNDS, **change)).scope
     assert follow_ups.find_second_opinions(scope, is_verbose=True) == []
+
+
+def test_the_plain_search_gives_no_second_opinion_on_its_own_verdict() -> None:
+    for method, count in (CheckMethod.COMPOSED, 1), (CheckMethod.STATE_SETS, 0):
+        scope = made_up(ROUNDS, holding("agreement", method=method)).scope
+        assert len(follow_ups.find_second_opinions(scope, is_verbose=True)) == count
 
 
 @pytest.mark.slow
