@@ -15,6 +15,7 @@ from poqi_core import Config, ConfigError
 from poqi_runner.errors import DataError
 from poqi_runner.kinds.classes.evaluation import needs_no_messages
 from poqi_runner.kinds.classes.known import KnownAnswers, known_labels, read_known
+from poqi_runner.kinds.numbers import kind as numbers
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.models import faulty_numbers
 from poqi_runner.voting.known import KnownLabels
@@ -47,6 +48,8 @@ def check_request(request: EvaluateRequest, voters: Voters) -> None:
         rules.config(nodes)
     else:
         rules.tolerated_faults(nodes)
+    if voters.kind == "numbers":
+        numbers.check_rules(rules)
     if not isinstance(rules.weights, str | None):
         if request.known is not None:
             known, weights = map(spell_argument, ("known", "weights"))
