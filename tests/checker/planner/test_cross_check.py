@@ -7,6 +7,7 @@ import pytest
 from poqi.checking.cross_check_notes import describe_cross_checks
 from poqi.checking.scope import Scope
 from poqi_checker.budget import Resource
+from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
 from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
 from poqi_checker.poqi_protocol.planner import cross_check
 from poqi_checker.poqi_protocol.planner.conclusion import conclude
@@ -160,6 +161,13 @@ def test_a_run_outside_the_bounds_gets_a_note_with_its_command(monkeypatch) -> N
     assert "does not replay within the bounds and network of this check" in notes
     (result,) = report(notes.splitlines()[-1].removeprefix("  poqi check"))["results"]
     assert result["verdict"] == "violated"
+
+
+@pytest.mark.slow
+def test_a_rule_that_raises_is_the_users_error(monkeypatch) -> None:
+    decide_on_three_labels(monkeypatch, "1 / 0")
+    with pytest.raises(RuleRaisesError, match="a rule raises ZeroDivisionError"):
+        checked(asked(case="AB?", **SMALL))
 
 
 @pytest.mark.slow
