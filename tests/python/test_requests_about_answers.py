@@ -235,7 +235,8 @@ def test_only_the_reading_of_files_is_described(tmp_path):
     file.write_text("ann,bob,eve,truth\na,a,b,a\nb,b,b,b\n")
     for source, is_described in (build(file), True), (build(VOTES, TRUTH), False):
         reading, _ = load_labelled_answers(source)
-        assert bool(describe_reading(source, reading)) == is_described
+        described = describe_reading(source, reading)
+        assert ("schema" in described, "true labels: " in described) == (is_described, True)
     with pytest.raises(DataError, match="there is no folder"):
         load_answers(AnswerSource(answers=(tmp_path / "missing",), kind="masks"))
 

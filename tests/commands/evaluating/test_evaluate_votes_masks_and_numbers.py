@@ -73,7 +73,7 @@ def test_a_column_that_marks_right_answers_is_no_answer(
     agreed.parent.mkdir()
     command = ["evaluate", "--profile", "hardened", "--outputs", str(tmp_path)]
     assert main([*command, "--save-labels", str(agreed)]) == 0
-    assert "not used: correct\ntrue labels: votes.csv, column human," in capsys.readouterr().out
+    assert "not used: correct\ntrue labels: the outputs, column human," in capsys.readouterr().out
     assert [row["agreed_label"] for row in saved(agreed)] == ["A", "C", "C", "D"]
 
 
