@@ -212,7 +212,8 @@ def spell_notes(reports: Sequence[QuestionReport], *, is_verbose: bool) -> list[
     notes = dict.fromkeys(note for report in reports for note in report.notes)
     obstacles = [one for report in reports for one in list_obstacles(report.scope.answer)]
     shown = notes if is_verbose else select_main_notes(notes, obstacles)
-    lines = [f"note: {note}" for note in shown]
+    # A note can end with a command, which keeps its own line.
+    lines = [line for note in shown for line in f"note: {note}".split("\n")]
     if any(report.scope.has_holds for report in reports):
         lines += advise_on_edits(reports[0].scope.question)
     return lines

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from poqi.checking.cross_check_notes import describe_cross_checks
+from poqi.checking.question_report import build_report
 from poqi.checking.scope import Scope
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
@@ -156,10 +157,13 @@ def test_a_violation_is_a_run_of_the_question(options, monkeypatch) -> None:
 @pytest.mark.slow
 def test_a_run_outside_the_bounds_gets_a_note_with_its_command(monkeypatch) -> None:
     decide_on_three_labels(monkeypatch, "node.config.samples == 1")
-    answer, notes = checked(asked(case="AB?,AA?", **SMALL))
+    question = asked(case="AB?,AA?", **SMALL)
+    answer, notes = checked(question)
     assert answer
     assert "does not replay within the bounds and network of this check" in notes
-    (result,) = report(notes.splitlines()[-1].removeprefix("  poqi check"))["results"]
+    screen = build_report(Scope("paper", question, answer)).as_text(is_verbose=False)
+    (command,) = (line for line in screen.splitlines() if line.endswith("--engine full --first"))
+    (result,) = report(command.removeprefix("  poqi check"))["results"]
     assert result["verdict"] == "violated"
 
 
