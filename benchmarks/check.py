@@ -9,6 +9,7 @@
     python benchmarks/check.py --whole-question
     python benchmarks/check.py --without-liars
     python benchmarks/check.py --ordered
+    python benchmarks/check.py --late-crash
     python benchmarks/check.py --nearby --beside OLD/.venv/bin/python
 
 The first table includes Python's start-up time.  The second compares the ``full`` and ``reduced``
@@ -24,6 +25,7 @@ does so for TLC's validation of README's trace, and fails above 2.
 ``--state-sets`` does so for ``--engine full`` in rounds, and fails if a question exceeds its bound.
 ``--whole-question`` does the same for all 128 cases of README's bounds, in about half an hour;
 ``--without-liars`` for the default methods in rounds; and ``--ordered`` for ``--network ordered``.
+``--late-crash`` does so for ``poqi simulate`` until it finds that a late crash breaks agreement.
 """
 
 import argparse
@@ -156,6 +158,10 @@ ORDERED = (
     TimedQuestion(f"-n 4 --reading own_vote=returned --property {FOUR}", "holds", 10),
 )
 """Questions for ``--network ordered``, with two samples."""
+
+LATE_CRASH = "simulate -n 4 -f 1 --fault crash --samples 8 --property agreement --workers 1 --json"
+LATE_CRASH_BOUND = 15
+"""The most CPU time until the violation, in multiples of README's check; a median of five seeds."""
 
 COMPARED = (("AAA?", 1),)
 """Test cases for the ``full`` and ``reduced`` engines: ``(pattern, number of views)``."""
@@ -298,6 +304,39 @@ def time_questions(shared: str, questions: Sequence[TimedQuestion], words: str) 
         sys.exit("\n".join(["over its bound, or without its verdict:", *missed]))
 
 
+def time_first_violation(seed: int, most_seconds: float) -> tuple[float, int | None]:
+    """Return the CPU seconds until a run violates agreement, and its number; None if none does.
+
+    ``simulate`` goes on after a violation, so it is called for 100 runs at a time.  The seconds
+    include each start of Python, and the rest of the last hundred.
+    """
+    seconds, first, number = 0.0, 0, None
+    with TemporaryDirectory() as folder:
+        while number is None and seconds < most_seconds:
+            command = f"{LATE_CRASH} --seed {seed} --first-run {first} --runs 100"
+            timing = time_command(sys.executable, command, folder)
+            seconds, first = seconds + timing.cpu, first + 100
+            number = json.loads(timing.printed)["results"][0]["run"]
+    return seconds, number
+
+
+def time_late_crash() -> None:
+    """Print how soon random runs find the flaw of a late crash, beside README's check."""
+    print(f"{'unit, s':>8}{'ratio':>7}{'seed':>6}  first violation")
+    ratios = []
+    before, _ = measure_first_time(sys.executable, README)
+    for seed in range(1, 6):
+        seconds, number = time_first_violation(seed, 2 * LATE_CRASH_BOUND * before)
+        after, _ = measure_first_time(sys.executable, README)
+        unit, before = (before + after) / 2, after
+        ratios.append(float("inf") if number is None else seconds / unit)
+        found = "none" if number is None else f"run {number}"
+        print(f"{unit:8.1f}{seconds / unit:7.1f}{seed:6}  {found}", flush=True)
+    print(f"median: {median(ratios):.1f} times README's check")
+    if median(ratios) > LATE_CRASH_BOUND:
+        sys.exit(f"the median may be at most {LATE_CRASH_BOUND}")
+
+
 def time_validation(repeats: int) -> None:
     """Print the median CPU time of validating README's trace, beside the check that finds it."""
     checks, validations = [], []
@@ -351,6 +390,7 @@ def main() -> None:
     parser.add_argument("--whole-question", action="store_true", help="the same, for 128 cases")
     parser.add_argument("--without-liars", action="store_true", help="time the default in rounds")
     parser.add_argument("--ordered", action="store_true", help="time the network ordered")
+    parser.add_argument("--late-crash", action="store_true", help="time simulate on a late flaw")
     options = parser.parse_args()
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     if options.state_sets or options.whole_question:
@@ -362,6 +402,9 @@ def main() -> None:
         return
     if options.ordered:
         time_questions("--network ordered --samples 2", ORDERED, options.only)
+        return
+    if options.late_crash:
+        time_late_crash()
         return
     if options.validate:
         time_validation(options.repeats)
