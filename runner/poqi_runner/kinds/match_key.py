@@ -10,6 +10,7 @@ from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import RequestError, setting
 from poqi_runner.formats.cells import as_text
 from poqi_runner.formats.coded import Indices, first_rows
+from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import Column, Table
 from poqi_runner.kinds.output_samples import OutputSamples, RowMatch
 from poqi_runner.reading.files import how_to_name_labels
@@ -56,7 +57,7 @@ def find_id_column(table: Table, told: str) -> Column | None:
         return None
     fields = fields_at(table, told, Schema())
     if len(fields) != 1 or fields[0].column.name not in table.scalars:
-        columns = first_of([*map(path_of, table.scalars)], _SHOWN) or "none"
+        columns = first_of([*filter(None, table.scalars)], _SHOWN) or "none"
         raise _refusal(
             told,
             f"{table.path} has no such column of ids (it has {columns}); name one, or position",
@@ -177,4 +178,4 @@ def _is_worth_offering(column: Column, answers: Sequence[Column], outputs: Outpu
     if are_counted and {min(map(int, ours)), min(map(int, theirs))} == {0, 1}:
         return False
     is_called = names_samples(column.name) or column.name in outputs.key_columns()
-    return is_called or not all(map(str.isdecimal, theirs))
+    return is_called or is_unnamed(column.name) or not all(map(str.isdecimal, theirs))

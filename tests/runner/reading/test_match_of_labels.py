@@ -176,6 +176,15 @@ def test_a_repeated_id_gets_the_advice_only_with_the_same_answer():
         assert ("{'match': 'id'}" in str(refusal.value)) == has_advice
 
 
+def test_the_index_that_pandas_writes_is_advised_for_outputs_without_ids():
+    save({"pred": PETS})
+    pd.DataFrame({"label": PETS}).iloc[MIXED[:20]].to_csv(GOLD)
+    with pytest.raises(DataError, match="'match': 'column 0'"):
+        load()
+    found = true_classes(load(match="column 0"))
+    assert found == [PETS[row] if row in MIXED[:20] else None for row in ROWS]
+
+
 def test_a_rare_class_leaves_the_order_to_the_key():
     health = np.where(ROWS == 4, "ill", "well")
     rows = MIXED[::-1]
