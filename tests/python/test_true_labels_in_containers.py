@@ -22,7 +22,7 @@ CLASSES = np.array(["cat", "dog", "fox"])
 FIGURES = {
     "evaluate": lambda *given, **more: poqi.evaluate(*given, profile="hardened", **more).accuracy,
     "certify": lambda *given, **more: poqi.certify(*given, workers=1, **more).certified.tolist(),
-    "robustness": lambda *given, **more: str(poqi.robustness(*given, **more)),
+    "robustness": lambda *given, **more: poqi.robustness(*given, **more),
     "experiment": lambda *given, **more: (
         poqi.experiment(*given, methods="mean", attacks="random", liars=0, workers=1, **more).rows
     ),
