@@ -72,7 +72,7 @@ def ask_models(
 
     def tell(news: "Announcement | ModelProgress") -> None:
         if isinstance(news, Announcement) and news.kinds:
-            check_before_asking(source, news.kinds, check)
+            check_before_asking(source, news.kinds, news.has_estimator, check)
         _tell(news, command)
 
     with _as_command_errors():

@@ -1,6 +1,6 @@
 """The models of a vote, as far as the options must fit them; known before any model runs."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
@@ -39,21 +39,33 @@ class Voters(NamedTuple):
 
 
 def check_before_asking(
-    source: AnswerSource, announced: Mapping[str, str], check: Callable[[Voters], object]
+    source: AnswerSource,
+    announced: Mapping[str, str],
+    has_estimator: Callable[[], bool],
+    check: Callable[[Voters], object],
 ) -> None:
     """Raise the error of ``check`` if it refuses each kind of answers that the models may give.
 
     ``announced`` has the name of each model, and the kind that it is known to give, or "".
+    ``has_estimator`` tells whether one of the latter is an estimator.
     """
     request = source.build_read_request()
     names, _ = choose_nodes(
         [*announced], source.nodes, source.exclude or (), source.models.cache or Path(CACHE)
     )
-    kinds = [request.kind] if request.kind else ["classes", *filter(None, announced.values())]
+
+    def possible_kinds() -> Iterator[str]:
+        if request.kind:
+            yield request.kind
+            return
+        yield from dict.fromkeys(["classes", *filter(None, announced.values())])
+        if has_estimator():  # This comes last, as it may load the models.
+            yield from ("tags", "numbers")
+
     errors = []
-    for kind in dict.fromkeys(kind if kind in _OTHER_KINDS else "classes" for kind in kinds):
+    for kind in possible_kinds():
         try:
-            check(Voters(tuple(names), {}, kind))
+            check(Voters(tuple(names), {}, kind if kind in _OTHER_KINDS else "classes"))
             return
         except (CommandError, ValueError) as error:
             errors.append(error)

@@ -58,6 +58,8 @@ class Announcement(NamedTuple):
         system_prompts: the name of each chat model that has a system prompt -> that.
         namesakes: the name of each model that shares its short name with another -> the model.
         kinds: the name of each model -> its kind of answers, or ""; empty once they have run.
+        has_estimator: tells whether a model without a known kind is an estimator, which can give
+            tags or numbers.  It may load the models.
     """
 
     prompts: Mapping[str, str]
@@ -65,6 +67,7 @@ class Announcement(NamedTuple):
     warnings: Sequence[str]
     namesakes: Mapping[str, str]
     kinds: Mapping[str, str]
+    has_estimator: Callable[[], bool] = lambda: False
 
 
 def ask(
@@ -189,7 +192,11 @@ def ask_in_turn(
     first_prompts = _first_prompts(prompts, inputs, job.options)
     systems = {name: system for name, system in systems.items() if system}
     kinds = {name: outlook.kind for name, outlook in outlooks.items()}
-    tell(Announcement(first_prompts, systems, warnings, _namesakes(named), kinds))
+
+    def has_estimator() -> bool:
+        return any(features_of(name).is_estimator for name, kind in kinds.items() if not kind)
+
+    tell(Announcement(first_prompts, systems, warnings, _namesakes(named), kinds, has_estimator))
     with TaskProgress("checking the models"), redirect_stdout(sys.stderr):
         for name in waiting:
             waiting[name].greet()

@@ -119,3 +119,9 @@ def test_options_that_fit_only_tags_pass_if_a_model_gives_tags(run) -> None:
     trees = " ".join(f"--model {name}=tree.joblib" for name in "abcd")
     status, printed = run("evaluate --weights 1,1,1,2 --profile paper", f"--inputs x.npy {trees}")
     assert status == 0, printed
+
+    # The kind of an estimator in a module shows only when that is imported.
+    Path("taggers.py").write_text("import joblib\ntree = joblib.load('tree.joblib')\n")
+    trees = " ".join(f"--model {name}=taggers:tree" for name in "efgh")
+    status, printed = run("evaluate --weights 1,1,1,2 --profile paper", f"--inputs x.npy {trees}")
+    assert status == 0, printed
