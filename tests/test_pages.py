@@ -19,6 +19,7 @@ from tests.soaking import scaled
 
 ROOT = Path(__file__).parent.parent
 README = (ROOT / "README.md").read_text(encoding="utf-8")
+CRASH = "traces/examples/crash-conflict.itf.json"
 
 
 def list_sessions(page: str) -> list[tuple[str, str]]:
@@ -42,12 +43,12 @@ def is_shown(printed: str, shown: str) -> bool:
 
 @pytest.fixture
 def run_as_shown(tmp_path: Path, monkeypatch, capsys) -> Callable[..., list[int]]:
-    """Return a function that runs a page's session that begins with a command, for its statuses."""
+    """Return a function that runs a page's session with certain words, for its statuses."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("COLUMNS", "80")
 
-    def run(command: str, page: str = "README.md") -> list[int]:
-        ((commands, shown),) = [one for one in list_sessions(page) if one[0].startswith(command)]
+    def run(words: str, page: str = "README.md") -> list[int]:
+        ((commands, shown),) = [one for one in list_sessions(page) if words in one[0]]
         statuses = [main(shlex.split(line)[1:]) for line in commands.splitlines()]
         printed = capsys.readouterr()
         assert not printed.err, printed.err
@@ -63,38 +64,106 @@ def assert_is_drawn_as(picture: str) -> None:
     )
 
 
-def test_each_session_of_the_readme_has_a_test() -> None:
+def test_the_readme_shows_the_output_of_these_commands() -> None:
+    """The tests below compare each of these outputs."""
     commands = [commands.split()[1] for commands, _ in list_sessions("README.md")]
-    assert commands == ["compare", "check", "trace", "evaluate"]
+    assert commands == ["check", "trace", "check", "evaluate"]
+
+
+def readme_commands(*words: str) -> list[list[str]]:
+    """Return the arguments of the README's commands that have all these words."""
+    return [command for command in commands_on("README.md") if {*words} <= {*command}]
+
+
+def test_the_tests_below_run_every_command_of_the_readme() -> None:
+    words = "out.itf.json", "name_sample=yes", "synchronous", "evaluate", "--engine", CRASH
+    assert [command for command in readme_commands() if not {*words} & {*command}] == []
+    assert len(readme_commands("evaluate")) == 2
 
 
 @pytest.mark.slow  # Proves the repaired protocol.
-def test_the_readme_shows_the_four_properties(run_as_shown) -> None:
-    assert run_as_shown("poqi compare") == [0]
-    first_command = list_sessions("README.md")[0][0]
-    assert f"&& {first_command}```" in README.split("\n## ")[0]
+def test_the_first_command_of_the_readme_shows_the_finding(capsys) -> None:
+    (command,) = re.findall(r"&& poqi (.*)\n```", README.split("\n## ")[0])
+    assert main(command.split()) == 0
+    printed = " ".join(capsys.readouterr().out.split())
+    assert "--profile paper synchronous" in printed
+    assert "agreement violated holds" in printed
+    assert "total order violated holds" in printed
 
 
-def test_the_readme_shows_a_counterexample(run_as_shown) -> None:
-    assert run_as_shown("poqi check") == [1]
-    assert run_as_shown("poqi trace replay") == [0]
-    (drawing,) = re.findall(r"`poqi (show .*?)`", README)
-    assert main(shlex.split(drawing)) == 0
+def test_the_readme_finds_the_flaw_and_tries_a_fix(run_as_shown, capsys) -> None:
+    assert run_as_shown("--trace out.itf.json") == [1]
+    _, show, draw, replay, _ = readme_commands("out.itf.json")
+    assert [main(command) for command in (show, draw, replay)] == [0, 0, 0]
+    assert "Node 3 lied" in capsys.readouterr().out
     assert_is_drawn_as("counterexample.svg")
+    assert run_as_shown("replay out.itf.json --reading") == [1]
+
+
+def test_the_readme_shows_that_one_crash_is_enough(capsys, monkeypatch) -> None:
+    monkeypatch.chdir(ROOT)
+    (command,) = readme_commands(CRASH)
+    assert main(command) == 0
+    printed = " ".join(capsys.readouterr().out.split())
+    assert printed.startswith("agreement is violated")
+    assert "N = 4, f = 1" in printed
+    assert "6 samples" in printed
 
 
 @pytest.mark.slow
-def test_the_readme_lets_the_search_break_the_conflict_rule(capsys) -> None:
-    (command,) = (words for words in commands_on("README.md") if "--engine" in words)
+def test_the_fix_of_the_readme_fails_by_the_conflict_rule(capsys) -> None:
+    (command,) = readme_commands("check", "name_sample=yes")
     assert main(command) == 1
-    printed = " ".join(capsys.readouterr().out.split())
-    assert "agreement violated compositional search" in printed
-    assert "conflict sample" in printed.partition(" property ")[0]
+    cause = " ".join(capsys.readouterr().out.split()).partition(" property ")[0]
+    assert "it proposed two different labels" in cause
+    assert "conflict sample" in cause
+
+
+@pytest.mark.slow  # Proves the repaired protocol.
+def test_the_repair_of_the_readme_holds(run_as_shown) -> None:
+    assert run_as_shown("--profile synchronous") == [0]
+
+
+@pytest.mark.slow
+def test_the_readme_lets_the_plain_search_break_agreement(capsys) -> None:
+    (command,) = readme_commands("--engine")
+    assert main(command) == 1
+    assert "agreement violated plain search" in " ".join(capsys.readouterr().out.split())
 
 
 @pytest.mark.slow  # Simulates 10,000 samples.
 def test_the_readme_shows_an_evaluation(run_as_shown) -> None:
-    assert run_as_shown("poqi evaluate") == [0]
+    assert run_as_shown("poqi evaluate\n") == [0]
+
+
+NETS = """
+from torch import nn
+
+class Net(nn.Sequential):
+    def __init__(self):
+        super().__init__(nn.Flatten(), nn.Linear(3 * 8 * 8, 2))
+"""
+
+
+@pytest.mark.torch
+def test_the_readme_evaluates_checkpoints(tmp_path: Path, monkeypatch) -> None:
+    """Each network tells dark from light images only if their pixels are centred."""
+    import torch
+    from PIL import Image
+
+    monkeypatch.chdir(tmp_path)
+    Path("nets.py").write_text(NETS)
+    for label, grey in ("dark", 20), ("light", 200):
+        Path("images", label).mkdir(parents=True)
+        for number in range(10):
+            Image.new("RGB", (8, 8), (grey + number,) * 3).save(f"images/{label}/{number}.png")
+    for scale, name in enumerate("abcd", 1):
+        weight = torch.tensor([[-0.01], [0.01]]).repeat(1, 3 * 8 * 8) * scale
+        torch.save({"1.weight": weight, "1.bias": torch.zeros(2)}, f"{name}.pt")
+    (command,) = readme_commands("--model")
+    printed = subprocess.check_output([sys.executable, "-m", "poqi", *command], text=True)
+    assert "PoQI, paper" in printed
+    assert re.search(r"every honest node( +100.00){6}", printed), printed
 
 
 @pytest.mark.slow  # Attacks two protocols on real outputs.
