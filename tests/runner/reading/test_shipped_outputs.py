@@ -36,8 +36,8 @@ def test_the_documentation_has_the_epochs_and_accuracies_of_the_notes(name: str)
     docs = Path(__file__).parents[3] / "docs"
     nodes = read_outputs(shipped_outputs(name)).note["nodes"]
     *epochs, last = (str(node["training"]["epochs"]) for node in nodes)
-    guide = " ".join((docs / "guide" / "evaluating.md").read_text(encoding="utf-8").split())
-    assert re.search(rf"{', '.join(epochs)} and {last} (epochs )?on {data_set(name).title}", guide)
+    page = " ".join((docs / "reference" / "evaluations.md").read_text(encoding="utf-8").split())
+    assert re.search(rf"{', '.join(epochs)} and {last} (epochs )?on {data_set(name).title}", page)
 
     tables = (docs / "results" / "tables.md").read_text(encoding="utf-8")
     rows = re.findall(r"\| here +\| (\S+) +\| (\S+) +\|", tables)[: len(nodes)]
