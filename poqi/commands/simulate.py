@@ -6,6 +6,9 @@ Examples:
   poqi simulate -n 7 -f 2 --profile hardened --network rounds --samples 10 --runs 200 --seed 1
   poqi simulate -n 4 -f 1 --seed 5 --first-run 17 --runs 1     (run 17 of seed 5 alone)
 
+With --fault crash and more than two samples, each run has a second one beside it, in which nodes
+crash late.
+
 It never proves that a property holds, since a run that was not tried may break it.
 Exit status: 1 a property is violated, 2 wrong options, 3 no violation was found.
 """
