@@ -6,7 +6,7 @@ is ignored, since it has no effect on a receiver.
 
 Suppose that the protocol agrees on evidence, and that a quorum is more than (N+f)/2 nodes.  Then
 every violation of agreement proves at least f+1 nodes faulty, each by a ``double-commit``, a
-``hidden-lock`` or a ``commit-against-prepare``.  ``docs/guide/counterexamples.md`` gives the
+``hidden-lock`` or a ``commit-against-prepare``.  ``docs/reference/replays.md`` gives the
 argument and lists all misbehaviours.
 """
 
