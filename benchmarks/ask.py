@@ -1,4 +1,4 @@
-"""What PoQI adds to the time of real models, beside a plain loop over the same inputs.
+"""What PoQI adds to the time of real models, beside a simple loop over the same inputs.
 
     python benchmarks/ask.py [FOLDER_OF_PICTURES] [--samples K]
 
@@ -109,7 +109,7 @@ def main() -> None:
         plain, asked = seconds_on_a_table(Path(scratch))
     print(f"{len(MODELS)} models, {len(files)} images       cpu  ratio")
     for title, seconds in (
-        ("plain loop", loop),
+        ("simple loop", loop),
         ("poqi evaluate", first),
         ("again, from the cache", again),
     ):

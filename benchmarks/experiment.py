@@ -179,7 +179,7 @@ def main() -> None:
     """Print the times, their ratios, and every accuracy that is not the plain loop's."""
     example(50)  # Imports are not measured.
     print(f"{'wall':>7}{'cpu':>7}")
-    expected, plain = timed("six rules in a plain loop", plain_loop)
+    expected, plain = timed("six rules in a simple loop", plain_loop)
     found, rules = timed("six rules in poqi.experiment", rules_in_poqi)
     _, fewer_rules = timed("six rules on a tenth of the samples", lambda: rules_in_poqi(1000))
     _, whole = timed("the guide's example", example)

@@ -19,6 +19,7 @@ from tests.soaking import scaled
 
 ROOT = Path(__file__).parent.parent
 README = (ROOT / "README.md").read_text(encoding="utf-8")
+GUIDES = "checking", "counterexamples"
 CRASH = "traces/examples/crash-conflict.itf.json"
 
 
@@ -247,6 +248,13 @@ def test_the_commands_on_a_page_are_understood(page: str, monkeypatch: pytest.Mo
         monkeypatch.setattr(module, "run", lambda _: 0)
     for arguments in commands_on(page):
         assert main(arguments) == 0, arguments
+
+
+@pytest.mark.parametrize("page", ["README.md", *(f"docs/guide/{name}.md" for name in GUIDES)])
+def test_an_example_that_checks_a_property_states_its_samples(page: str) -> None:
+    """With the default of one sample, agreement holds, and a reader would miss the finding."""
+    checks = [{*words} for words in commands_on(page) if "--property" in words]
+    assert [words for words in checks if not words & {"--samples", "--predictions"}] == []
 
 
 def test_the_architecture_lists_each_folder_once() -> None:

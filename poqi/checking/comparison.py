@@ -152,7 +152,7 @@ class Comparison:
         return "\n".join([self._table(is_verbose), fitted("\n".join(lines))])
 
     def _table(self, is_verbose: bool) -> str:
-        """Return the verdicts in two columns; in a plain check, under a heading for each part."""
+        """Return the verdicts in two columns; in a default check, with a heading for each part."""
         head = ["property", "unchanged", "yours"]
         pairs = list(_pairs(self.before, self.after))
         four = self.after.get("four_properties")
