@@ -258,7 +258,7 @@ def test_an_example_that_checks_a_property_states_its_samples(page: str) -> None
 
 
 def test_the_architecture_lists_each_folder_once() -> None:
-    folders = re.findall(r"^\| `(.+?)`", (ROOT / "ARCHITECTURE.md").read_text("utf-8"), re.M)
+    folders = re.findall(r"^\| `(\S+/)`", (ROOT / "ARCHITECTURE.md").read_text("utf-8"), re.M)
     assert len(folders) == len(set(folders)) > 20
 
 

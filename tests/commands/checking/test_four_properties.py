@@ -220,8 +220,8 @@ def test_side_by_side_a_violation_has_its_sentence_and_its_command(side_by_side)
         ("agreement", "-n 7", "which violations end if messages carry a sample number."),
         ("agreement", "-n 8", " --verbose has details."),
         ("participation", "", " --verbose has details."),
-        ("agreement", "--verbose", "tested on random events, not proved"),
-        ("participation", "--verbose", "tested on random events, not proved"),
+        ("agreement", "--verbose", "forged senders are ignored"),
+        ("participation", "--verbose", "forged senders are ignored"),
     ],
 )
 def test_side_by_side_named_samples_are_offered_for_the_papers_violations_among_few_nodes(

@@ -52,6 +52,8 @@ def examples(shown: list[str]) -> dict[str, tuple[dict[str, str], str, list[str]
     wide = lines("id,comment,ann,bob,eve,joe", *(f"{n},dog" + f",{pet}" * 4 for n, pet, _ in ROWS))
     long = lines("label,worker,task", *(f"{p},{m},{n}" for n, p, _ in ROWS for m in MODELS))
     scores = [f"{n},{a},{b}" for n, _, (a, b) in ROWS]
+    named = [f"{n},{pet}" for n, pet, _ in ROWS]
+    labelled = {"labels.csv": lines("id,label", *named), **for_each_model("id,pred", *named)}
     pets = {
         "sample=id answer={model} ignore=comment": {"a.csv": wide},
         "sample=task model=worker answer=label": {"a.csv": long},
@@ -77,6 +79,8 @@ def examples(shown: list[str]) -> dict[str, tuple[dict[str, str], str, list[str]
         r"'extract=GRADE: (\w)'": for_each_model(
             "id,reply", *(f"{n},Not B. GRADE: {pet[0]}" for n, pet, _ in ROWS)
         ),
+        "match=id": labelled,
+        "match=position": labelled,
         "missing=None": for_each_model("id,pred", *(f"{n},{pet}" for n, pet, _ in ROWS)),
     }
     return {
