@@ -33,7 +33,8 @@ from poqi_runner.voting.tally import (
 
 Floats: TypeAlias = NDArray[np.float64]
 
-GivenWeights: TypeAlias = Literal["learned"] | Sequence[float] | Mapping[str, float] | Floats
+StatedWeights: TypeAlias = Sequence[float] | Mapping[str, float] | Floats
+GivenWeights: TypeAlias = Literal["learned"] | StatedWeights
 """``"learned"``, or a number for each model: in their order, or by their names."""
 
 _BILLION = 1e9
@@ -152,7 +153,7 @@ def weights_of(given: GivenWeights, table: VoteTable, names: Sequence[str]) -> W
     return check_weights(given, names)
 
 
-def check_weights(given: GivenWeights, names: Sequence[str]) -> Weights:
+def check_weights(given: StatedWeights, names: Sequence[str]) -> Weights:
     """Return the weights that the user gave for the models with these names.
 
     Raises:
