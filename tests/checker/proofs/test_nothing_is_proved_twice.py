@@ -117,8 +117,16 @@ def test_a_second_process_waits_for_a_proof_that_serves_it(
         monkeypatch.setattr(start, "check_start", check_start)
         prove_afresh(proofs=first)
 
-    # A budget reports progress while its process waits.
-    with other_process(prove_slowly), bounded_by(Budget(progress=lambda *_: is_waiting.set())):
+    parts_done = []
+
+    def note_progress(*_) -> None:
+        """A process that reports progress before any part of its own proof is waiting."""
+        parts_done.append(budget.work.part_done)
+        if not any(parts_done):
+            is_waiting.set()
+
+    budget = Budget(progress=note_progress)
+    with other_process(prove_slowly), bounded_by(budget):
         prove_afresh(proofs=second)
         assert is_waiting.is_set() == (first >= second)
     assert bool(formulas) == (first < second)
