@@ -227,7 +227,7 @@ def test_files_and_names_of_the_code_on_pages_exist() -> None:
                 assert any(f"/{file}".endswith(f"/{name}") for file in files), (page, name)
             elif "/" not in name and not name.startswith("."):
                 assert set(name.split(".")) <= words, (page, name)
-    for name in re.findall(r"`([\w./]+\.py)`", README):
+    for name in {*re.findall(r"`([\w./]+\.py)`", README)} - {"nets.py"}:  # That is the user's.
         assert any(f"/{file}".endswith(f"/{name}") for file in files), name
 
 

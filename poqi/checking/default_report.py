@@ -100,7 +100,7 @@ class DefaultReport(QuestionReport):
                 (describe_bounds(self.scope), [*map(_build_usual_row, shown)]),
             ],
             notes,
-            [] if is_verbose else describe_premises([self.scope, four.scope]),
+            [] if is_verbose else describe_premises([self.scope, four.scope], is_brief=True),
         )
 
     def _repeats(self, entry: SearchVerdict) -> bool:

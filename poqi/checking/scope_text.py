@@ -153,9 +153,10 @@ def describe_any_size(scope: Scope) -> list[str]:
     ]
 
 
-def describe_premises(scopes: Sequence[Scope]) -> list[str]:
+def describe_premises(scopes: Sequence[Scope], *, is_brief: bool = False) -> list[str]:
     """Return the sentences on what the answers for one protocol assume, or only test."""
-    return [f"{_TITLES[name]}: {text}." for name, text in _list_premises(scopes) if text]
+    rows = _list_premises(scopes, is_brief=is_brief)
+    return [f"{_TITLES[name]}: {text}." for name, text in rows if text]
 
 
 def list_limits(scope: Scope) -> list[tuple[str, str]]:
@@ -174,7 +175,7 @@ def merge_limits(scope: Scope, second: Scope | None) -> list[tuple[str, str]]:
     return [*rows.items(), *_list_premises([scope, second])]
 
 
-def _list_premises(scopes: Sequence[Scope]) -> list[tuple[str, str]]:
+def _list_premises(scopes: Sequence[Scope], *, is_brief: bool = False) -> list[tuple[str, str]]:
     """Return in short what a ``holds`` rests on; the whole table says the same exactly."""
     assumed, tested = [], []
     for scope in scopes:
@@ -189,7 +190,7 @@ def _list_premises(scopes: Sequence[Scope]) -> list[tuple[str, str]]:
             )
         if scope.answer.rests_on_proof or CheckMethod.DUTIES in scope.answer.methods:
             tested.append(only_tested_of_the_code(scope.question.config))
-    if trusted := describe_trust(scopes):
+    if trusted := describe_trust(scopes, is_brief=is_brief):
         tested.append(Premise(trusted))
     rows = [("assumed", "; ".join(dict.fromkeys(assumed))), ("only tested", _join_premises(tested))]
     unsearched = describe_unsearched(scopes)

@@ -21,6 +21,14 @@ from poqi_common.words import joined
 
 _VIEWS = "the search by views"
 
+_PREMISES_OF_VIEWS = (
+    "views are independent",
+    "labels and nodes can be renamed",
+    "quoted rewards and forged senders are ignored",
+)
+_BRIEF_PREMISES_OF_VIEWS = ("independent views, and symmetries",)
+"""The same for a full screen: the last two premises say that such changes make no difference."""
+
 _PROOFS = CheckMethod.PROOF, CheckMethod.BROADCAST, CheckMethod.DUTIES
 
 _METHODS = {
@@ -36,11 +44,12 @@ _METHODS = {
 """The other methods that can give a ``holds``, with their names."""
 
 
-def describe_trust(scopes: Sequence[Scope]) -> str:
+def describe_trust(scopes: Sequence[Scope], *, is_brief: bool = False) -> str:
     """Name the tested premises of the shortcuts; with their methods, if there are several."""
     by_method: dict[str, dict[str, None]] = {}
+    of_views = _BRIEF_PREMISES_OF_VIEWS if is_brief else _PREMISES_OF_VIEWS
     for scope in scopes:
-        for name, premise in _list_premises(scope):
+        for name, premise in _list_premises(scope, of_views):
             by_method.setdefault(name, {})[premise] = None
     methods = {result.method for scope in scopes for result in scope.answer.results if result}
     if len({*by_method, *(_METHODS[one] for one in methods if one in _METHODS)}) == 1:
@@ -57,15 +66,13 @@ def describe_unsearched(scopes: Sequence[Scope]) -> str:
     return ""
 
 
-def _list_premises(scope: Scope) -> Iterator[tuple[str, str]]:
+def _list_premises(scope: Scope, of_views: Sequence[str]) -> Iterator[tuple[str, str]]:
     """Yield the name of the method of each ``holds``, with each premise."""
     question = scope.question
     entries = {entry.name: entry for entry in question.properties}
     for result in filter(None, scope.answer.results):
         if result.name in entries and rests_on_views(question, entries[result.name], result):
-            yield _VIEWS, "views are independent"
-            yield _VIEWS, "labels and nodes can be renamed"
-            yield _VIEWS, "quoted rewards and forged senders are ignored"
+            yield from ((_VIEWS, premise) for premise in of_views)
         if result.method in _METHODS and result.method is not CheckMethod.DUTIES:
             name = _METHODS[result.method]
             yield from ((name, one) for one in _list_shortcuts(question, result.method))
