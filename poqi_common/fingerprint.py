@@ -80,7 +80,7 @@ class Fingerprint:
 
     def add_module(self, module: ModuleType) -> None:
         """Describe all members of a module."""
-        members = vars(module).items()
+        members = dict(vars(module)).items()  # Another thread can add one meanwhile.
         # A package gets an attribute for each of its modules that is imported.
         declared = {name: value for name, value in members if not _is_submodule(value, module)}
         self.add((module.__name__, *_own_members(declared)))
