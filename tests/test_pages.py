@@ -101,6 +101,7 @@ def test_the_readme_finds_the_flaw_and_tries_a_fix(run_as_shown, capsys) -> None
     assert run_as_shown("replay out.itf.json --reading") == [1]
 
 
+@pytest.mark.slow
 def test_the_readme_shows_that_one_crash_is_enough(capsys, monkeypatch) -> None:
     monkeypatch.chdir(ROOT)
     (command,) = readme_commands(CRASH)

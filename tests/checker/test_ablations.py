@@ -36,6 +36,7 @@ def test_each_trace_violates_a_property_without_one_part(file: Path) -> None:
     assert f"(../../traces/examples/{file.name})" in PAGE
 
 
+@pytest.mark.slow
 def test_every_trace_of_hardened_has_its_search() -> None:
     stored = {file: poqi_traces.read(file) for file in FOLDER.glob("*.itf.json")}
     assert {file for file, trace in stored.items() if trace.origin.profile == "hardened"} == {

@@ -106,6 +106,7 @@ NO_HEAP = "Error: Java ran out of memory.  Running Java with a larger memory all
 NO_SYSTEM_MEMORY = "# There is insufficient memory for the Java Runtime Environment to continue."
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("printed", "status", "cause", "setting"),
     [

@@ -78,6 +78,7 @@ def lies_of(run: Run, deliveries) -> Counter:
     return Counter((node, type(it.message)) for node, it in events if it.sender not in run.running)
 
 
+@pytest.mark.slow
 def test_after_no_longer_every_honest_node_has_finished() -> None:
     seen = set()
     for fate in filter(None, map(draw_fate, seed_range(ci=60, soak=3_000))):

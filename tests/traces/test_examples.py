@@ -60,6 +60,7 @@ def test_a_trace_replays(finding: Finding) -> None:
     assert trace.violation.property == finding.broken
 
 
+@pytest.mark.slow
 @each_finding
 def test_the_repair_ends_the_run(finding: Finding, capsys) -> None:
     assert main(["trace", "replay", str(finding.path), *finding.repair.split()]) == 1

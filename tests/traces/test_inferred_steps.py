@@ -45,6 +45,7 @@ def test_under_unchanged_rules_nothing_is_guessed(path: Path) -> None:
     assert inferred_steps(trace) == list(poqi_traces.replay(trace))
 
 
+@pytest.mark.slow
 @each_example
 def test_beside_a_guessed_step_no_message_is_sent_twice(path: Path, monkeypatch) -> None:
     """The edited rules know every second step, and have lost the decisions of the others."""
@@ -65,6 +66,7 @@ def test_beside_a_guessed_step_no_message_is_sent_twice(path: Path, monkeypatch)
     assert len(decisions) == sum(len(one.history) for one in trace.snapshots[-1].records.values())
 
 
+@pytest.mark.slow
 @each_example
 def test_without_the_rules_the_outputs_explain_the_records_and_arrivals(path, monkeypatch) -> None:
     trace = poqi_traces.read(path)
@@ -85,6 +87,7 @@ def test_without_the_rules_the_outputs_explain_the_records_and_arrivals(path, mo
     assert sorted(sendings(steps), key=repr) == sorted(arrived, key=repr)
 
 
+@pytest.mark.slow
 @each_example
 def test_a_message_that_arrives_twice_is_inferred_once(path, monkeypatch) -> None:
     trace = poqi_traces.read(path)

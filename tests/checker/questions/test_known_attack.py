@@ -92,6 +92,7 @@ def test_the_json_names_it_and_claims_no_search() -> None:
     assert found["scope"].startswith("Scope: some runs of")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["check -n 4 -f 1", *as_slow("compare --paper")])
 def test_a_command_plays_it_once_for_the_paper(command, monkeypatch) -> None:
     played = []

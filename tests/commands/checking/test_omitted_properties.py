@@ -93,6 +93,7 @@ def test_no_verdict_is_promised_where_termination_has_no_proof(check) -> None:
     assert "asynchronous network; random runs test it with" in err
 
 
+@pytest.mark.slow
 def test_the_advice_for_an_asynchronous_crash_keeps_the_violation_of_a_crash(monkeypatch) -> None:
     monkeypatch.setenv("COLUMNS", "1000")
     question = "-n 4 -f 1 --samples 2 --property decided-validity --first"

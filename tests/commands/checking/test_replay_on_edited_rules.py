@@ -66,6 +66,7 @@ def test_an_edit_that_ends_the_attack(strict_majority, capsys) -> None:
         assert json.loads(replayed(capsys, SPLIT, *options, "--json")[1])["violated_after"] is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("finding", FINDINGS, ids=lambda one: one.file.split(".")[0])
 def test_no_finding_is_called_repaired_by_an_edit_that_changes_no_decision(finding, larger_reward):
     trace = poqi_traces.read(finding.path)

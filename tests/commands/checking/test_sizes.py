@@ -12,7 +12,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from poqi.checking import question_report, sizes
+from poqi.checking import question_report, sizes, trust
 from poqi.main import main
 from poqi_checker import progress
 from poqi_checker.budget import Resource
@@ -48,6 +48,11 @@ def checks(monkeypatch, capsys) -> list:
 
     monkeypatch.setattr(sizes, "answer", answer)
     monkeypatch.setattr(question_report, "failure_notes", lambda *_, **__: ())
+    # A real search has already tested these premises of the rules, which takes seconds.
+    for premise in "ignored_events_have_no_effect", "compares_labels", "ignores_impostors":
+        monkeypatch.setattr(trust, premise, lambda _: True)
+    monkeypatch.setattr(trust, "may_heed_quotes", lambda _: False)
+    monkeypatch.setattr(trust, "rests_on_views", lambda *_: False)
     handler = signal.getsignal(signal.SIGINT)
     yield calls
     signal.signal(signal.SIGINT, handler)

@@ -38,6 +38,7 @@ def screen_of(case: str, capsys: pytest.CaptureFixture[str]) -> str:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", CASES)
 def test_the_screen_is_the_recorded_one(case: str, tmp_path, monkeypatch, capsys) -> None:
     monkeypatch.chdir(tmp_path)

@@ -42,6 +42,7 @@ def spoiled(count):
     return (TRUE + (np.arange(200) < count)) % 4
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("own", [OTHER, spoiled(1), TRUE[:150]])
 @pytest.mark.parametrize("are_named", [False, True])
 def test_folders_with_different_labels_under_one_name(own, are_named):
