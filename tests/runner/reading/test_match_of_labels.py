@@ -90,6 +90,12 @@ def has_other_ids(layout):
     return ours != theirs[: len(ours)] and not (layout.true_key == "photo" and theirs[0].isdigit())
 
 
+def can_key_help(layout):
+    """Return whether the rows are as many as the samples, or an id meets."""
+    ours, theirs = layout.answers[layout.key], layout.truth[layout.true_key]
+    return len(ours) == len(theirs) or not {*ours}.isdisjoint(theirs)
+
+
 @pytest.mark.slow
 def test_a_plain_join_by_the_stated_match_gives_the_figures_and_each_advice_works():
     seen = Counter()
@@ -103,7 +109,7 @@ def test_a_plain_join_by_the_stated_match_gives_the_figures_and_each_advice_work
             assert_is_a_join(layout, fields, figure)
             is_doubtful = fields["by"] == "position" and has_other_ids(layout)
             assert "go by position" in said or not is_doubtful, seed
-            assert "'match'" in said or not is_doubtful, seed
+            assert "'match'" in said or not (is_doubtful and can_key_help(layout)), seed
             seen[layout.kind, fields["by"]] += 1
             seen["warned"] += is_doubtful
         for value in re.findall(r"schema=\{'match': '(\w+)'\}", said):
