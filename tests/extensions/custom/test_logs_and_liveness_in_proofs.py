@@ -17,6 +17,7 @@ from poqi import Process, Protocol, timer
 from poqi_checker.budget import Budget
 from poqi_checker.shares import Shares
 from poqi_checker.system import ModelError
+from poqi_custom.runs.result import Findings
 from tests.soaking import scaled, seed_range
 
 SETS = (
@@ -141,9 +142,16 @@ def loaded(source: str, file: Path) -> Protocol:
     return runpy.run_path(str(file))["protocol"]
 
 
+def with_the_lies_of_a_proof(protocol: Protocol) -> Findings:
+    """Return the verdicts of the plain search, without the values that liars invent at its end."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("poqi_custom.protocol.with_invented_numbers", lambda it, *_: (it, False))
+        return protocol.check("full", Budget(states=20_000, shares=Shares().only("searches")))
+
+
 def compared(protocol: Protocol) -> Iterator[str]:
     """Check each property by a proof and by the plain search; yield what was proved, and how."""
-    for plain in protocol.check("full", Budget(states=20_000)).results:
+    for plain in with_the_lies_of_a_proof(protocol).results:
         if plain.verdict.value != "undetermined" and plain.name in protocol.properties:
             name, found = plain.name, protocol.only([plain.name]).check(budget=proof_alone())
             assert found.verdict.value in (plain.verdict.value, "undetermined"), name
@@ -160,6 +168,29 @@ def test_what_is_proved_holds_in_the_plain_search(tmp_path: Path) -> None:
     print(proved)
     assert proved["safety with logs"]
     assert proved["liveness with logs"]
+
+
+class FirstVoteCounts(Process):
+    def start(self):
+        self.first = None
+        self.send(self.me, 0)
+
+    def receive(self, _sender, value):
+        if self.first is None:
+            self.first = value
+
+
+def test_a_proof_does_not_cover_an_invented_number_and_a_check_then_tries_one() -> None:
+    protocol = Protocol(
+        [FirstVoteCounts] * 2, liars=1, in_the_end={"zero": lambda all: all[0].first == 0}
+    )
+    proved = protocol.check(budget=proof_alone())
+    assert proved.verdict.value == with_the_lies_of_a_proof(protocol).verdict.value == "holds"
+    assert "a number above or below" not in proved.scope
+
+    proof_first = Shares(("searches", "proof"), first_turn=1, short_search=0)
+    found = protocol.check(budget=Budget(shares=proof_first))
+    assert (found.is_proved, found.verdict.value) == (True, "violated")
 
 
 BROADCAST = """
