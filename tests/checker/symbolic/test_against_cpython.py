@@ -13,7 +13,7 @@ import pytest
 from poqi_checker.budget import ExhaustedError
 from poqi_checker.symbolic import terms
 from poqi_checker.symbolic.executor import Executor
-from poqi_checker.symbolic.solver import Solver
+from poqi_checker.symbolic.solver import OutOfWorkError, Solver
 from poqi_checker.symbolic.terms import and_, eq, forget_terms, fresh, or_, term
 from poqi_checker.symbolic.values import Shape, Vector
 from tests.checker.helpers.symbolic_programs import INPUTS, WIDTH, compare, program
@@ -136,7 +136,7 @@ def test_random_programs_do_what_they_do_in_cpython(monkeypatch) -> None:
         inputs = [[random.randint(-2, 3) for _ in range(3)] for _ in range(4)]
         try:
             seen += compare(program(source), inputs)
-        except ExhaustedError:
+        except (ExhaustedError, OutOfWorkError):
             seen["too large"] += len(inputs)
         except AssertionError as error:
             raise AssertionError(f"seed {seed}: {error}\n{source}") from error
