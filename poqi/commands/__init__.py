@@ -2,7 +2,9 @@
 
 To add ``poqi hello``, write ``hello.py`` with two functions: ``configure(parser)`` declares the
 options, and ``run(arguments)`` does the work and returns an exit status.  ``poqi --help`` shows the
-first line of the file.  A file ``trace_replay.py`` is the command ``poqi trace replay``.
+first line of the file.  A file ``trace_replay.py`` is the command ``poqi trace replay``; such a
+first word must be in ``FAMILIES``.  The tests expect examples in the help, an option ``--json``,
+and a regenerated reference.
 """
 
 from importlib import import_module

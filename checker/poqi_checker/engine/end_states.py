@@ -1,5 +1,9 @@
 """The end of a run of a :class:`.System`: where each process by itself can rest, or cycle forever.
 
+Eventually no process sends or shows anything new, and each repeats a cycle of its own states.  Such
+a cycle counts as an end of the run if it is weakly fair: any event that is enabled in all of its
+states happens in it, unless that event is a lie.
+
 The graph of one process is explored on demand, during the search, and searched for fair cycles
 (:mod:`.fair_cycles`).  For the graph of all global states after the search, see
 :mod:`poqi_checker.engine.state_graph`.

@@ -1,8 +1,8 @@
 """The check of a synchronous protocol without its synchrony, as a method of its check.
 
-Every synchronous run is an asynchronous one, and is fair as such if it is fair.  So what holds
-there holds here, and proofs and reductions can show it.  An asynchronous counterexample says
-nothing.
+Every synchronous run is an asynchronous one.  If it is fair, it is fair as such, since a cycle must
+take each timeout that only its waiting holds back (:mod:`.waiting_events`).  So what holds there
+holds here, and proofs and reductions can show it.  An asynchronous counterexample says nothing.
 """
 
 from collections.abc import Callable, Collection, Generator, Sequence

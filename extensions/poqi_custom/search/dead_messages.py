@@ -3,6 +3,13 @@
 A message is *dead* in a state of its recipient if it has no effect there, nor in any state that can
 follow.  To know all those states, each process is explored alone, as if every message that is ever
 sent could arrive at any time.  That covers all real runs in every network, and usually some more.
+
+A shortest run to a safety violation delivers no dead message.  There are two exceptions:
+
+- In a ``fifo`` network a dead message delays those behind it, and in a lossy ``once`` network it
+  can fill the channel.  There a channel drops its messages only when all that it can ever carry
+  are dead.
+- Nothing is dropped for liveness, where delivering a dead message is a step towards a run's end.
 """
 
 from collections import defaultdict

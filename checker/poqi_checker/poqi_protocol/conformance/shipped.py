@@ -22,13 +22,13 @@ from poqi_core.protocols.outcome_from_evidence import compute_outcome
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 
 PROVED_CONFIGS = (
-    Config(4, 1, HARDENED),
+    Config(4, 1, HARDENED),  # The smallest size with a liar for all three sets of rules.
     # Here 2f+1, a majority, the quorum and N-f all differ.  Three of them coincide at N = 3f+1.
     Config(7, 1, HARDENED),
     Config(7, 2, HARDENED),
     Config(4, 1, replace(HARDENED, outcome="vote")),
     Config(4, 1, SYNCHRONOUS),
-    Config(5, 2, SYNCHRONOUS),
+    Config(5, 2, SYNCHRONOUS),  # Two liars, and a third round.
 )
 """The sizes and readings with which the test proves the shipped rules."""
 

@@ -2,7 +2,8 @@
 
 A prediction reaches a node as an event.  So neither a step nor a node's round depends on the case,
 as long as the same nodes are faulty.  The successors of a global state depend only on the
-predictions that are due next.
+predictions that are due next.  A case with a violation is searched again alone, so that its run
+does not depend on the number of processes.
 """
 
 from dataclasses import replace
