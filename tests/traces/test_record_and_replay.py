@@ -191,6 +191,13 @@ def test_an_edited_trace_departs_at_its_step(edit: Edit, step: int, reason: str)
     assert "version of PoQI acts differently" in poqi_traces.svg(edited)
 
 
+def test_the_warning_on_a_run_without_a_violation_ends_its_paragraph() -> None:
+    edited = replace(with_two_events_swapped(by_name()["forged final"].trace()), breach=None)
+    opening = poqi_traces.show(edited, brief=True)
+    assert "acts differently" in " ".join(opening.split())
+    assert poqi_traces.show(edited).startswith(f"{opening}\n")
+
+
 def test_a_round_in_the_far_future_is_not_waited_for() -> None:
     run = replace(two_words(), network="rounds")
     first, last = run.deliveries

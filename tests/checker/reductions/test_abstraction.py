@@ -98,6 +98,22 @@ def test_a_small_case_keeps_its_records() -> None:
 
 
 @pytest.mark.slow
+def test_quoted_rewards_add_transitions_only_if_the_rules_may_heed_them(monkeypatch) -> None:
+    case = case_of("?AA,?AA", replace(PAPER, timeout="vote"), fault=BYZANTINE, adversary_labels=1)
+
+    def count_transitions() -> int:
+        attempts = list_attempts([case], FIELDS, WITHOUT_REWARDS)
+        while True:
+            with suppress(OutdatedError):
+                summarise(search := next(attempts), case, Budget())
+                return search.transitions
+
+    without_quotes = count_transitions()
+    monkeypatch.setattr(abstract_steps, "may_heed_quotes", lambda _: True)
+    assert count_transitions() > without_quotes
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("is_edited", [False, True], ids=["readings", "edits"])
 @pytest.mark.parametrize("fault", FAULTS.values(), ids=FAULTS)
 def test_drawn_cases_lose_nothing(fault, is_edited: bool) -> None:
