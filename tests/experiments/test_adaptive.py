@@ -35,15 +35,20 @@ def test_adaptive_leaves_no_more_than_liars_who_always_lie_or_wait_for_a_tie(
     scores, truth = drawn(seed, samples=60)
     counts = np.eye(3)[scores[:3].argmax(axis=-1)].sum(axis=0)
     rivals = np.where(np.eye(3)[truth], -1, counts).argmax(axis=-1)
-    can_tie = counts[range(60), rivals] + 1 >= counts[range(60), truth]
+    lead = counts[range(60), truth] - counts[range(60), rivals] - 1
+    can_win = (lead < 0) | ((lead == 0) & (rivals < truth))
+    second, first = np.argsort(counts, kind="stable")[:, -2:].T
+    is_close = np.diff(np.sort(counts)[:, -2:])[:, 0] <= 1
     attacks = {
         "adaptive": "adaptive",
-        "patient": lambda *_: np.eye(3)[np.where(can_tie, rivals, truth)][np.newaxis],
         "always": lambda *_: np.eye(3)[rivals][np.newaxis],
+        "patient": lambda *_: np.eye(3)[np.where(lead <= 0, rivals, truth)][np.newaxis],
+        "winning": lambda *_: np.eye(3)[np.where(can_win, rivals, truth)][np.newaxis],
+        "blind": lambda *_: np.eye(3)[np.where(is_close, second, first)][np.newaxis],
     }
     rows = experiment(scores, truth, methods="hardened", attacks=attacks).rows
-    adaptive, patient, always = (row.accuracy for row in rows)
-    assert adaptive == patient <= always
+    adaptive, always, *tipping = (row.accuracy for row in rows)
+    assert adaptive == min(tipping) <= always
 
 
 def count(votes):
