@@ -111,7 +111,9 @@ def test_random_runs_never_contradict_the_exhaustive_search() -> None:
     for question in islice(small_questions(), scaled(ci=8, soak=24)):
         asked += 1
         exhausted = answer(question, Limits(states=3_000, seconds=20))
-        drawn = simulate(replace(question, drawn=True), Series(seed=1, runs=25))
+        # Unless the ballots are stated, random runs go beyond those of the search.
+        ballots = next(iter(question.instances())).ballots
+        drawn = simulate(replace(question, drawn=True, ballots=ballots), Series(seed=1, runs=25))
         for whole, some in zip(exhausted.results, drawn.results, strict=True):
             if whole.verdict is Verdict.UNDETERMINED:
                 continue
