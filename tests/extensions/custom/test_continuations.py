@@ -382,4 +382,5 @@ def test_it_agrees_with_a_check_of_drawn_protocols_and_edits(seed: int, trace: P
         assert (outcome(edited, trace) == "holds") == (verdict == "holds"), edit
     verdict, found = other.protocol().check("full").verdict.value, outcome(other.protocol(), trace)
     assert found != "violated" or verdict == "violated"
-    assert (found == "holds") == (verdict == "holds")
+    # A run far from the stored one can leave the bounds, which only the whole check meets.
+    assert verdict == "undetermined" or (found == "holds") == (verdict == "holds")
