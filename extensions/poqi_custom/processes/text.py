@@ -1,7 +1,7 @@
 """A user's values as text, and what a step has changed in them, such as ``core.term = 2``."""
 
 import re
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import is_dataclass
@@ -68,20 +68,26 @@ class _Writer:
             texts = [self._beside(value, part) for part in value]
             return f"{{{', '.join(sorted(texts))}}}"
         if isinstance(value, dict):
-            items = list(value.items())
-            if self._style is _Style.COMPARED:
-                items.sort(key=lambda item: self._beside(value, item[0]))
+            items = self._sorted(value) if self._style is _Style.COMPARED else list(value.items())
             pairs = (f"{self.text(key)}: {self.text(it)}" for key, it in items)
             return f"{{{', '.join(pairs)}}}"
         if isinstance(value, list | deque):
             return f"[{', '.join(map(self.text, value))}]"
-        if isinstance(value, tuple) and kind is tuple:
+        if isinstance(value, tuple) and kind.__repr__ is tuple.__repr__:
             return f"({', '.join(map(self.text, value))}{',' if len(value) == 1 else ''})"
-        if isinstance(value, tuple) and kind.__repr__.__module__ == "collections":
+        # A method in C, such as that of ``struct_time``, has no module.
+        if isinstance(value, tuple) and getattr(kind.__repr__, "__module__", "") == "collections":
             return self._record(kind, zip(getattr(value, "_fields", ()), value, strict=True))
         if is_array(kind):
             return f"array({self.text(value.tolist())})"  # type: ignore[attr-defined]
         return self._name(value) or self._object(value)
+
+    def _sorted(self, value: Mapping[object, object]) -> list[tuple[object, object]]:
+        """Return the items by their keys; those whose keys have equal fields, by their values."""
+        named = [(self._beside(value, key), key, it) for key, it in value.items()]
+        uses = Counter(text for text, _, _ in named)
+        named.sort(key=lambda it: (it[0], self._beside(value, it[2]) if uses[it[0]] > 1 else ""))
+        return [(key, it) for _, key, it in named]
 
     def _name(self, value: object) -> str:
         """Return the name of a bound method or of a constant; empty to write the value out."""

@@ -1,6 +1,8 @@
 """Processes hold and send objects of ordinary classes, whose state is their fields."""
 
 import logging
+import time
+from collections import deque
 from copy import deepcopy
 from dataclasses import dataclass
 from random import Random
@@ -12,7 +14,7 @@ from poqi import Process, Protocol, timer
 from poqi_checker.budget import Budget
 from poqi_checker.model import ModelError
 from poqi_custom.processes.freeze import Strict, freeze, freeze_together
-from poqi_custom.processes.text import value_as_text
+from poqi_custom.processes.text import value_as_text, value_to_compare
 from poqi_custom.processes.thaw import thaw
 from poqi_traces import OwnTrace, own_from_text, own_html, write_own
 from tests.extensions.custom.helpers.ordinary_objects import BOXES, Note, Ring
@@ -119,6 +121,25 @@ def test_the_order_of_dictionaries_is_dropped_in_any_graph() -> None:
             assert freeze_together(others, [False] * 3) == frozen, seed
 
 
+def test_a_search_can_rank_a_state_whose_unordered_keys_have_equal_fields() -> None:
+    def key(*values):
+        (frozen,) = freeze_together([{Thing(): it for it in values}], [False])
+        return value_as_text(frozen)
+
+    assert key(1, 2, 1) == key(2, 1, 1) != key(1, 2, 2)
+
+
+def test_dictionaries_are_compared_by_their_items_even_if_keys_have_equal_fields() -> None:
+    def text(items):
+        return value_to_compare({Thing(key=key): [value] for key, value in items})
+
+    random = Random(0)
+    for _ in range(100):
+        items = [(random.randrange(2), random.randrange(3)) for _ in range(4)]
+        assert text(random.sample(items, 4)) == text(items), items
+        assert text([*items[1:], (items[0][0], 3)]) != text(items), items
+
+
 @pytest.mark.slow  # Runs a search.
 def test_a_dictionary_that_is_filled_from_a_set_is_no_mistake_until_its_order_is_read() -> None:
     def start(self):
@@ -175,6 +196,23 @@ def test_every_kind_of_object_keeps_what_is_added(name: str) -> None:
         start, lambda self: self.box.add(self.steps), is_full, leaves_out="box.lock"
     )
     assert len(counterexample(protocol).steps) == 2
+
+
+CONTENTS = (1, 2), [1, 2], deque([1]), {1}, frozenset({1}), {1: 2}, 1, 1.5, 1j, "a", b"a"
+
+
+@pytest.mark.slow  # Runs a search.
+@pytest.mark.parametrize("content", [*CONTENTS, time.gmtime(0)], ids=lambda it: type(it).__name__)
+def test_a_subclass_of_any_built_in_type_is_shown_and_replayed(content) -> None:
+    is_subclass = isinstance(content, time.struct_time)
+    value = content if is_subclass else type("Own", (type(content),), {})(content)
+    protocol = protocol_with(
+        lambda self: setattr(self, "held", None),
+        lambda self: setattr(self, "held", deepcopy(value)),
+        lambda one: one.held == content,
+    )
+    (step,) = counterexample(protocol).steps
+    assert f"held = {value_as_text(content)}" in step.changes
 
 
 @pytest.mark.slow  # Runs a search.
