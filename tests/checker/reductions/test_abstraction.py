@@ -55,7 +55,7 @@ CONDITIONS = (
 def known_premises(monkeypatch) -> None:
     """Spare the tests of the premises, which would take most of the time; no edit breaks one."""
     for module in state_sets_engine, abstract_engine:
-        monkeypatch.setattr(module, "ignored_events_have_no_effect", lambda _: True)
+        monkeypatch.setattr(module, "may_skip_ignored", lambda _: True)
     for module in byzantine, abstract_steps:
         monkeypatch.setattr(module, "may_heed_quotes", lambda _: False)
 

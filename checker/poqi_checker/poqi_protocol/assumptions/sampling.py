@@ -10,7 +10,7 @@ the names of labels.  A test that has passed is remembered on disk until the sou
 """
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import fields, is_dataclass, replace
 from functools import lru_cache
 from itertools import cycle
@@ -55,7 +55,7 @@ from poqi_core.messages.prediction import Label
 from poqi_core.misbehaviour import without_reward
 from poqi_core.node.message_validity import returns_to_sender
 from poqi_core.node.state import NodeState, awaited_sample, finished, initial
-from poqi_core.node.step_outputs import AppliedRule, Decided, IgnoredEvent, Output, Send
+from poqi_core.node.step_outputs import Decided, Output, Send
 from poqi_core.step import step
 
 LABELS = 3
@@ -489,8 +489,3 @@ def _renamed(thing: object, names: Sequence[Label]) -> object:
         if field.name in _NAMING
     }
     return replace(thing, **changes) if changes else thing
-
-
-def results_in(outputs: Iterable[Output]) -> list[Output]:
-    """Return the messages, decisions and other results among the outputs of a step."""
-    return [output for output in outputs if not isinstance(output, (AppliedRule, IgnoredEvent))]

@@ -15,7 +15,7 @@ from functools import lru_cache
 from typing import NamedTuple, TypeAlias
 
 from poqi_checker.budget import check_budget
-from poqi_checker.poqi_protocol.assumptions.sampling import results_in
+from poqi_checker.poqi_protocol.assumptions.effects import results_in
 from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.config import Config
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut

@@ -18,7 +18,8 @@ from itertools import chain, product
 from typing import NamedTuple
 
 from poqi_checker.budget import check_budget
-from poqi_checker.poqi_protocol.assumptions.sampling import LABELS, results_in
+from poqi_checker.poqi_protocol.assumptions.effects import results_in
+from poqi_checker.poqi_protocol.assumptions.sampling import LABELS
 from poqi_checker.poqi_protocol.compositional.node import (
     EndlessViewError,
     Leave,

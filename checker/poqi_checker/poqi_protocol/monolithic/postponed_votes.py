@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from poqi_checker.budget import count_work
-from poqi_checker.poqi_protocol.assumptions.sampling import results_in
+from poqi_checker.poqi_protocol.assumptions.effects import results_in
 from poqi_core.config import Config
 from poqi_core.messages.events import Event, Received
 from poqi_core.messages.message_types import Commit, Prepare

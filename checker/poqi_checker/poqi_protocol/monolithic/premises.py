@@ -16,13 +16,13 @@ from random import Random
 
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors
+from poqi_checker.poqi_protocol.assumptions.effects import results_in
 from poqi_checker.poqi_protocol.assumptions.node_steps import list_node_steps, list_tested_configs
 from poqi_checker.poqi_protocol.assumptions.quotes import may_heed_quotes
 from poqi_checker.poqi_protocol.assumptions.sampling import (
     ChangeOfEvent,
     Walk,
     passes_on_random_walks,
-    results_in,
     unchanged,
 )
 from poqi_checker.poqi_protocol.assumptions.symmetry import requoted
@@ -43,6 +43,11 @@ from poqi_core.step import step
 
 _EVER = 10**6
 """A bound on views and ballots that is too high to be reached in this test."""
+
+
+def may_skip_ignored(config: Config) -> bool:
+    """Return whether a search in rounds may skip what a node ignores; never with edited rules."""
+    return not edited_rules(config.readings.agree_on) and ignored_events_have_no_effect(config)
 
 
 @cached_on_disk
