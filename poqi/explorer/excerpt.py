@@ -10,8 +10,9 @@ from functools import cached_property
 
 from poqi.explorer.pages import Pages
 from poqi.explorer.poqi_protocol import ChosenRun, PoqiBeginning, check_number_of_nodes
+from poqi_checker.poqi_protocol.assumptions.added_messages import contents, message_of
 from poqi_core.messages.events import Event, NextSample, Received
-from poqi_core.messages.message_content import contents, is_from_primary, message_of
+from poqi_core.messages.message_content import is_from_primary
 from poqi_core.messages.message_types import Message, Relay, SignedPrediction
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.node.state import NodeState

@@ -14,6 +14,7 @@ from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.evidence import EvidenceForms
 from poqi_checker.poqi_protocol.adversary.inputs import Inputs
 from poqi_checker.poqi_protocol.adversary.phases import Adversary, Timing
+from poqi_checker.poqi_protocol.assumptions.added_messages import ADDED_IN_BALLOTS, vote_of
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import (
     EVIDENCE_MESSAGES,
@@ -168,7 +169,7 @@ class BallotAdversary(Adversary):
         plan = self._plan(known, message.ballot)
         if isinstance(message, BallotChange):
             return Timing.LATE if message.lock and plan.hides_locks else Timing.NOW
-        if known.decided is not None and message.evidence != known.decided:
+        if known.decided not in (None, getattr(message, "evidence", None)):
             return Timing.NOW
         reached = {Proposal: plan.preparing, EvidencePrepare: plan.committing}
         is_reached = state.node in reached.get(type(message), plan.deciding)
@@ -295,6 +296,10 @@ class BallotAdversary(Adversary):
             for kind in EvidencePrepare, EvidenceCommit:
                 for liar in self.liars:
                     yield kind(liar, sample, ballot, candidate.evidence)
+        for added in ADDED_IN_BALLOTS:
+            prepared = [] if candidate is None else [candidate.evidence]
+            for evidence in (plan.evidence,) if state.node in plan.deceived else prepared:
+                yield from (vote_of(added, liar, sample, ballot, evidence) for liar in self.liars)
         first = self.liars[0]
         for (voted, evidence), signers in list(known.votes[EvidenceCommit].items())[-2:]:
             yield DecisionProof(first, sample, voted, evidence, signers | self._mask)

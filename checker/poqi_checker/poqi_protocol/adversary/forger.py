@@ -19,16 +19,19 @@ from poqi_checker.poqi_protocol.adversary.byzantine import (
     accepted_forgeries,
     views_to_misuse,
 )
+from poqi_checker.poqi_protocol.assumptions.added_messages import (
+    ADDED_IN_VIEWS,
+    VOTES,
+    message_of,
+    vote_of,
+)
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_content import (
     MessageContent,
     is_from_primary,
-    make,
-    message_of,
     number_of_labels,
 )
 from poqi_core.messages.message_types import (
-    ACCEPTING,
     EVIDENCE_MESSAGES,
     LABEL_MESSAGES,
     PASSED_ON,
@@ -44,7 +47,6 @@ from poqi_core.messages.message_types import (
     Proposal,
     Relay,
     SignedPrediction,
-    ViewChange,
     author,
 )
 from poqi_core.messages.prediction import Batch, Label, label_of
@@ -214,8 +216,8 @@ class Forger:
         primary, label = self._config.primary(view), self._label(state)
         own = self._own(state) if random.random() < OWN_LABEL_PROPOSED else None
         proposed = self._label(state) if own is None else own
-        labels = (proposed, label) if kind in (PrePrepare, Prepare) else (label, label)
-        objects = kind is ViewChange and random.random() < AGAINST_PRIMARY
+        labels = (proposed if kind in (PrePrepare, Prepare, *ADDED_IN_VIEWS) else label, label)
+        objects = "objection" in kind.__slots__ and random.random() < AGAINST_PRIMARY
         content = MessageContent(kind, labels[: number_of_labels(kind)], objects)
         sender, sample = primary if is_from_primary(kind) else sender, state.sample
         return message_of(content, sender, primary, view, self._config.named(sample))
@@ -237,9 +239,8 @@ class Forger:
             return None
         if kind is Proposal:
             return Proposal(self._config.leader(sample, ballot), sample, ballot, evidence, lock)
-        if kind in ACCEPTING:
-            about = {"node": sender, "sample": sample, "ballot": ballot, "evidence": evidence}
-            return make(kind, about)
+        if kind in VOTES:
+            return vote_of(kind, sender, sample, ballot, evidence)
         signers = self._quorum(EvidenceCommit, sample, ballot, evidence)
         return DecisionProof(self._instance.byzantine[0], sample, ballot, evidence, signers)
 

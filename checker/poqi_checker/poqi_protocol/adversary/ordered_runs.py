@@ -21,14 +21,10 @@ from poqi_checker.poqi_protocol.adversary.player import (
     checked_step,
     up_to_violation,
 )
+from poqi_checker.poqi_protocol.assumptions.added_messages import message_of
 from poqi_checker.poqi_protocol.results.counterexamples import CheckerError, confirm
 from poqi_core.messages.events import Event, Received
-from poqi_core.messages.message_content import (
-    MessageContent,
-    is_from_primary,
-    message_of,
-    number_of_labels,
-)
+from poqi_core.messages.message_content import MessageContent, is_from_primary, number_of_labels
 from poqi_core.messages.message_types import LABEL_MESSAGES, LabelMessage, PrePrepare, ViewChange
 from poqi_core.node.state import NodeState, finished
 from poqi_core.properties import Property
@@ -223,7 +219,7 @@ class _Liars:
         """Return the event of this message from each liar that can send it."""
         config, events = self._instance.config, self._rounds.rules.events
         primary, named = config.primary(view), config.named(sample)
-        content = MessageContent(form, tuple(labels), objects=form is ViewChange)
+        content = MessageContent(form, tuple(labels), objects="objection" in form.__slots__)
         return [
             events.number(Received(liar, message_of(content, liar, primary, view, named)))
             for liar in self._instance.byzantine

@@ -15,9 +15,10 @@ from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.byzantine import views_to_misuse
 from poqi_checker.poqi_protocol.adversary.inputs import Inputs
 from poqi_checker.poqi_protocol.adversary.phases import Adversary, Timing
+from poqi_checker.poqi_protocol.assumptions.added_messages import ADDED_IN_VIEWS, message_of
 from poqi_checker.poqi_protocol.assumptions.other_views import proposal_for
 from poqi_core.messages.events import Received
-from poqi_core.messages.message_content import MessageContent, is_from_primary, message_of
+from poqi_core.messages.message_content import MessageContent, is_from_primary, number_of_labels
 from poqi_core.messages.message_types import (
     LABEL_MESSAGES,
     Commit,
@@ -79,6 +80,7 @@ class _Plan(NamedTuple):
         proposed: node -> what a lying primary proposes to it; the node's own label if missing.
         told: node -> any label, for a prepare's final decision or a primary's word.
         late: kind of message -> the nodes that it reaches late in the asynchronous network.
+        added: node -> what it is told in the types of messages that an edit has added.
     """
 
     aim: _Aim
@@ -87,6 +89,7 @@ class _Plan(NamedTuple):
     proposed: Mapping[int, Label]
     told: Mapping[int, Label]
     late: Mapping[type[LabelMessage], list[int]]
+    added: Mapping[int, list[MessageContent]]
 
 
 class ViewAdversary(Adversary):
@@ -160,10 +163,11 @@ class ViewAdversary(Adversary):
                 yield MessageContent(Commit, (label,))
             for label in dict.fromkeys((told, own)):
                 yield MessageContent(Decision, (label,))
+        yield from plan.added[node]
         # A node that leaves before its commit would keep the others from deciding.
         has_helped = plan.aim is not _Aim.SPLIT or state.log.committed or state.log.objected
         if is_free or (node in plan.rejecting and has_helped):
-            yield MessageContent(ViewChange, objects=True)
+            yield MessageContent(ViewChange, (told,) * number_of_labels(ViewChange), objects=True)
 
     def _plan(self, view: int, state: NodeState) -> _Plan:
         """Return the plan for ``view``; a new one is made for the sample of ``state``."""
@@ -204,4 +208,12 @@ class ViewAdversary(Adversary):
             proposed |= {node: told[node] for node in self.some(honest)}
         late = {kind: self.some(honest, 1) for kind in LABEL_MESSAGES if random.random() < 0.2}
         rejecting = frozenset(honest) - deciding
-        return _Plan(aim, deciding, rejecting, proposed, told, late)
+        added: dict[int, list[MessageContent]] = {node: [] for node in honest}
+        for form in ADDED_IN_VIEWS:
+            # The plan does not know what the type is for, so it may serve either end of the view.
+            said = random.choice((predicted, told, dict.fromkeys(honest, usual)))
+            objects = "objection" in form.__slots__ and random.random() < 0.5
+            for node in random.choice((honest, deciding, rejecting, self.some(honest))):
+                content = MessageContent(form, (said[node],) * number_of_labels(form), objects)
+                added[node].append(content)
+        return _Plan(aim, deciding, rejecting, proposed, told, late, added)

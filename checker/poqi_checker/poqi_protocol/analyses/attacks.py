@@ -22,14 +22,10 @@ from poqi_checker.poqi_protocol.adversary.phases import Adversary, Timing, play_
 from poqi_checker.poqi_protocol.adversary.player import Player
 from poqi_checker.poqi_protocol.adversary.split_run import Scores, SplitRun
 from poqi_checker.poqi_protocol.adversary.splitting import Split, certain
+from poqi_checker.poqi_protocol.assumptions.added_messages import message_of
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
-from poqi_core.messages.message_content import (
-    MessageContent,
-    is_from_primary,
-    message_of,
-    with_value,
-)
+from poqi_core.messages.message_content import MessageContent, is_from_primary, with_value
 from poqi_core.messages.message_types import (
     Commit,
     Decision,

@@ -8,10 +8,11 @@ from dataclasses import replace
 from functools import lru_cache
 from itertools import product
 
+from poqi_checker.poqi_protocol.assumptions.added_messages import message_of
 from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
-from poqi_core.messages.message_content import MessageContent, message_of, with_value
+from poqi_core.messages.message_content import MessageContent, with_value
 from poqi_core.messages.message_types import LabelMessage, PrePrepare, view_of
 from poqi_core.messages.prediction import Label
 from poqi_core.node.state import initial

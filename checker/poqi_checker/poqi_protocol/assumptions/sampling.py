@@ -17,6 +17,12 @@ from itertools import cycle
 from random import Random
 from typing import TypeAlias, TypeVar
 
+from poqi_checker.poqi_protocol.assumptions.added_messages import (
+    VOTES,
+    contents,
+    message_of,
+    vote_of,
+)
 from poqi_checker.poqi_protocol.assumptions.other_views import move_to_view, proposal_for
 from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.config import Config
@@ -32,14 +38,10 @@ from poqi_core.messages.events import (
 )
 from poqi_core.messages.message_content import (
     MessageContent,
-    contents,
     is_from_primary,
-    make,
-    message_of,
     number_of_labels,
 )
 from poqi_core.messages.message_types import (
-    ACCEPTING,
     LABEL_MESSAGES,
     BallotChange,
     DecisionProof,
@@ -162,8 +164,8 @@ class Walk(ABC):
         return drawn % types
 
 
-_FORMS = tuple(form for form in LABEL_MESSAGES if number_of_labels(form))
-"""The message types of the published protocol that contain labels."""
+_FORMS = tuple(form for form in LABEL_MESSAGES if form is not ViewChange)
+"""The message types of the published protocol, but for the vote about the primary."""
 
 
 class WalkInViews(Walk):
@@ -238,14 +240,16 @@ class WalkInViews(Walk):
         """Draw the type and the labels of a message."""
         random = self._random
         if random.random() < self._votes[self.state.sample % len(self._votes)]:
-            return MessageContent(ViewChange, objects=random.random() < 0.9)
+            labels = random.choices(range(LABELS), k=number_of_labels(ViewChange))
+            return MessageContent(ViewChange, tuple(labels), objects=random.random() < 0.9)
         form = _FORMS[self._next_type(len(_FORMS), self.state.view)]
         label = self.own if random.random() < 0.7 else random.randrange(LABELS)
         final = label if random.random() < 0.8 else random.randrange(LABELS)
-        return MessageContent(form, (label, final)[: number_of_labels(form)])
+        objects = "objection" in form.__slots__ and random.random() < 0.5
+        return MessageContent(form, (label, final)[: number_of_labels(form)], objects)
 
 
-_ACCEPT = range(3, 3 + len(ACCEPTING))
+_ACCEPT = range(3, 3 + len(VOTES))
 """The ``form`` codes of a prepare and a commit in :meth:`WalkInBallots._message`."""
 
 
@@ -321,8 +325,7 @@ class WalkInBallots(Walk):
                 proposed = evidence if lock is None else lock.evidence
                 return Proposal(sender, sample, ballot, proposed, lock)
             case _ if form in _ACCEPT:
-                about = {"node": sender, "sample": sample, "ballot": ballot, "evidence": evidence}
-                return make(ACCEPTING[form - _ACCEPT.start], about)
+                return vote_of(VOTES[form - _ACCEPT.start], sender, sample, ballot, evidence)
         if random.random() < 0.3:
             return DecisionProof(sender, sample, ballot, evidence, self._signers())
         later = ballot + random.choice((1, 1, 2))

@@ -13,12 +13,13 @@ from itertools import chain
 
 from poqi_checker.budget import ExhaustedError, check_budget
 from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.assumptions.added_messages import message_of
 from poqi_checker.poqi_protocol.compositional.node import MessageArrival, RoleEdge, ViewEvent
 from poqi_checker.poqi_protocol.compositional.nodes import Stage, group_index_of
 from poqi_core import initial, step
 from poqi_core.history import EVERY_FACET, Record, extend_record
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut
-from poqi_core.messages.message_content import MessageContent, content_of, message_of
+from poqi_core.messages.message_content import MessageContent, content_of
 from poqi_core.messages.message_types import LABEL_MESSAGES, Message, view_of
 from poqi_core.properties import Property
 from poqi_core.runs.possible_events import Execution

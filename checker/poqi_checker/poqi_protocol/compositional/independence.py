@@ -10,12 +10,13 @@ from collections.abc import Iterable, Sequence
 from itertools import chain
 from random import Random
 
+from poqi_checker.poqi_protocol.assumptions.added_messages import message_of
 from poqi_checker.poqi_protocol.assumptions.sampling import Walk, passes_on_random_walks
 from poqi_checker.poqi_protocol.compositional.node import only_counts, representative, within_a_view
 from poqi_checker.poqi_protocol.results.cache import cached_on_disk
 from poqi_core.config import Config
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut
-from poqi_core.messages.message_content import MessageContent, content_of, exchanged, message_of
+from poqi_core.messages.message_content import MessageContent, content_of, exchanged
 from poqi_core.messages.message_types import LABEL_MESSAGES, view_of
 from poqi_core.node.state import NodeState, initial
 from poqi_core.node.step_outputs import Decided, Output, Rejected, Send

@@ -15,17 +15,12 @@ from functools import lru_cache
 from typing import NamedTuple, TypeAlias
 
 from poqi_checker.budget import check_budget
+from poqi_checker.poqi_protocol.assumptions.added_messages import contents, message_of
 from poqi_checker.poqi_protocol.assumptions.effects import results_in
 from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.config import Config
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut
-from poqi_core.messages.message_content import (
-    MessageContent,
-    content_of,
-    contents,
-    exchanged,
-    message_of,
-)
+from poqi_core.messages.message_content import MessageContent, content_of, exchanged
 from poqi_core.messages.message_types import LABEL_MESSAGES, view_of
 from poqi_core.messages.prediction import Label
 from poqi_core.node.counted_messages import Tally

@@ -18,6 +18,7 @@ from itertools import chain, product
 from typing import NamedTuple
 
 from poqi_checker.budget import check_budget
+from poqi_checker.poqi_protocol.assumptions.added_messages import contents, message_of
 from poqi_checker.poqi_protocol.assumptions.effects import results_in
 from poqi_checker.poqi_protocol.assumptions.sampling import LABELS
 from poqi_checker.poqi_protocol.compositional.node import (
@@ -35,13 +36,7 @@ from poqi_checker.poqi_protocol.results.cache import cached_on_disk, until_edite
 from poqi_core.config import Config
 from poqi_core.history import EVERY_FACET, Facet, Record, extend_record
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut
-from poqi_core.messages.message_content import (
-    MessageContent,
-    content_of,
-    contents,
-    message_of,
-    with_value,
-)
+from poqi_core.messages.message_content import MessageContent, content_of, with_value
 from poqi_core.messages.message_types import LABEL_MESSAGES, Commit, view_of
 from poqi_core.messages.prediction import Label
 from poqi_core.misbehaviour import without_reward

@@ -24,13 +24,13 @@ from typing import NamedTuple, TypeAlias
 
 from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.assumptions.added_messages import message_of
 from poqi_checker.poqi_protocol.compositional.node import Leave, MessageArrival, Role, ViewEvent
 from poqi_checker.poqi_protocol.compositional.view import ExploredViews, Group, Options
 from poqi_core.config import Config
 from poqi_core.history import Facet, Record, extend_record
 from poqi_core.interning import Numbering
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut
-from poqi_core.messages.message_content import message_of
 from poqi_core.messages.prediction import Label
 from poqi_core.node.state import NodeState, finished, initial
 from poqi_core.node.step_outputs import Output
