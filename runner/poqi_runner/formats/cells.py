@@ -65,15 +65,6 @@ _IN_THOUSANDS = {
 }
 """Thousands separator (comma, point or space) -> pattern for numbers such as 1,234.5."""
 
-UNUSUAL_NOTATIONS = {
-    r"(?<=\d)[Dd](?=[+-]\d\d)": "e",  # Fortran writes 0.1D+00 for 0.1e+00.
-    r"(?<=[,;\t ])\*(?=[\d.])": "",  # WEKA writes *0.9 for the best class.
-}
-"""Regular expressions for unusual ways to write a number, each with its replacement.
-
-For example, Fortran's ``0.1D+00`` becomes ``0.1e+00``.
-"""
-
 
 def to_number(cell: str, decimal: str = ".") -> float:
     """Parse the number in a cell; return NaN if it is empty or a marker such as ``NA``.

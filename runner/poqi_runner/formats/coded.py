@@ -24,10 +24,11 @@ def without_zero_decimals(cell: str) -> str:
     """Strip the decimals of an integral number (``1.0`` -> ``1``); leave other text unchanged."""
     # The last character rules out most names without running the regex.
     if cell[-1:] in "0123456789." and not cell.isdigit() and _NUMBER.fullmatch(cell):
-        with suppress(ValueError, OverflowError):
+        with suppress(ValueError, ArithmeticError):
             value = float(cell)
-            # Unlike float, Decimal keeps all digits of a long number.
-            return str(int(Decimal(cell))) if value.is_integer() else cell
+            # Unlike float, Decimal keeps all digits of a long number, and 85e-415 is not 0.
+            if value.is_integer() and (value or not Decimal(cell)):
+                return str(round(Decimal(cell)))
     return cell
 
 

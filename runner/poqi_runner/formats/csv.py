@@ -10,7 +10,6 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from functools import partial
 from itertools import chain, compress, count, islice, repeat
 from operator import length_hint, methodcaller
 from pathlib import Path
@@ -24,7 +23,6 @@ from poqi_common.words import counted, inflected
 from poqi_runner.arrays import GrowingArray
 from poqi_runner.errors import DataError, naming_errors, setting
 from poqi_runner.formats.cells import (
-    UNUSUAL_NOTATIONS,
     decimal_mark,
     is_number_or_missing,
     not_a_number,
@@ -43,6 +41,7 @@ from poqi_runner.formats.header import (
     with_equal_lengths,
 )
 from poqi_runner.formats.nested import column_of_objects, column_with_lists, pairs_in
+from poqi_runner.formats.notations import find_notations, in_usual_notation
 from poqi_runner.formats.plain_text import Codes, coded_columns
 from poqi_runner.formats.table import (
     Column,
@@ -70,6 +69,8 @@ A smaller file gains nothing, and a larger or wider one may not fit into memory.
 
 _CHUNK = 1 << 19
 """Number of characters that are then split at a time, few enough for the processor's cache."""
+
+_BARE_EXPONENT = re.compile(r"\d+e[-+]?\d+", re.I)
 
 
 class _Text(NamedTuple):
@@ -100,6 +101,9 @@ def table_of_rows(
     head, width = with_equal_lengths(
         [row for row in islice(rows, HEAD) if not is_separator_line(row)]
     )
+    if not options.is_verbatim and (notations := find_notations(head, width)):
+        # The quick ways for the remaining lines know only the usual notation.
+        head, rows, text = notations.convert_head(head), map(notations.convert, rows), None
     decimal, lower_half = options.decimal or ".", head[-max(len(head) // 2, 1) :]
     if options.use_of is None and not options.decimal:
         decimal = decimal_mark(lower_half, path)
@@ -369,11 +373,15 @@ def _has_decimals(cells: Sequence[str], decimal: str) -> bool:
     """Return whether a column contains numbers that cannot be names or labels.
 
     These are numbers with decimals, such as 0.5, or with a thousands separator, such as 1,234.  At
-    least half of the cells must be numbers.
+    least half of the cells must be numbers.  Beside texts, ``12e-34`` is rather a part of a hash.
     """
     found = [cell for cell in cells if is_number_or_missing(cell, decimal)]
-    values = [to_number(cell, decimal) for cell in found]
-    return 2 * len(values) >= len(cells) and any(
+    if 2 * len(found) < len(cells):
+        return False
+    if len(found) < len(cells):
+        found = [cell for cell in found if not _BARE_EXPONENT.fullmatch(cell)]
+    values = (to_number(cell, decimal) for cell in found)
+    return any(
         value % 1 != 0 or (set(",.") - {decimal}) & {*cell}
         for value, cell in zip(values, found, strict=True)
         if value == value
@@ -423,13 +431,9 @@ def read_text(path: Path, options: TableOptions, progress: FileProgress) -> Iter
             next(text)
         size = max(path.stat().st_size, 1)
         lines: Iterator[str] = text
-        for pattern, usual in {
-            **({} if options.is_verbatim else UNUSUAL_NOTATIONS),
-            **({} if options.quotes else {'"': ""}),
-        }.items():
-            if pattern == '"' or any(re.search(pattern, line) for line in start):
-                lines = map(partial(re.sub, pattern, usual), lines)
-                start = [re.sub(pattern, usual, line) for line in start]
+        if not options.quotes:
+            lines = (line.replace('"', "") for line in lines)
+            start = [line.replace('"', "") for line in start]
         if start and all(pairs_in(line) for line in start):
             yield Table(path, (column_of_objects("", [*map(pairs_in, lines)]),), has_names=False)
             return
@@ -462,7 +466,10 @@ def lines_in(path: Path, encoding: str | None = None) -> list[str]:
     ):
         names = [line.strip() for line in text]
     # pandas and R quote names that contain a comma.
-    return [re.sub('^"(.*)"$', r"\1", name).replace('""', '"') for name in names if name]
+    return [
+        name[1:-1].replace('""', '"') if re.fullmatch('".*"', name) else name
+        for name in filter(None, names)
+    ]
 
 
 def _decompressed(file: io.BufferedReader, path: Path) -> IO[bytes]:
@@ -537,7 +544,8 @@ def separator(lines: Sequence[str], decimal: str | None, path: Path) -> str:
         width = max(widths, key=widths.__getitem__, default=1)
         cells = [cell for row in rows if len(row) == width for cell in row]
         numbers = sum(
-            is_number_or_missing(cell, ".") or is_number_or_missing(cell, ",") for cell in cells
+            is_number_or_missing(cell, ".") or is_number_or_missing(cell, ",")
+            for cell in map(in_usual_notation, cells)
         )
         # Names can contain spaces, so a space is a separator only in mostly numeric tables.
         if width > 1 and (mark != " " or 2 * numbers >= len(cells)):

@@ -20,6 +20,7 @@ import numpy as np
 from poqi_runner.arrays import AnyArray, zeros
 from poqi_runner.formats.cells import in_row
 from poqi_runner.formats.coded import Coded, text_of
+from poqi_runner.formats.notations import in_usual_notation, with_usual_exponents
 from poqi_runner.formats.table import (
     ROWS_LOOKED_AT,
     Column,
@@ -40,8 +41,13 @@ _NUMBER = re.compile(r"[-+]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:e[-+]?[0-9]+)?|[-+]?i
 _NUMBERS = re.compile(r"\[(?:[-+\s\[\],.0-9e]|inf|nan)*\]", re.I)
 """Pattern for the text of a list of numbers, or of a list of lists of numbers."""
 
+_TYPE = re.compile(r"""('[^']*'|"[^"]*")|\b(?:(?:np\.)?float\d+|array|tensor)(?=[(\[])""")
+"""Pattern for a type before its value, as in ``tensor(0.9)``; a quoted name is the first group."""
+
 _PAIR = re.compile(
-    r"""([^\s,;:=>(){}\[\]'"]+)['"]?\s*(?::|=>|=)\s*(-?[\d.]+(?:e[-+]?\d+)?)(?![\w.])""", re.I
+    r"""([^\s,;:=>(){}\[\]'"]+)['"]?\s*(?::|=>|=)\s*"""
+    r"(-?[\d.]+(?:e[-+]?\d+|d[-+]\d{2,3})?)(?![\w.])",
+    re.I,
 )
 
 _SCORE = re.compile(r"score|conf(idence)?|prob(ability)?", re.I)
@@ -91,12 +97,12 @@ def _parsed(text: str) -> object:
     """Return the list or dict that a text spells, or else the text itself."""
     if not re.search(r"[\[{=:]", text):
         return text
-    plain = re.sub(r"(np\.)?float\d+|array|tensor", "", text)
-    if _NUMBERS.fullmatch(plain) and "..." not in plain:
+    plain = _TYPE.sub(r"\1", text)
+    if _NUMBERS.fullmatch(numbers := with_usual_exponents(plain)) and "..." not in numbers:
         with suppress(ValueError):
-            return np.ravel(json.loads(plain))
-        cells = _NUMBER.findall(plain)
-        return np.array(cells, float if re.search(r"[.ni]|\de|\d{19}", plain, re.I) else int)
+            return np.ravel(json.loads(numbers))
+        cells = _NUMBER.findall(numbers)
+        return np.array(cells, float if re.search(r"[.ni]|\de|\d{19}", numbers, re.I) else int)
     if pairs := pairs_in(plain):
         return pairs
     if re.fullmatch(r"\[[^'\"]+\]", text, re.S) and "..." not in text:
@@ -126,8 +132,10 @@ def elements_in(column: Column, mark: str) -> list[dict[str, str]]:
             cell = _literal(cell)
         if not isinstance(cell, list | tuple | dict):
             inner = re.fullmatch(r"[\[({](.*)[\])}]", text_of(cell), re.S)
-            text = re.sub(r"\b(?:nan|null|None)\b", "", inner[1]) if inner else text_of(cell)
+            text = inner[1] if inner else text_of(cell)
             cell = text.split(mark) if text else []
+            if inner:
+                cell = ["" if one.strip() in ("nan", "null", "None") else one for one in cell]
         pairs = cell.items() if isinstance(cell, dict) else enumerate(cell)
         return {str(key): text_of(element) for key, element in pairs}
 
@@ -161,7 +169,7 @@ def pairs_in(cell: str) -> dict[str, float]:
     rest = re.sub(r"[\s,;{}()\[\]'\"]", "", _PAIR.sub("", cell))
     if len(found) > 1 and (not rest or re.fullmatch(r"[A-Za-z]+\d*", rest)):
         with suppress(ValueError):
-            return {label: float(number) for label, number in found}
+            return {label: float(in_usual_notation(number)) for label, number in found}
     return {}
 
 

@@ -264,7 +264,7 @@ class _Reader:
         )
 
     def _cells(self, column: Column) -> Coded:
-        return column.texts if self._table.is_file and not column.is_nested else column.coded
+        return _as_written(column) if self._table.is_file and not column.is_nested else column.coded
 
     def _in_reply(self, cell: Hashable, key: str) -> Extracted:
         schema = self._schema
@@ -575,6 +575,18 @@ class _Reader:
         ]:
             array = np.where(np.isin(array, gaps), np.nan, array)
         return array, problem
+
+
+def _as_written(column: Column) -> Coded:
+    """Return the texts of a file's column; ``1.0`` becomes ``1`` only in a column of numbers."""
+    texts, cells = column.texts, column.coded
+    if texts.values == cells.values or not isinstance(column.held, Coded):
+        return texts
+    if all(is_number_or_missing(str(text)) for text in texts.values):
+        return texts
+    # Of two spellings that meet, the first stands for both.
+    first = {text_of(cell): cell for cell in reversed(cells.values) if isinstance(cell, str)}
+    return Coded([text and first.get(str(text), text) for text in texts.values], texts.codes)
 
 
 def _list_in(cell: Hashable, field: str) -> Hashable:
