@@ -35,7 +35,7 @@ CLAIMS = {
 EVIDENCE = {
     "Validity": ("Holds", "validity holds assumed"),
     "Agreement": ("Fails", "agreement violated"),
-    "Integrity": ("Holds", "integrity holds exhaustive for each node"),
+    "Integrity": ("Holds", "integrity holds one node alone"),
     "Total order": ("Fails", "total-order violated"),
     "Termination": ("Fails", "no faulty node", "termination violated"),
     "Validity and integrity": ("Fail", "unanimity violated", "decided-validity violated"),

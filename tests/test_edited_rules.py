@@ -113,7 +113,7 @@ COMMITS = "    node.applies(Clause.COMMIT)\n"
         (
             ("def _commit(", COMMITS, f"{COMMITS}    node.emit({DECIDED})\n"),
             "--predictions AAA,AAA --property integrity",
-            "so all nodes were explored at once",
+            "search explored all nodes at once",
         ),
         (
             ("def _commit(", COMMITS, f"{COMMITS}    _resolve_conflicts(node)\n"),
@@ -128,7 +128,7 @@ COMMITS = "    node.applies(Clause.COMMIT)\n"
         (
             ("def _decide(", "state.sample + 1, state.view + 1", "state.sample, state.view + 1"),
             "--predictions AAA,AAA --property integrity",
-            "so all nodes were explored at once",
+            "search explored all nodes at once",
         ),
         (
             (
@@ -137,7 +137,7 @@ COMMITS = "    node.applies(Clause.COMMIT)\n"
                 "sum(tally.senders.bit_count() for tally in commits)",
             ),
             "--predictions AA? --views 1 --property decided-validity",
-            "so all nodes were explored at once",
+            "search explored all nodes at once",
         ),
     ],
     ids=["decides twice", "resolves early", "unpaid primary", "same sample", "mixed commits"],

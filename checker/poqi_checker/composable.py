@@ -56,7 +56,7 @@ def obstacle_in_readings(question: Setting) -> str | None:
         return reason
     if question.config.quorum < 2:
         return (
-            "checking one view at a time needs a quorum of at least two nodes, as a single node "
+            "the search by views needs a quorum of at least two nodes, as a single node "
             "would decide in the step that enters a view"
         )
     return None
@@ -97,7 +97,7 @@ def obstacle_in_options(question: Setting) -> str | None:
 
 
 _READINGS = {
-    "agree_on": ("label", "there are no views to compose"),
+    "agree_on": ("label", "there are no views to search"),
     "stop_after_decision": ("yes", "a node stays in the view in which it has decided"),
     "other_view": ("ignore", "the proposal of one view causes votes in other views"),
 }
@@ -121,8 +121,7 @@ def _other_reading(question: Setting, readings: Mapping[str, tuple[str, str]]) -
     for name, (needed, otherwise) in readings.items():
         if (value := question.readings.value(name)) != needed:
             return CausedByRules(
-                f"with {name}={value}, {otherwise}; checking one view at a time needs "
-                f"{name}={needed}"
+                f"with {name}={value}, {otherwise}; the search by views needs {name}={needed}"
             )
     return None
 

@@ -90,6 +90,7 @@ class CoverageReport(CheckReport):
         """Return the fields of the check, and the counts with their bounds."""
         return {
             **self.check.list_fields(None if self.rule else trace_file),
+            "notes": [*self.check.notes, *self._describe_early_end()],
             "coverage": self.coverage.counts,
             "coverage_runs": self.coverage.runs,
             "coverage_bounds": describe_bounds(self.scope),
@@ -126,11 +127,15 @@ class CoverageReport(CheckReport):
                 f"{spell_argument('samples', 2)}, as they apply when a later sample is decided"
             )
             lines.append(fitted(note))
-        if coverage.exhausted is not None:
-            lines.append(f"note: the runs ended early, as {STOP_REASONS[coverage.exhausted]}")
+        lines += [fitted(f"note: {note}") for note in self._describe_early_end()]
         if coverage.error is not None:
             lines.append(fitted(f"note: some runs do not count, as {coverage.error}"))
         return "\n".join(lines)
+
+    def _describe_early_end(self) -> list[str]:
+        if (limit := self.coverage.exhausted) is None:
+            return []
+        return [f"for the coverage, the runs ended early, as {STOP_REASONS[limit]}"]
 
     def _point_to_run(self, file: Path | None) -> str:
         if self.rule is None:

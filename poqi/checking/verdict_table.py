@@ -15,6 +15,12 @@ _VERDICTS = "violated", "holds", "vacuous", "undetermined", "not checked"
 
 _ONE, _TWO = "1 sample", "2 samples"
 
+_TERMS = {
+    "vacuous": "holds trivially",
+    "total-order-strict": "total order of conflict samples too",
+    "decided-validity": "an honest node predicted each decided label",
+}
+
 
 class Row(NamedTuple):
     """The line of one property.
@@ -79,7 +85,6 @@ def format_table(table: VerdictTable) -> str:
     words = max(len(row.verdict) for row in table.rows)
     explained: dict[str, list[str]] = defaultdict(list)
     for bounds, rows in table.groups:
-        lines += [""] if has_title else ["", bounds]
         has_two_columns = any(row.fails_with_two_samples for row in rows)
         width = WIDTH - len(f"  {_TWO}") if has_two_columns else WIDTH
         verdicts = max([words, *(len(row.bounded_verdict) for row in rows)])
@@ -94,7 +99,11 @@ def format_table(table: VerdictTable) -> str:
                 explained[row.reason].append(row.name)
                 reason = ""
             group.append((line + reason).rstrip())
-        lines += _add_second_column(rows, group, names + 2) if has_two_columns else group
+        heading = [] if has_title else [bounds]
+        if has_two_columns:
+            lines += ["", *_add_second_column(rows, heading, group, names + 2)]
+        else:
+            lines += ["", *heading, *group]
     lines.append("")
     lines += [f"{joined(some)}: {reason}" for reason, some in explained.items()]
     lines += filter(None, [*table.notes, " ".join(table.premises)])
@@ -102,16 +111,30 @@ def format_table(table: VerdictTable) -> str:
     return "\n".join(part for line in lines for part in wrapped(line, columns()))
 
 
-def _add_second_column(rows: Sequence[Row], lines: Sequence[str], indent: int) -> list[str]:
+def _add_second_column(
+    rows: Sequence[Row], heading: Sequence[str], lines: Sequence[str], indent: int
+) -> list[str]:
     """Return the ``lines`` for one sample under a head, with the verdicts for two at their ends."""
-    lines = [" " * indent + _ONE, *lines]
+    # Bounds name their sample, so they are the first column's head if they fit that column.
+    if heading and len(heading[0]) <= max(map(len, lines)):
+        heading, lines = [], [*heading, *lines]
+    else:
+        lines = [" " * indent + _ONE, *lines]
     width = max(map(len, lines)) + 2
     violated = "violated  random run"
     if width + len(violated) > WIDTH:  # The table's last line names that method too.
         violated = "violated"
     # Random runs cannot show that a property holds, so the other cells stay empty.
     cells = [_TWO, *(violated if row.fails_with_two_samples else "" for row in rows)]
-    return [f"{line:<{width}}{cell}".rstrip() for line, cell in zip(lines, cells, strict=True)]
+    joint = (f"{line:<{width}}{cell}".rstrip() for line, cell in zip(lines, cells, strict=True))
+    return [*heading, *joint]
+
+
+def explain_terms(rows: Sequence[Row]) -> list[str]:
+    """Return a line for the names and verdicts in ``rows`` that do not explain themselves."""
+    printed = {word for row in rows for word in (row.name, row.verdict)}
+    terms = [f"{term} = {meaning}" for term, meaning in _TERMS.items() if term in printed]
+    return [f"Terms: {'; '.join(terms)}."] if terms else []
 
 
 def _add_details(start: str, details: Sequence[str], width: int) -> str:
@@ -127,16 +150,14 @@ def _sum_up(table: VerdictTable) -> Iterator[str]:
     counts = Counter(row.verdict for row in table.rows)
     words = {"holds": "hold"} if counts["holds"] > 1 else {}
     total = ", ".join(f"{counts[one]} {words.get(one, one)}" for one in _VERDICTS if counts[one])
-    if failing := sum(row.fails_with_two_samples for row in table.rows):
+    if failing := [row.name for row in table.rows if row.fails_with_two_samples]:
         if table.status is not None:
             total = f"With {_ONE}, {total} (status {table.status})"
-        runs = "a random run violates" if failing == 1 else "random runs violate"
-        beyond = f"With {spell_argument('samples', 2)}, {runs} {failing}."
-        parts = (
-            [f"{total}. {beyond}"]
-            if len(f"{total}. {beyond}") <= columns()
-            else [f"{total}.", beyond]
-        )
+        runs = "a random run violates" if len(failing) == 1 else "random runs violate"
+        beyond = f"With {spell_argument('samples', 2)}, {runs} {joined(failing)}."
+        # The second sentence begins a line, unless it needs two lines anyway.
+        is_apart = len(beyond) <= columns() < len(f"{total}. {beyond}")
+        parts = [f"{total}.", beyond] if is_apart else [f"{total}. {beyond}"]
         yield from filter(None, [table.pointer, *parts])
         return
     whole = f"{total}. {table.pointer}".rstrip()

@@ -8,7 +8,7 @@ from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.question import Question
 
 PROOF = "the proof of agreement"
-EVIDENCE = "the engine evidence"
+EVIDENCE = "the search of evidence"
 
 
 def covers(name: str, question: Question) -> bool:

@@ -81,7 +81,7 @@ def test_only_a_real_step_without_a_counterexample_gets_that_remedy(field, is_co
     ("reason", "states", "count"), [(SAMPLES_INTERACT, 1, 1), (SAMPLES_INTERACT, 0, 0), ("", 1, 0)]
 )
 def test_samples_that_interact_are_noted_if_a_search_followed(reason, states, count) -> None:
-    result = holding("agreement", obstacles=(Obstacle("the engine evidence", reason),))
+    result = holding("agreement", obstacles=(Obstacle("the search of evidence", reason),))
     said = failure_notes(asked(), found(asked(), results=(result,), states=states))
     assert ["explored together" in note for note in said] == [True] * count
 
@@ -105,8 +105,8 @@ def test_an_edit_is_noted_only_if_it_has_cost_a_search_by_views(question, method
     answer = found(question, results=(undetermined("agreement", method=method),))
     assert not [*failure_notes(question, answer)]
     rules.obstacle = "views leak"
-    said = [note.partition(" (")[0] for note in failure_notes(question, answer)]
-    assert said == ["views leak, so all nodes were explored at once"] * is_noted
+    said = [note.partition(", which")[0] for note in failure_notes(question, answer)]
+    assert said == ["views leak, so the reduced search explored all nodes at once"] * is_noted
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,7 @@ from poqi_core.runs.faults_and_networks import SILENCE
 from tests.checker.helpers.partial_answers import asked, begun, found, holding, still_open, verdicts
 
 BY_VIEWS = (
-    "single views, random runs, further random runs, the engine composed, a search of all nodes"
+    "single views, random runs, further random runs, the search by views, a search of all nodes"
 )
 
 
@@ -27,13 +27,13 @@ BY_VIEWS = (
         (asked("integrity"), BY_VIEWS),
         (
             asked("integrity", samples=2),
-            "one node alone, random runs, single views, further random runs, the engine composed, "
+            "one node alone, random runs, single views, further random runs, the search by views, "
             "a search of all nodes",
         ),
         (
             asked("agreement", HARDENED),
             "the proof of agreement, random runs, further random runs, "
-            "the engine evidence, a search of all nodes",
+            "the search of evidence, a search of all nodes",
         ),
         (
             asked("agreement", SYNCHRONOUS, network="rounds"),
@@ -112,7 +112,7 @@ def test_an_edit_that_rules_out_the_named_engine_is_refused(rules, passes) -> No
     rules.obstacle = "views leak"
     question = asked(engine="composed")
     assert not methods.COMPOSED.applies(question, question.properties[0])
-    with pytest.raises(QuestionError, match="views leak, so the engine composed cannot be used"):
+    with pytest.raises(QuestionError, match="views leak, so the search by views cannot be used"):
         methods.ask_in_order(begun(question))
 
 

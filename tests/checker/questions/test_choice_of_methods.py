@@ -220,7 +220,7 @@ def test_the_obstacles_are_the_notes_of_an_undetermined_verdict(monkeypatch) -> 
     assert [result.covers_all_ballots for result in found.results] == [True, False]
     assert found.random_runs == 1, "the runs of the proof are counted, not those of the search"
     assert list(failure_notes(question, found)) == [
-        "the proof of agreement and the engine evidence cannot settle blame-soundness: the "
+        "the proof of agreement and the search of evidence cannot settle blame-soundness: the "
         "property reads more than the outcome of the evidence"
     ]
 

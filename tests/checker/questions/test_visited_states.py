@@ -28,7 +28,24 @@ FIRST = Limits(shortest_work=0)
 
 def test_every_method_has_a_name_that_fits_a_table() -> None:
     for method in CheckMethod:
-        assert 0 < len(PropertyResult("agreement", Verdict.HOLDS, method=method).method_name) <= 24
+        result = PropertyResult("agreement", Verdict.HOLDS, method=method)
+        assert 0 < len(result.method_in_words) <= 24
+
+
+@pytest.mark.parametrize(
+    ("method", "printed", "released"),
+    [
+        (CheckMethod.ONE_NODE, "one node alone", "exhaustive for each node"),
+        (CheckMethod.SINGLE_VIEWS, "single views", "exhaustive for each view"),
+        (CheckMethod.COMPOSED, "search by views", "compositional search"),
+        (CheckMethod.EVIDENCE, "search of evidence", "compositional search"),
+        (CheckMethod.REDUCED, "reduced search", "search with reductions"),
+        (CheckMethod.STATE_SETS, "plain search", "plain search"),
+    ],
+)
+def test_programs_keep_the_released_name_of_a_method(method, printed, released) -> None:
+    result = PropertyResult("agreement", Verdict.HOLDS, method=method)
+    assert (result.method_in_words, result.method_name) == (printed, released)
 
 
 @pytest.mark.slow  # Runs a search.

@@ -57,7 +57,7 @@ def goes_by_views() -> list[str]:
     return [
         row.name
         for row in METHODS
-        if row.name in ("one node alone", "single views", "the engine composed")
+        if row.name in ("one node alone", "single views", "the search by views")
         if any(row.applies(one, one.properties[0]) for one in questions)
     ]
 

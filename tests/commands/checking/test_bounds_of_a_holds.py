@@ -1,6 +1,7 @@
 """A ``holds`` says what could overturn it: ``deciding_bounds``, ``gaps`` and ``second_sample``."""
 
 import json
+import re
 import shlex
 from dataclasses import replace
 
@@ -9,7 +10,7 @@ import pytest
 from poqi.checking import default_check, question_report, search
 from poqi.checking.follow_ups import find_follow_ups
 from poqi.main import main
-from poqi_checker.budget import Limits, Resource
+from poqi_checker.budget import STOP_REASONS, Limits, Resource
 from poqi_checker.instance import MOST_LABELS, parse_patterns
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.second_sample import try_second_sample
@@ -113,14 +114,42 @@ def test_the_runs_are_counted_and_end_at_the_users_limit(monkeypatch) -> None:
     assert (runs.verdict, runs.random_runs) == (Verdict.UNDETERMINED, 3)
     runs = try_second_sample(AGREEMENT, answer_all(AGREEMENT), Limits(seconds=0))
     assert (runs.exhausted, runs.random_runs) == (Resource.SECONDS, 0)
+    interrupted = replace(answer_all(AGREEMENT), exhausted=Resource.CTRL_C)
+    runs = try_second_sample(AGREEMENT, interrupted, Limits())
+    assert (runs.exhausted, runs.random_runs) == (Resource.CTRL_C, 0)
 
 
-def test_no_runs_follow_a_violation_another_property_ctrl_c_or_the_shipped_proof() -> None:
+@pytest.mark.parametrize(
+    ("options", "limit"),
+    [
+        ("--property agreement", Resource.SECONDS),
+        ("--property agreement", Resource.CTRL_C),
+        ("", Resource.SECONDS),
+    ],
+)
+def test_runs_that_a_limit_cuts_are_reported_as_not_done(options, limit, monkeypatch, capsys):
+    monkeypatch.setattr(question_report, "failure_notes", lambda *_: ())  # They test the rules.
+    for module in search, default_check:
+        monkeypatch.setattr(
+            module, "answer", lambda question, *_: replace(answer_all(question), exhausted=limit)
+        )
+    words = f"check -n 4 -f 1 --max-seconds 0.000001 {options}".split()
+    note = f"with a second sample is not done: {STOP_REASONS[limit]} after 0 random runs"
+    main(words)
+    assert re.search(f"the test of agreement.* {note}", " ".join(capsys.readouterr().out.split()))
+    main([*words, "--json"])
+    out, err = capsys.readouterr()
+    assert note in json.loads(out)["notes"][-1]
+    assert note in " ".join(err.split())
+    main([*words, "--samples", "1"])
+    assert "not done" not in capsys.readouterr().out
+
+
+def test_no_runs_follow_a_violation_another_property_or_the_shipped_proof() -> None:
     other = replace(AGREEMENT, properties=properties_named(["integrity"]))
     proved = replace(AGREEMENT, readings=HARDENED)
     for question, answered in (
         (AGREEMENT, answer_all(AGREEMENT, Verdict.VIOLATED)),
-        (AGREEMENT, replace(answer_all(AGREEMENT), exhausted=Resource.CTRL_C)),
         (other, answer_all(other)),
         (proved, answer_all(proved)),
     ):

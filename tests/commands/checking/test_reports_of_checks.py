@@ -64,6 +64,7 @@ def test_the_papers_properties_come_first_and_share_the_commands_for_more() -> N
         "",
         "for a verdict on integrity with two samples:",
         "  poqi check -n 4 -f 1 --samples 2 --property integrity",
+        "Terms: vacuous = holds trivially.",
         "--verbose has details.",
         "3 hold, 1 vacuous.",
     ]
@@ -267,7 +268,7 @@ def test_a_vacuous_property_that_a_second_sample_violates_needs_no_advice() -> N
 def test_the_last_line_keeps_the_status_apart_from_a_second_sample(other, total, monkeypatch):
     runs = made_up("acceptance=violated unanimity=undetermined", samples=2).scope.answer
     usual = build_report(made_up(f"acceptance=holds unanimity={other}").scope, (), runs)
-    sentences = [f"With 1 sample, {total}.", "With samples=2, a random run violates 1."]
+    sentences = [f"With 1 sample, {total}.", "With samples=2, a random run violates acceptance."]
     lines = usual.as_text(is_verbose=False).splitlines()
     assert lines[-2].endswith("counterexample to acceptance with 2 samples.")
     assert lines[3].index("2 samples") == lines[4].index("violated")

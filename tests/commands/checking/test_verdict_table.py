@@ -78,9 +78,15 @@ def test_the_screen_has_room_and_the_trace_is_the_split(options, capsys) -> None
     assert too_wide(err + out) == []
     names = [row[0] for row in rows_of(out)]
     assert (tuple(names[:4]), len({*names})) == (OF_THE_PAPER, len(names))
-    assert re.fullmatch(r"exhaustive for each node, [\d,]+ states", rows_of(out)[2][2])
+    assert re.fullmatch(r"one node alone, [\d,]+ states", rows_of(out)[2][2])
     pointer = "Counterexample to agreement: poqi show out.itf.json\n"
-    apart = "5 violated, 4 hold, 1 vacuous. With --samples 2, random runs violate 3.\n"
+    apart = (
+        "5 violated, 4 hold, 1 vacuous. With --samples 2, random runs violate\n"
+        "total-order-strict, decided-validity and unanimity.\n"
+    )
+    terms = ["vacuous"] * (options != TAUGHT) + ["total-order-strict", "decided-validity"]
+    assert re.findall(r"(\S+) = ", " ".join(out.split())) == terms
+    assert (" lied: " in out) == (options == TAUGHT)
     assert out.endswith(f"8 violated, 2 hold. {pointer}" if options == TAUGHT else pointer + apart)
     trace = poqi_traces.read("out.itf.json")
     assert (trace.violation.property, len(trace.run.faulty)) == ("agreement", 1)
@@ -99,8 +105,7 @@ def test_python_prints_the_table_of_the_command_and_json_has_its_states(check) -
     counted = [result for result in found["results"] if result["states"]]
     assert found["states"] >= max(result["states"] for result in counted)
     for result in counted:
-        method = f"{result['method']}, {result['states']:,} state"
-        assert details[result["property"]].startswith(method)
+        assert details[result["property"]].split(", ")[1].startswith(f"{result['states']:,} state")
 
 
 @pytest.mark.slow  # Runs a search.
@@ -109,7 +114,8 @@ def test_a_pass_that_a_second_sample_overturns_gets_a_second_column(name, check)
     question = f"-n 4 -f 1 --property {name}"
     status, out, err = check(f"{question} --trace run.json")
     assert re.search(rf"1 sample +2 samples\n{name}  (holds|vacuous)  \w.* states  violated", out)
-    assert (status, "(status 0)" in out.splitlines()[-1]) == (0, True)
+    assert (status, "(status 0)" in out.splitlines()[-2]) == (0, True)
+    assert out.endswith(f"With --samples 2, a random run violates {name}.\n")
     assert f"with --samples 2, {name} is violated" in err
     assert ("JSON" in err, "exit status" in err) == (False, True)
     trace = poqi_traces.read("run.json")

@@ -194,6 +194,9 @@ def _readings(trace: Trace) -> str:
     return f"profile {trace.origin.profile}" + (f", but {', '.join(changed)}" if changed else "")
 
 
+ROWS = 24
+"""The rows of a small screen; the next prompt takes one of them."""
+
 _KEY = 14
 """The width of the column with the names of settings, in characters."""
 
@@ -274,6 +277,8 @@ def show(
     outcome, why, views = opening(trace, executed.steps, steps, cause_of(executed))
     head = list(_opening_lines(trace, outcome, why, views, executed.caveat, style))
     if brief:
+        if views and len(head) >= ROWS:
+            head += ["", *_opening_lines(trace, outcome, why, [], "", style)]
         return "\n".join(head) + "\n"
     shown = [step for step in steps if step.needed or everything]
     blocks = [
@@ -286,6 +291,16 @@ def show(
         list(_violation(trace, f"{outcome} {why}".strip(), style)),
     ]
     return "\n\n".join("\n".join(block) for block in blocks if block) + "\n"
+
+
+def show_cause(trace: Trace, style: Style, *, has_mechanism: bool = True) -> str:
+    """Return the lines with the violation and its cause; ``has_mechanism`` adds why it works."""
+    executed = recorded_steps(trace)
+    trace = executed.trace
+    steps = describe_steps(trace, executed.steps)
+    outcome, why, _ = opening(trace, executed.steps, steps, cause_of(executed))
+    lines = _opening_lines(trace, outcome, why if has_mechanism else "", [], executed.caveat, style)
+    return "\n".join(lines) + "\n"
 
 
 def _opening_lines(

@@ -487,7 +487,7 @@ class ExploredViews:
         )
         if not remembers_proposal and (0, role.classified) not in role.simulations:
             raise QuestionError(
-                "the engine composed cannot be used with these readings, as a node loses "
+                "the search by views cannot be used with these readings, as a node loses "
                 "possible steps once its network has answered; use "
                 f"{spell_argument('engine', 'reduced')}"
             )
