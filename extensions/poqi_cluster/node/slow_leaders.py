@@ -11,7 +11,8 @@ leaves the ballot.  The rule has three parts:
 3. A member is named if its latest two turns were slow, and twice as long as the others' turns.  The
    name ends with its next quick turn, with its connection, or 90 seconds after its last slow turn.
 
-Nobody can check a leader's excuse, so a delay that has one names nobody.
+Nobody can check a leader's excuse, so a delay that has one names nobody.  The rule counts turns
+and not causes, so one call of a model that lasts for two of a member's turns can name that member.
 """
 
 import time

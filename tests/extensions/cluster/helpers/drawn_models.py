@@ -21,6 +21,9 @@ class DrawnModel(QuickModel):
     error = 0
     """The number that the model adds to each label."""
 
+    slow_call = 0.0, 0.0
+    """When the latest call that :meth:`be_slow_once` has delayed began, and when it ends."""
+
     def __init__(self, duration, calls, random):
         super().__init__()
         self._duration, self._calls, self._random = duration, calls, random
@@ -34,7 +37,9 @@ class DrawnModel(QuickModel):
         await asyncio.sleep(seconds)
 
     async def classify(self, inputs):
-        self.seconds, self._delay = self._duration(len(inputs)) + self._delay, 0
+        self.seconds = self._duration(len(inputs)) + self._delay
+        if self._delay:
+            self.slow_call, self._delay = (time.monotonic(), time.monotonic() + self.seconds), 0
         self._calls.append((time.monotonic() + self.seconds, self.seconds))
         labels = await super().classify(inputs)
         if not all(label in range(256) for label in labels):

@@ -9,7 +9,7 @@ from collections import defaultdict
 from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
-from itertools import islice
+from itertools import islice, pairwise
 
 import pytest
 from msgspec import json
@@ -84,6 +84,8 @@ class Promises:
         self._first_votes = {}
         self._decisions = defaultdict(dict)
         """Sample -> node -> the time of its decision."""
+        self._turns = []
+        """The first leader of each decided batch, and the time of the first decision on it."""
 
     def expect(self, holds, promise, how):
         if not holds and promise not in self.broken:
@@ -207,6 +209,7 @@ class Promises:
         sample = decision.sample
         if sample not in self._decisions:
             self._tell(f"sample {sample} is decided in ballot {decision.proof.ballot}")
+            self._turns.append((node.config.leader(sample, 0), time.monotonic()))
         self._decisions[sample].setdefault(node.number, time.monotonic())
         self._expect_same(("decision", sample), (decision.evidence, decision.after), "agreement")
         if decision.parts:
@@ -259,13 +262,22 @@ class Promises:
         return self._mishaps.so_far == ["clock"] and not self._faulty
 
     def _check_names(self, node):
-        """Check that no honest node is blamed, even if one call of a model was slow."""
+        """Check that no honest node is blamed, even if a slow call of a model delays one turn."""
         # An honest model that is slower than the others may be named.
         if self._models.are_equally_quick and self._mishaps.so_far in ([], ["slow call"]):
-            named = sorted(node.slow_leaders.keys() - self._faulty)
+            honest = sorted(node.slow_leaders.keys() - self._faulty)
+            named = [member for member in honest if self._turns_in_slow_call(member) < 2]
             self.expect(not named, "names", f"node {node.number} names {named}")
             how = f"node {node.number} blames its model: {node.model_problem}"
             self.expect(node.model_problem is None, "names", how)
+
+    def _turns_in_slow_call(self, member):
+        """Return how many turns of a ``member`` overlap the slow call of its model."""
+        began, ended = self._lab.models[member].slow_call
+        return sum(
+            leader == member and previous < ended and began < decided
+            for (_, previous), (leader, decided) in pairwise([(None, 0.0), *self._turns])
+        )
 
     # Answers
 

@@ -8,6 +8,12 @@ import pytest
 from tests.extensions.cluster.helpers.drawn_clusters import DrawnRun, create_folders
 from tests.soaking import seed_range
 
+RARE_RUNS = [
+    814115012,  # A liar claims to be ahead while a link between honest nodes is cut.
+    814115051,  # A long input comes again, to the only node that has not restarted.
+    814115119,  # One slow call of a model spans two turns of its node.
+]
+
 
 @pytest.fixture(scope="module")
 def created(tmp_path_factory):
@@ -15,7 +21,7 @@ def created(tmp_path_factory):
 
 
 @pytest.mark.slow  # Runs real nodes.
-@pytest.mark.parametrize("seed", seed_range(ci=72, soak=500))
+@pytest.mark.parametrize("seed", sorted({*seed_range(ci=72, soak=500), *RARE_RUNS}))
 def test_no_drawn_fault_breaks_a_promise(created, tmp_path, seed):
     run = DrawnRun(seed)
     try:

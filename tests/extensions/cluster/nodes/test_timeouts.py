@@ -68,6 +68,25 @@ def test_a_node_that_is_left_behind_follows_at_once_unless_it_checks_its_journal
     node.timeouts.count_failed.assert_called_once()
 
 
+@pytest.mark.parametrize(("ballot", "timeout"), [(0, 0), (1, 0), (4, 4), (8, 4), (99, 4)])
+def test_a_liar_beside_a_cut_link_ends_no_ballot_once_every_node_has_led(
+    monkeypatch, ballot, timeout
+):
+    node = TimedNode(monkeypatch, 3)
+    node.connected = {0, 1}
+    node.enter(ballot, {0: ballot, 3: ballot, 1: ballot + 1})
+    node.vote()
+    assert node.timers()[-1] == pytest.approx(timeout, abs=0.02)
+
+
+def test_more_peers_than_can_be_faulty_end_a_late_ballot_too(monkeypatch):
+    node = TimedNode(monkeypatch, 3)
+    node.enter(8, {3: 8, 0: 9, 1: 9})
+    node.vote()
+    node.expire_first()
+    node.timeouts.count_failed.assert_called_once()
+
+
 @pytest.mark.parametrize(("had_request", "timeout"), [(True, 8), (False, 4)])
 def test_a_failed_ballot_invites_the_peers_once_and_doubles_the_timeout_if_a_request_waited(
     monkeypatch, had_request, timeout
