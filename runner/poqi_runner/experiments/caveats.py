@@ -25,21 +25,16 @@ from poqi_runner.experiments.rows import ExperimentRow
 from poqi_runner.experiments.schedule import Runs
 from poqi_runner.experiments.user_code import ExperimentError
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.repeated_names import warnings_about_repeated_names
 from poqi_runner.protocol_names import name_published
 from poqi_runner.voting.baselines import most_trimmed
 from poqi_runner.voting.tally import Integers
 
 
 def warn_of_repeated_samples(reading: LoadedAnswers) -> Iterator[str]:
-    """Yield a warning if samples share a name, as several crops or runs of one image do."""
-    names = [name for name in reading.answers.samples or reading.unused_names if name is not None]
-    different = len(set(names))
-    if different < len(names):
-        yield (
-            f"names repeat: {len(names):,} samples have only "
-            f"{counted(different, 'different one')}; intervals and p-values take all samples as "
-            "independent, and may be far too small; keep one row for each name"
-        )
+    """Yield a warning if samples fall into few named groups; the reader warns of other repeats."""
+    if not warnings_about_repeated_names(reading):
+        yield from warnings_about_repeated_names(reading, of_groups=True)
 
 
 def warn_of_design(ensemble: Ensemble, design: Design) -> Iterator[str]:

@@ -39,7 +39,7 @@ from poqi_runner.kinds.texts.statements import is_refusal
 from poqi_runner.reading.answers import ModelAnswers, most, usual
 from poqi_runner.reading.fields import select
 from poqi_runner.reading.file_patterns import pattern_of, with_ignored
-from poqi_runner.reading.files import GivenFiles
+from poqi_runner.reading.files import GivenFiles, no_true_column
 from poqi_runner.reading.names import mentions_labels, names_samples, true_columns, words_of
 from poqi_runner.reading.paths import fields_at
 from poqi_runner.reading.request import ReadRequest
@@ -88,6 +88,7 @@ def propose(given: GivenFiles, hints: ReadRequest, choice: _Choice | None = None
     tables = [table for table in files.tables if table.place not in files.failed]
     if not tables:
         raise next(iter(files.failed.values()))
+    _check_true_column(files, tables, hints)
     _check_named_columns([*tables, *filter(None, [files.truth])], hints)
     for table in [*tables]:
         if table.is_file and (reason := reason_to_leave_out(table, files)):
@@ -116,6 +117,21 @@ def _with_settings(settings: Schema, schema: Schema, files: GivenFiles) -> Schem
     # Beside a row for each class, the samples can be named by more columns than the user's one.
     known = known._replace(sample=schema.sample or settings.sample)
     return known.over(Schema(labels=labels, classes=files.classes))
+
+
+def _check_true_column(files: GivenFiles, tables: Sequence[Table], hints: ReadRequest) -> None:
+    """Check that a file of true labels has the column that the user names.
+
+    Raises:
+        DataError: it has not.
+    """
+    name, true = hints.label_col, files.truth
+    if not name or true is None or hints.truth is False or fields_at(true, name, Schema()):
+        return
+    # The header of a file may show only later, by the column that names the samples.
+    is_settled = true.has_names and name not in true.other_arrays and files.find_named_truth(hints)
+    if is_settled or not any(fields_at(table, name, Schema()) for table in tables):
+        raise no_true_column(true, name)
 
 
 def _check_named_columns(tables: Sequence[Table], hints: ReadRequest) -> None:

@@ -20,6 +20,7 @@ from poqi_runner.formats.registry import table_in
 from poqi_runner.formats.table import LEAST_ROWS_READ, Table, TableOptions
 from poqi_runner.kinds.aligned import AlignedAnswers
 from poqi_runner.kinds.checks import some_votes, warnings_about_authors
+from poqi_runner.kinds.class_spellings import warnings_about_spellings
 from poqi_runner.kinds.classes.encoding import turned
 from poqi_runner.kinds.copies import Repetitions, warnings_about_twins
 from poqi_runner.kinds.encoding import Encoding, usual_role
@@ -27,6 +28,7 @@ from poqi_runner.kinds.key_columns import find_unused_names, key_columns_of
 from poqi_runner.kinds.match_key import check_match_applies
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.registry import ANSWER_KINDS
+from poqi_runner.kinds.repeated_names import warnings_about_repeated_names
 from poqi_runner.kinds.rival_labels import warnings_about_rivals
 from poqi_runner.kinds.shifted_ids import warnings_about_first_id
 from poqi_runner.kinds.truth import TruthFinder, TruthSearch
@@ -127,6 +129,8 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
     check_match_applies(request, reading.label_match)
     complaints.warn(*warnings_about_rivals(reading, search))
     complaints.warn(*warnings_about_first_id(reading, search))
+    if kind != "texts":
+        complaints.warn(*warnings_about_spellings(reading, search.models, classes))
     repetitions = Repetitions(reading)
     reading = replace(
         reading,
@@ -136,6 +140,8 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
     )
     reading = _first(reading, count)
     reading = _with_origin(reading, selected, chosen, schema)
+    reading = replace(reading, unused_names=find_unused_names(reading, search))
+    complaints.warn(*warnings_about_repeated_names(reading))
     crashed = reading.find_models(request.crashed)
     running = [model for model in search.models if model.name not in crashed]
     complaints.warn(*repetitions.warnings(files.authors.keys(), crashed))
@@ -344,8 +350,6 @@ def _with_findings(
         unreadable=reading.answers.unreadable + sum(model.unread for model in models),
         key_columns=None if reading.kind == "masks" else key_columns_of(reading, search),
     )
-    if search.request.needs_table:
-        reading = replace(reading, unused_names=find_unused_names(reading, search))
     is_flawed = complaints.has_invalid_answers
     return replace(reading, answers=answers, caveats=caveats, has_invalid_answers=is_flawed)
 

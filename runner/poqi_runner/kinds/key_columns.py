@@ -43,9 +43,17 @@ def find_unused_names(reading: LoadedAnswers, search: TruthSearch) -> tuple[Hash
     if reading.answers.samples:
         return ()
     unused = (name for name, key in reading.used.items() if not key and not is_unnamed(name))
-    columns = (_cells(name, search) for name in unused if names_samples(name))
+    columns = (_unused_cells(name, search) for name in unused if names_samples(name))
     cells = max(columns, key=lambda column: len(set(column)), default=[])
     return tuple(cells[: reading.samples]) if len(set(cells)) > 1 else ()
+
+
+def _unused_cells(name: str, search: TruthSearch) -> Sequence[Hashable]:
+    """Return the cells of an unused column, which a user's schema has not even read."""
+    table = search.files.tables[0]
+    if name in table.skipped and not table.unread:
+        return [cell or None for cell in search.outputs.list_unused(name)]
+    return _cells(name, search)
 
 
 def _cells(name: str, search: TruthSearch) -> list[Hashable]:

@@ -157,6 +157,8 @@ def advise_on_match(table: Table, columns: Sequence[Column], outputs: OutputSamp
     if not _reason_against_position(table, outputs):
         if not values and (ids := _find_unmet_ids(table, outputs)):
             return _advise_on_unmet_ids(ids, outputs)
+        if not values and not outputs.axis.ordered:
+            return f"; {_offer_position('its rows are shuffled like the outputs')}"
         values.append(MatchedBy.POSITION.value)
     offers = " or ".join(setting("match", value) for value in values)
     return offers and f"; to say how the rows meet the samples, add {offers}"
@@ -199,10 +201,12 @@ def _advise_on_unmet_ids(ids: Sequence[Sequence[str]], outputs: OutputSamples) -
                     f"; the rows seem to be in different orders, so spell ids such as "
                     f"{ours[sample]!r} and {theirs[row]!r} alike"
                 )
-    return (
-        "; give both sides the same ids, or only if you know that their rows are in the same "
-        f"order, add {setting('match', MatchedBy.POSITION.value)}"
-    )
+    offer = _offer_position("their rows are in the same order")
+    return f"; give both sides the same ids, or {offer}"
+
+
+def _offer_position(condition: str) -> str:
+    return f"only if you know that {condition}, add {setting('match', MatchedBy.POSITION.value)}"
 
 
 def _refusal(told: str, reason: str) -> RequestError:

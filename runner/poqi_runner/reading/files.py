@@ -12,7 +12,7 @@ from poqi_common.arguments import spell_either
 from poqi_common.output import protect
 from poqi_common.result_files import is_result
 from poqi_common.words import first_of
-from poqi_runner.errors import DataError, NoFilesError, RequestError
+from poqi_runner.errors import DataError, NoFilesError, RequestError, setting
 from poqi_runner.formats.cells import as_text, markers_among
 from poqi_runner.formats.registry import (
     READ,
@@ -47,6 +47,9 @@ _UNREADABLE = re.compile(
 
 _SHOWN = 5
 """Number of unused files that a list names."""
+
+_COLUMNS_SHOWN = 20
+"""Number of columns that an error names."""
 
 
 @dataclass(eq=False)
@@ -174,6 +177,15 @@ def list_files(names: Sequence[str], *, is_verbose: bool = False) -> str:
 def how_to_name_labels() -> str:
     """Say how the user chooses the file of the true labels."""
     return f"name the right file with {spell_either(command='--labels', call='truth=')}"
+
+
+def no_true_column(table: Table, name: str) -> DataError:
+    """Return the error for a file of true labels that lacks the column which the user names."""
+    fields = [*filter(None, (one.name for one in table.columns)), *table.other_arrays]
+    has = f"its columns are {first_of(fields, _COLUMNS_SHOWN)}"
+    if not (fields and table.has_names):
+        has = "its columns have no names"
+    return DataError(f"{setting('truth', name)}: {table.path} has no such column; {has}")
 
 
 def root_of(paths: Sequence[Path]) -> Path:

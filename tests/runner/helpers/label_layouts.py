@@ -26,6 +26,7 @@ class Layout(NamedTuple):
         answers: the table of the first model.
         key, true_key: the column of ids in the outputs and in the true answers; None without one.
         columns: the columns of the true answers.
+        true_form: how their ids are made from the numbers of the samples, such as ``from 1``.
     """
 
     kind: str
@@ -36,6 +37,7 @@ class Layout(NamedTuple):
     key: str | None
     true_key: str | None
     columns: list[str]
+    true_form: str
 
 
 def draw_layout(seed: int, folder: Path) -> Layout:
@@ -64,7 +66,15 @@ def draw_layout(seed: int, folder: Path) -> Layout:
     truth.to_csv(folder / "gold.csv", index=False)
     columns = [name for name in truth.columns if name != true_key]
     return Layout(
-        kind, folder / "outputs", folder / "gold.csv", tables[0], truth, key, true_key, columns
+        kind,
+        folder / "outputs",
+        folder / "gold.csv",
+        tables[0],
+        truth,
+        key,
+        true_key,
+        columns,
+        form,
     )
 
 

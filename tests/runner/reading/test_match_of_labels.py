@@ -125,7 +125,9 @@ def test_a_plain_join_by_the_stated_match_gives_the_figures_and_each_advice_work
         for value in re.findall(r"schema=\{'match': '(\w+)'\}", said):
             fields, figure, said = measure(layout, value)
             assert_is_a_join(layout, fields, figure)
-            assert (fields["id_columns"] or (fields["by"],), said) == ((value,), ""), seed
+            assert (fields["id_columns"] or (fields["by"],)) == (value,), seed
+            # Ids such as 4 to 15 are counted from 0, and get a warning if they were drawn from 1.
+            assert not said or ("count from 1" in said and layout.true_form == "from 1"), seed
             seen["advised"] += 1
     assert len(+seen) == 2 * len(KINDS) + 2
 

@@ -38,9 +38,6 @@ _MANY_CLASSES = 1 << 16
 _MOST_COMPARED = 200
 """Maximum number of models, and of names, that are compared with each other for a warning."""
 
-_BESIDE = re.compile(r"^(?:the )?answer(?: is|:) |^[*_`\"'(]+|(?<=\w)[.,;:!?*_`\"']+$")
-"""Words, quotation marks and punctuation around an answer that do not change its meaning."""
-
 
 def class_names(given: GivenClasses) -> tuple[Hashable, ...]:
     """Return the names of the classes in the order of their numbers.
@@ -292,15 +289,7 @@ def _check_common_names(
 
 
 def _like_free_texts(answers: Sequence[str]) -> tuple[str, ...]:
-    """Return a warning if one vote is another with punctuation or a sentence around it."""
-    known: dict[str, str] = {}
-    for answer in answers:
-        other = known.setdefault(_BESIDE.sub("", answer.casefold()), answer)
-        if other.casefold() != answer.casefold():
-            return (
-                f"{other!r} and {answer!r} count as different answers; if models answer in free "
-                f"text, use {setting('kind', 'texts')}",
-            )
+    """Return a warning if one vote is another with a sentence around it."""
     every = {*answers}
     for text in answers:
         if is_sentence(text) and {*re.findall(r"\w+", text)} & every - {text}:
