@@ -6,6 +6,7 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import ExhaustedError, Limits, Resource
+from poqi_checker.poqi_protocol.planner import known_attack
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.planner.known_attack import by_known_attack, is_target
 from poqi_checker.poqi_protocol.planner.methods import ask_in_order
@@ -45,8 +46,8 @@ def test_it_answers_what_random_runs_leave_open_and_is_not_shortened(readings, m
         assert [*mistimed_lies(result.run)] == []
 
 
-@pytest.mark.parametrize(("nodes", "has_runs"), [(7, True), (8, False)])
-def test_it_comes_before_the_random_runs_only_above_seven_nodes(nodes, has_runs, monkeypatch):
+@pytest.mark.parametrize(("nodes", "has_runs"), [(4, True), (5, True), (6, False), (7, False)])
+def test_it_comes_before_the_random_runs_only_above_five_nodes(nodes, has_runs, monkeypatch):
     played = []
     monkeypatch.setattr(RandomRuns, "play", lambda *_: played.append(True))
     (result,) = answer(asked(nodes=nodes, **IN_ROUNDS), Limits(shortest_work=0)).results
@@ -118,7 +119,7 @@ def test_the_json_names_it_and_claims_no_search(monkeypatch) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("nodes", [4, *in_soak(7)])
 def test_random_runs_find_the_split_without_it(nodes, monkeypatch) -> None:
-    monkeypatch.delattr("poqi_checker.poqi_protocol.planner.known_attack.find_attacks")
+    monkeypatch.setattr(known_attack, "find_attacks", lambda _: [])
     question = asked("agreement,total-order", nodes=nodes, faults=nodes // 3, **IN_ROUNDS)
     found = answer(question, Limits(shortest_work=0, shrinks=False))
     assert [result.method_name for result in found.results] == ["random run"] * 2
