@@ -54,6 +54,7 @@ class FileMemoryError(MemoryError):
 _EXTRAS = {
     "cluster": "aiohappyeyeballs>=2.3 aiohttp>=3.10 cryptography>=42 msgspec>=0.18 pillow>=10 "
     "pynacl>=1.5 tenacity>=8.3 uvloop>=0.19",
+    "dask": "distributed>=2024.8",
     "experiments": "matplotlib>=3.10 pandas>=2",
     "fast": "numba>=0.59",
     "hf": "pillow>=10.0.1 timm>=1.0.23 torch>=2.6 torchvision>=0.21 transformers>=5",

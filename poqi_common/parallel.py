@@ -80,7 +80,7 @@ def in_processes(
             finished = pool.finished(None)
             pool.hand_out(left)
             for number, outcome in finished.items():
-                yield listed[number], _result_of(outcome)
+                yield listed[number], result_of(outcome)
 
 
 def in_order(
@@ -91,6 +91,7 @@ def in_order(
     is_fresh: bool = False,
     meanwhile: Callable[[], object] = lambda: None,
     hear: Callable[[object], None] = lambda news: None,
+    if_killed: Callable[[], Result] | None = None,
 ) -> Generator[Result, None, None]:
     """Apply ``work`` to each item in a process pool, and yield the results in order.
 
@@ -103,24 +104,27 @@ def in_order(
         is_fresh: whether each item gets a new process, so that no item can affect another.
         meanwhile: called at least ten times a second while the next result is awaited.
         hear: called with what a worker passes to :func:`tell_parent`, as soon as that arrives.
+        if_killed: returns the result of an item whose worker was killed; the others then go on.
 
     Raises:
-        BrokenProcessPool: a worker was killed.
+        BrokenProcessPool: a worker was killed, and there is no ``if_killed``.
     """
     if workers < 2 or fork_context() is None:
         yield from map(work, items)
         return
     left, due = enumerate(items), 0
-    early: dict[int, Result | _Failure] = {}
-    with closing(_Pool(work, workers, is_fresh=is_fresh, hear=hear)) as pool:
+    early: dict[int, Result | Failure] = {}
+    with closing(_Pool(work, workers, is_fresh=is_fresh, hear=hear, if_killed=if_killed)) as pool:
         while True:
             pool.hand_out(islice(left, max(0, _AHEAD * workers - len(early))))
             if due in early:
-                yield _result_of(early.pop(due))
+                yield result_of(early.pop(due))
                 due += 1
                 early |= pool.finished(0)
             elif pool.is_busy:
                 early |= pool.finished(_PAUSE)
+                if interrupted():  # A signal can have reached this process alone.
+                    pool.interrupt()
                 meanwhile()
             else:
                 return
@@ -142,7 +146,7 @@ def in_background(work: Callable[[], Result], workers: int) -> Iterator[Callable
             while not worker.pipe.poll(_PAUSE):
                 if interrupted():
                     worker.interrupt()
-            return _result_of(worker.outcome())
+            return result_of(worker.outcome())
 
         worker.begin(None)
         yield wait_for_result
@@ -161,7 +165,7 @@ class _News(NamedTuple):
     content: object
 
 
-class _Failure:
+class Failure:
     """An error in a worker, with its traceback as text, since a traceback cannot be pickled."""
 
     def __init__(self, error: BaseException) -> None:
@@ -172,8 +176,9 @@ class _Failure:
             self.error = RuntimeError(f"{type(error).__name__}: {error}")
 
 
-def _result_of(outcome: Result | _Failure) -> Result:
-    if isinstance(outcome, _Failure):
+def result_of(outcome: Result | Failure) -> Result:
+    """Return the result of a worker, or raise its error."""
+    if isinstance(outcome, Failure):
         raise outcome.error from Exception(f"in a worker process:\n{outcome.traceback}")
     return outcome
 
@@ -192,10 +197,13 @@ class _Worker(Generic[Item, Result]):
         with suppress(OSError):  # The worker has died, which ``outcome`` reports.
             self.pipe.send(item)
 
-    def outcome(self) -> Result | _Failure:
+    def outcome(self, if_killed: Callable[[], Result] | None = None) -> Result | Failure:
         try:
-            return cast("Result | _Failure", self.pipe.recv())
+            return cast("Result | Failure", self.pipe.recv())
         except (EOFError, OSError):
+            if if_killed is not None:
+                self.close()
+                return if_killed()
             from concurrent.futures.process import BrokenProcessPool  # Lazy import: it is slow.
 
             raise BrokenProcessPool("a worker process was killed") from None
@@ -222,7 +230,7 @@ def _serve(work: Callable[[Item], Result], pipe: "Connection[object, Item]") -> 
                 pipe.send(result)
             except BaseException as error:
                 _flush_output()
-                pipe.send(_Failure(error))
+                pipe.send(Failure(error))
 
 
 def _flush_output() -> None:
@@ -242,8 +250,10 @@ class _Pool(Generic[Item, Result]):
         *,
         is_fresh: bool = False,
         hear: Callable[[object], None] = lambda news: None,
+        if_killed: Callable[[], Result] | None = None,
     ) -> None:
         self._work, self._size, self._is_fresh, self._hear = work, size, is_fresh, hear
+        self._if_killed = if_killed
         self._idle: list[_Worker[Item, Result]] = []
         self._busy: dict[_Worker[Item, Result], int] = {}
         """The number of the item that each worker has."""
@@ -259,21 +269,26 @@ class _Pool(Generic[Item, Result]):
             self._busy[worker] = number
             worker.begin(item)
 
-    def finished(self, seconds: float | None) -> dict[int, Result | _Failure]:
+    def finished(self, seconds: float | None) -> dict[int, Result | Failure]:
         """Return the outcomes by the numbers of their items; wait up to ``seconds`` for one."""
         ready, outcomes = wait([worker.pipe for worker in self._busy], seconds), {}
         for worker in [worker for worker in self._busy if worker.pipe in ready]:
-            outcome = worker.outcome()
+            outcome = worker.outcome(self._if_killed)
             if isinstance(outcome, _News):
                 self._hear(outcome.content)
                 continue
             outcomes[self._busy[worker]] = outcome
             del self._busy[worker]
-            if self._is_fresh:
+            if self._is_fresh or worker.pipe.closed:
                 worker.close()
             else:
                 self._idle.append(worker)
         return outcomes
+
+    def interrupt(self) -> None:
+        """Send SIGINT to the busy workers, so that they return what they have so far."""
+        for worker in self._busy:
+            worker.interrupt()
 
     def close(self) -> None:
         for worker in (*self._idle, *self._busy):

@@ -1,4 +1,4 @@
-"""Distributed search (``poqi check --ray``): connect machines, and copy PoQI's code to them."""
+"""``poqi check --ray``: connect machines, copy PoQI's code to them, and spread states."""
 
 import pickle
 import socket
@@ -48,7 +48,7 @@ def connected(address: str) -> Iterator[None]:
     with redirect_stdout(sys.stderr):
         try:
             if separator:
-                socket.create_connection((host, int(port)), timeout=_TO_CONNECT).close()
+                socket.create_connection((host.strip("[]"), int(port)), _TO_CONNECT).close()
             ray.init(
                 address=address,
                 runtime_env={"py_modules": [_folder(name) for name in _SENT]},
@@ -58,8 +58,9 @@ def connected(address: str) -> Iterator[None]:
         except Exception as error:  # Ray has no common class for its errors.
             reason = str(error).partition("\n")[0] or type(error).__name__
             raise CommandError(
-                f"Ray does not answer at {address}, or refuses this machine (a token is read from "
-                f"Ray's own settings): {reason}"
+                f"Ray does not answer at {address}, or refuses this machine (it needs a node of "
+                "Ray unless the address begins with ray://, and a token is read from Ray's own "
+                f"settings): {reason}"
             ) from None
         try:
             yield
@@ -161,16 +162,18 @@ class RayPartitions:
 
 @contextmanager
 def errors_told() -> Iterator[None]:
-    """Re-raise a worker's error without the long report that Ray wraps around it.
+    """Re-raise a worker's error itself, and not the long report that Ray wraps around it.
 
     Raises:
         WorkerDiedError: a worker or a machine was lost.
     """
     try:
         yield
+    except ConnectionError as error:  # An address with ray:// has lost its head.
+        raise WorkerDiedError from error
     except ray.exceptions.RayError as error:
         cause = error.cause if isinstance(error, ray.exceptions.RayTaskError) else error
         # Ray's own errors mean that a machine was lost, or a worker was killed to free memory.
         if isinstance(cause, ray.exceptions.RayError):
             raise WorkerDiedError from error
-        raise cause from None
+        raise cause from error  # Ray's error has the worker's traceback.

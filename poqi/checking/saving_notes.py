@@ -1,9 +1,14 @@
 """What an answer says about ``--save``: how many cases it has found, or that the option exists."""
 
+from collections.abc import Iterator
+from concurrent.futures import BrokenExecutor
+from contextlib import contextmanager
+
 from poqi.checking.default_report import DefaultReport
 from poqi.checking.question_report import QuestionReport
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.results.saved_cases import CaseFolder
+from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_common.arguments import spell_either
 from poqi_common.words import counted
 
@@ -13,21 +18,49 @@ LONG_SEARCH = 60.0
 _NO_STOP = None, Resource.PROPERTIES, Resource.CASES, Resource.TURN
 """The ends of a check after which a second one would get no further."""
 
+_NO_LIMIT = {Resource.CTRL_C, Resource.WORKER}
+"""The stops that a second check need not meet again."""
+
+
+def list_stops(report: QuestionReport) -> set[Resource | None]:
+    """Return what has ended the searches of a check before their time."""
+    return {answer.exhausted for answer in _list_answers(report)}.difference(_NO_STOP)
+
+
+def _list_answers(report: QuestionReport) -> list[QuestionResult]:
+    parts = [report.four, report] if isinstance(report, DefaultReport) else [report]
+    return [part.scope.answer for part in parts]
+
+
+def _promise_progress() -> str:
+    return f"the same {spell_either(command='command', call='call')} goes on from there"
+
+
+@contextmanager
+def noting_saved_cases(folder: CaseFolder | None) -> Iterator[None]:
+    """Let the error for a killed worker of a proof or of random runs say what is saved."""
+    try:
+        yield
+    except BrokenExecutor as error:
+        if folder is not None and (folder.found or folder.added) and not folder.unsaved:
+            error.add_note(f"the finished cases are in {folder.path}, and {_promise_progress()}")
+        raise
+
 
 def describe_saving(report: QuestionReport, folder: CaseFolder | None) -> list[str]:
     """Return the note for a check with this ``folder``, or for a long one without any."""
-    parts = [report.four, report] if isinstance(report, DefaultReport) else [report]
-    answers = [part.scope.answer for part in parts]
-    is_stopped = any(answer.exhausted not in _NO_STOP for answer in answers)
+    stops = list_stops(report)
     if folder is not None:
         note = (
             f"found {counted(folder.found, 'finished case')} in {folder.path}, and saved "
             f"{folder.added:,} more"
         )
-        if is_stopped and (folder.found or folder.added):
-            note += f"; the same {spell_either(command='command', call='call')} goes on from there"
+        if folder.unsaved:
+            note += f"; {counted(folder.unsaved, 'finished case')} could not be saved"
+        elif stops and (folder.added or (folder.found and stops <= _NO_LIMIT)):
+            note += f"; {_promise_progress()}"
         return [note]
-    if is_stopped and sum(answer.seconds_in_cases for answer in answers) > LONG_SEARCH:
+    if stops and sum(answer.seconds_in_cases for answer in _list_answers(report)) > LONG_SEARCH:
         option = spell_either(command="--save FOLDER", call="save='FOLDER'")
         return [f"with {option}, a check keeps its finished cases, and can be resumed"]
     return []

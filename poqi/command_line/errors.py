@@ -27,6 +27,8 @@ def _chain(error: BaseException | None) -> Iterator[BaseException]:
 
 
 _EXTRAS = {
+    "dask": "dask",
+    "distributed": "dask",
     "ray": "ray",
     "resvg_py": "pictures",
     "torch": "runner",
@@ -122,9 +124,8 @@ def _failed(error: BaseException, arguments: Sequence[str]) -> str:
     # Avoid the import: if the module is not loaded, no worker process can have failed.
     futures = sys.modules.get("concurrent.futures")
     if futures is not None and isinstance(error, futures.BrokenExecutor):
-        return (
-            "a worker process was killed, perhaps for lack of memory; lower --workers to use less"
-        )
+        advice = "lower --workers to use less", *getattr(error, "__notes__", ())
+        return f"a worker process was killed, perhaps for lack of memory; {'; '.join(advice)}"
     if isinstance(error, OSError) and error.errno in _SCARCE:
         return (
             f"this shell allows too few {_SCARCE[error.errno]}; raise the limit, or lower "

@@ -23,6 +23,7 @@ from poqi.checking.size_table import print_sizes
 from poqi.options.common import add_verbose_option
 from poqi.options.search import add_search_options, read_check
 from poqi.options.sizes import allow_several_sizes, read_sizes
+from poqi_common.interrupt import sigterm_as_ctrl_c
 from poqi_common.terminal import print_warnings
 
 
@@ -36,6 +37,15 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Search for violations, and print which properties hold."""
+    with sigterm_as_ctrl_c() as has_come:  # A batch system ends a job with SIGTERM.
+        try:
+            return _check(arguments)
+        finally:
+            if has_come.is_set():
+                _warn("the check has received SIGTERM, and has taken it as Ctrl-C")
+
+
+def _check(arguments: argparse.Namespace) -> int:
     if (sizes := read_sizes(arguments)) is not None:
         return print_sizes(sizes, _warn, as_json=arguments.json, is_verbose=arguments.verbose)
     request = read_check(arguments)

@@ -10,7 +10,10 @@ from poqi.options.search import read_search_settings
 from poqi_common.arguments import spell_flag
 from poqi_common.errors import CommandError
 
-_FOR_ONE_SIZE = "predictions", "byzantine", "members", "stolen", "trace", "coverage", "save", "ray"
+_FOR_ONE_SIZE = (
+    *("predictions", "byzantine", "members", "stolen"),
+    *("trace", "coverage", "save", "dask", "ray"),
+)
 
 
 def allow_several_sizes(parser: argparse.ArgumentParser) -> None:

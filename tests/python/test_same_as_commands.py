@@ -34,8 +34,8 @@ ANSWERS_AND_TRUTH = {"--outputs", "--labels"}
 OF_POQI_WITNESS = {"--witness", "--damage", "--trace"}
 NOT_OF_THE_QUESTION = {
     # The result has what these write; a custom protocol has its own methods; Ray needs a cluster.
-    # Only poqi compare passes the last option, which is hidden.
-    "check": {"--json", "-v", "--trace", "--ray", "--stop-without-proof"},
+    # Dask comes as an executor.  Only poqi compare passes the last option, which is hidden.
+    "check": {"--json", "-v", "--trace", "--dask", "--ray", "--stop-without-proof"},
     "simulate": {"--json", "--trace"},
     "certify": {"--json", "--html", "-v", *ANSWERS_AND_TRUTH, *OF_POQI_ASK, *OF_POQI_WITNESS},
     "robustness": {"--json", "--html", *ANSWERS_AND_TRUTH, *OF_POQI_ASK},

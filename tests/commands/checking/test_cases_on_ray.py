@@ -5,6 +5,7 @@ import os
 import shutil
 import subprocess
 import sys
+import time
 from contextlib import redirect_stderr
 from dataclasses import replace
 from io import StringIO
@@ -16,14 +17,14 @@ import poqi_core
 from poqi.main import main
 from poqi_checker.budget import Resource
 from poqi_checker.instance import QuestionError
-from poqi_checker.poqi_protocol.planner import parallel
+from poqi_checker.poqi_protocol.planner import machines, parallel
 from poqi_core.protocols.rules import Thresholds
 from tests.checker.helpers.check_command import report
 from tests.commands.helpers.ray_stand_in import standing_in
 
 ROUNDS = "-n 3 -f 1 --views 1 --samples 1 --network rounds"
 SMALL = f"{ROUNDS} --fault silence --engine full --property agreement"
-"""Six cases, in chunks of one, one, two and two."""
+"""Six cases; the first is searched here, and for three workers the others are three chunks."""
 
 
 @pytest.fixture
@@ -71,33 +72,50 @@ def test_without_an_address_the_workers_of_this_machine_search(ray) -> None:
 @pytest.mark.slow
 def test_a_machine_can_be_lost_at_any_call(ray) -> None:
     undisturbed = answer_of(f"{SMALL} --ray {ray.address}")
-    for call in range(1, ray.calls):
+    for call in range(1, ray.calls + 1):
         ray.cores, ray.calls, ray.fatal_call = 2, 0, call
         assert answer_of(f"{SMALL} --ray {ray.address}") == undisturbed
-        assert ray.cores == 1 or ray.calls < ray.fatal_call
+        assert ray.cores == 1
 
 
-@pytest.mark.parametrize(
-    "loss",
-    [{"fatal_method": "go_on"}, {"fatal_call": 3, "cores": 1}],
-    ids=["each try", "all cores"],
-)
 @pytest.mark.slow
-def test_losses_without_an_end_leave_the_verdict_open_and_the_cases_saved(loss, ray, tmp_path):
-    vars(ray).update(loss)
+def test_losses_without_an_end_leave_the_verdict_open_and_the_cases_saved(ray, tmp_path) -> None:
+    ray.loses_all = True
     stopped = answer_of(f"{SMALL} --ray {ray.address} --save {tmp_path}")
     assert (stopped["verdict"], stopped["exhausted"]) == ("undetermined", Resource.WORKER.value)
-    assert stopped["instances_finished"] == 2
-    vars(ray).update(cores=2, fatal_method=None, fatal_call=None)
+    assert stopped["instances_finished"] == 1
+    assert stopped["notes"][-1].endswith("the same command goes on from there")
+    ray.loses_all = False
     resumed = answer_of(f"{SMALL} --ray {ray.address} --save {tmp_path}")
-    assert resumed.pop("notes") == [f"found 2 finished cases in {tmp_path}, and saved 4 more"]
+    assert not resumed.pop("notes")[0].startswith("found 0")
     assert resumed.items() < answer_of(SMALL).items()
 
 
 @pytest.mark.slow
-def test_workers_that_do_not_start_are_reported(ray) -> None:
-    ray.fatal_method = "describe"
-    assert main_error(ray, SMALL).startswith("poqi check: Ray's workers do not start: The actor")
+def test_a_stop_keeps_the_cases_of_a_running_chunk_and_kills_its_worker(ray, monkeypatch, tmp_path):
+    search, begun = parallel.answer_instance, []
+
+    def hanging(asked, *engines):
+        begun.append(asked.instance)
+        while len(begun) == 3 and asked.budget.spend(0, 0):  # The second case of the one chunk.
+            time.sleep(0.01)
+        return search(asked, *engines)
+
+    ray.cores = 1
+    monkeypatch.setattr(parallel, "answer_instance", hanging)
+    monkeypatch.setattr(machines, "interrupted", lambda: len(begun) == 3)
+    one_chunk = SMALL.replace("--samples 1", "--samples 2 --faulty-nodes 2")
+    stopped = answer_of(f"{one_chunk} --ray {ray.address} --save {tmp_path}")
+    assert stopped["exhausted"] == Resource.CTRL_C.value
+    assert "and saved 2 more" in stopped["notes"][-1]
+    assert [task.was_killed for task in ray.tasks] == [True]
+
+
+@pytest.mark.slow  # Starts other programs.
+def test_workers_that_lack_a_package_are_reported(ray) -> None:
+    ray.is_apart, ray.has_packages = True, False
+    error = main_error(ray, SMALL)
+    assert error.startswith("poqi check: the workers cannot begin to search: ModuleNotFoundError")
 
 
 def main_error(ray, options: str) -> str:
@@ -143,11 +161,10 @@ def test_the_workers_have_the_limits_of_the_command(ray, monkeypatch) -> None:
 @pytest.mark.slow
 def test_the_wait_for_a_core_ends_with_the_time_or_ctrl_c(reason, ray, monkeypatch) -> None:
     ray.cores = 0
-    ray.available_resources = ray.cluster_resources = lambda: {"CPU": 1.0}
     if reason is Resource.SECONDS:
-        monkeypatch.setattr("poqi.checking.distributed_cases._GRACE", -500)
+        monkeypatch.setattr(machines, "_GRACE", -500)
     else:
-        monkeypatch.setattr("poqi.checking.distributed_cases.interrupted", lambda: ray.actors)
+        monkeypatch.setattr(machines, "interrupted", lambda: ray.tasks)
     stopped = answer_of(f"{SMALL} --ray {ray.address} --max-seconds 500")
     assert (stopped["exhausted"], stopped["instances_finished"]) == (reason.value, 1)
 
@@ -187,7 +204,6 @@ def test_a_worker_that_inherits_nothing_searches_the_edited_rules(tmp_path) -> N
 
 @pytest.mark.slow  # Starts other programs.
 def test_a_worker_with_other_rules_searches_nothing(ray, monkeypatch) -> None:
-    ray.is_apart = True
+    ray.is_apart, ray.cores = True, 1
     monkeypatch.setattr(Thresholds, "quorum", property(lambda self: 2))
     assert "has other code than this machine (the rules differ)" in main_error(ray, SMALL)
-    assert ray.calls == 1

@@ -1,18 +1,15 @@
 """Search chunks of instances in worker processes, and return the results in their order."""
 
-import multiprocessing
-import os
-import signal
-from collections.abc import Callable, Generator, Iterator, Sequence
-from contextlib import closing, suppress
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from contextlib import closing
 from dataclasses import replace
-from typing import Protocol, TypeAlias
+from itertools import takewhile
+from typing import NamedTuple, Protocol, TypeAlias
 
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.results.verdicts import InstanceResult
 from poqi_checker.progress import SharedProgress, WorkerProgress, report_progress
-from poqi_common.interrupt import interrupted
 from poqi_common.parallel import fork_context, in_order, tell_parent
 from poqi_common.resources import occupied_kibibytes
 
@@ -27,7 +24,7 @@ Keep: TypeAlias = Callable[[InstanceResult], None]
 
 
 class SearchStoppedError(Exception):
-    """Other machines will not send the next result, for this ``reason``."""
+    """The workers will not send the next result, for this ``reason``."""
 
     def __init__(self, reason: Resource) -> None:
         super().__init__(reason)
@@ -52,6 +49,51 @@ class Machines(Protocol):
         """
 
 
+class SearchedChunk(NamedTuple):
+    """The results of a chunk, and the number of workers among which the memory was divided."""
+
+    results: list[InstanceResult]
+    sharers: int
+
+
+Attempt: TypeAlias = Callable[[Iterator[int], int], Generator[SearchedChunk | None, None, None]]
+"""A function that searches the numbered chunks with so many workers; None is a killed worker."""
+
+
+def results_that_fit(
+    chunks: int, attempt: Attempt, workers: int
+) -> Generator[InstanceResult, None, None]:
+    """Yield the results of so many ``chunks``; repeat one that loses its worker, or lacks memory.
+
+    Nobody knows beforehand what a chunk needs.  So if its share of the memory is too small, the
+    running chunks are finished, and half as many workers go on.
+
+    Raises:
+        SearchStoppedError: a chunk has lost two workers.
+    """
+    finished: dict[int, list[InstanceResult]] = {}
+    lost: set[int] = set()
+    failed: list[int] = []
+    due = 0
+    while left := [index for index in range(due, chunks) if index not in finished]:
+        failed.clear()
+        with closing(attempt(takewhile(lambda _: not failed, left), workers)) as outcomes:
+            for outcome, index in zip(outcomes, left, strict=False):
+                if outcome is None:
+                    if index in lost:
+                        raise SearchStoppedError(Resource.WORKER)
+                    lost.add(index)
+                    failed.append(index)
+                elif outcome.sharers > 1 and outcome.results[-1].exhausted is Resource.MEMORY:
+                    workers = min(workers, outcome.sharers // 2)
+                    failed.append(index)
+                else:
+                    finished[index] = outcome.results
+                while due in finished:
+                    yield from finished.pop(due)
+                    due += 1
+
+
 def results_in_order(
     chunks: Sequence[Chunk],
     search: SearchOfChunk,
@@ -72,40 +114,50 @@ def results_in_order(
         workers: the most processes to use.
         tell: called periodically with the progress of the workers.
         keep: called in this process with each result, also while its chunk goes on.
-    """
-    workers = min(workers, len(chunks))
-    if workers < 2 or fork_context() is None:
-        for chunk in chunks:
-            for result in search(chunk, lambda: budget(1)):
-                if keep is not None:
-                    keep(result)
-                yield result
-        return
-    progress = SharedProgress(workers)
 
-    def search_chunk(index: int) -> list[InstanceResult]:
-        progress.reserve_part()
-        results = []
-        for result in _search_and_report(chunks[index], search, lambda: budget(workers)):
-            if keep is not None:
-                tell_parent(result)
-            results.append(result)
-        return results
+    Raises:
+        SearchStoppedError: a chunk has lost two workers.
+    """
 
     def hear(result: object) -> None:
-        assert keep is not None
         assert isinstance(result, InstanceResult)
-        keep(result)
+        if keep is not None:
+            keep(result)
 
-    def attend() -> None:
-        tell(progress.read())
-        if interrupted():
-            _interrupt_workers()
+    def search_here(some: Iterable[Chunk]) -> Iterator[InstanceResult]:
+        for chunk in some:
+            for result in search(chunk, lambda: budget(1)):
+                hear(result)
+                yield result
 
-    searched = in_order(search_chunk, range(len(chunks)), workers, meanwhile=attend, hear=hear)
-    with closing(searched):
-        for results in searched:
-            yield from results
+    def attempt(some: Iterator[int], processes: int) -> Generator[SearchedChunk | None, None, None]:
+        if processes < 2:
+            return (SearchedChunk([*search_here([chunks[index]])], 1) for index in some)
+        progress = SharedProgress(processes)
+
+        def search_chunk(index: int) -> SearchedChunk | None:
+            progress.reserve_part()
+            results = []
+            for result in _search_and_report(chunks[index], search, lambda: budget(processes)):
+                if keep is not None:
+                    tell_parent(result)
+                results.append(result)
+            return SearchedChunk(results, processes)
+
+        return in_order(
+            search_chunk,
+            some,
+            processes,
+            meanwhile=lambda: tell(progress.read()),
+            hear=hear,
+            if_killed=lambda: None,
+        )
+
+    workers = min(workers, len(chunks))
+    if workers < 2 or fork_context() is None:
+        yield from search_here(chunks)
+    else:
+        yield from results_that_fit(len(chunks), attempt, workers)
 
 
 def _search_and_report(
@@ -122,11 +174,3 @@ def _search_and_report(
         yield result
         finished_states += result.states
     report_progress(WorkerProgress(kibibytes=occupied_kibibytes()))
-
-
-def _interrupt_workers() -> None:
-    """Send SIGINT to the worker processes, so that they return their partial results."""
-    for process in multiprocessing.active_children():
-        if process.pid is not None:
-            with suppress(ProcessLookupError):
-                os.kill(process.pid, signal.SIGINT)

@@ -121,6 +121,11 @@ class CaseFolder:
         """How many cases of earlier commands have been used."""
         return len(self._used)
 
+    @property
+    def unsaved(self) -> int:
+        """How many finished cases are not written; after a search, their write has failed."""
+        return len(self._unwritten)
+
     def _open(self) -> None:
         self.path.mkdir(parents=True, exist_ok=True)
         if any(self.path.glob("part-*/search.json")):

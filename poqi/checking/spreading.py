@@ -1,0 +1,67 @@
+"""Which other machines search for a check: those of an executor, of ``--dask``, or of ``--ray``."""
+
+import sys
+from collections.abc import Callable, Iterator
+from concurrent.futures import Executor
+from contextlib import contextmanager
+from dataclasses import replace
+
+from poqi.checking.question_report import QuestionReport
+from poqi.checking.ray_address import find_cluster
+from poqi.checking.requests import CheckRequest, SearchSettings
+from poqi.checking.saving_notes import list_stops
+from poqi_checker.budget import Limits
+from poqi_checker.poqi_protocol.planner.machines import Machines
+from poqi_checker.question import Question
+
+
+@contextmanager
+def spreading(
+    request: CheckRequest, question: Question, limits: Limits, warn: Callable[[str], None]
+) -> Iterator[Limits]:
+    """Join the cluster that the request names, if any, and yield ``limits`` with its machines.
+
+    This process then forks no workers, as a fork could inherit a lock of the client's threads.
+
+    Raises:
+        CommandError: the cluster does not answer.
+    """
+    settings, alone = request.search, replace(limits, workers=1)
+    if request.executor is not None:
+        yield replace(alone, machines=_adapt(request.executor, settings))
+    elif request.dask is not None:
+        from poqi.checking.distributed_dask import joined
+
+        with joined(request.dask, warn) as executor:
+            yield replace(alone, machines=_adapt(executor, settings))
+    elif (cluster := find_cluster(request.ray)) is not None:
+        from poqi.checking.distributed import RayPartitions, connected
+        from poqi.checking.distributed_cases import RayMachines
+
+        with connected(cluster):
+            if question.engine == "fast":
+                yield replace(alone, partitions=RayPartitions(settings.max_memory))
+            else:
+                yield replace(alone, machines=RayMachines(settings.workers, settings.max_memory))
+    else:
+        yield limits
+
+
+def _adapt(executor: Executor, settings: SearchSettings) -> Machines:
+    # Avoid the import: if Dask is not loaded, the executor is none of its own.
+    dask = sys.modules.get("distributed")
+    if dask is not None and isinstance(executor, dask.Client):
+        executor = executor.get_executor()
+    if dask is not None and isinstance(executor, dask.cfexecutor.ClientExecutor):
+        from poqi.checking.distributed_dask import DaskMachines
+
+        return DaskMachines(executor, settings.workers, settings.max_memory)
+    return Machines(executor, settings.workers, settings.max_memory)
+
+
+def describe_spreading(report: QuestionReport, limits: Limits) -> list[str]:
+    """Return a note if other machines were named, and the check has ended without them."""
+    machines = limits.machines
+    if not isinstance(machines, Machines) or machines.has_spread or list_stops(report):
+        return []
+    return ["there were no cases to spread, so the check has run here, in one process"]
