@@ -241,7 +241,11 @@ class Mishaps:
         await self._lab.until(lambda: self._has_begun(epoch))
         other = self._most_advanced().number
         self.machines[member.number] = Machine(self._lab, member.number)
-        on_machine(member.number, member.start, other)
+        # The operator writes these files before the node exists, so no mishap of a node strikes.
+        fuses, self._fuses = self._fuses, []
+        on_machine(member.number, member.write_folder, other)
+        self._fuses = fuses
+        on_machine(member.number, self._lab.start, member.number)
 
 
 def _epoch_of(machine):

@@ -33,12 +33,16 @@ class NewMember:
         members[number : number + 1] = [self.node.member]
         self.change = json.encode(approved_change(lab, cluster, members, approving))
 
-    def start(self, other=0):
-        """Start the new node with the list of members known to the node ``other``."""
+    def write_folder(self, other):
+        """Write the new node's files, with the list of members known to the node ``other``."""
         folder, known = (self.lab.folder / f"node{one}" for one in (self.number, other))
         shutil.rmtree(folder, ignore_errors=True)
         write_node(folder, read_cluster(known), self.node)
         shutil.copy(known / "epochs.json", folder)
+
+    def start(self, other=0):
+        """Write the new node's files, and start it."""
+        self.write_folder(other)
         self.lab.start(self.number)
 
 
