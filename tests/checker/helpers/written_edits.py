@@ -1,0 +1,194 @@
+"""Write every edit of some simple kinds: the slips that the author of a repair makes.
+
+A *kind* is a function in :data:`KINDS`.  It gets each statement of each function of the rules as a
+:class:`Site`, and yields a :class:`Change` for each edit that it makes there.
+"""
+
+import ast
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from copy import deepcopy
+from inspect import unwrap
+from textwrap import indent
+from typing import NamedTuple
+
+import pytest
+
+from poqi_checker.poqi_protocol.results import cache
+from poqi_core.protocols import published
+from tests.checker.helpers.edited_functions import run_source
+
+VOTE = "ViewChange(node.id, node.state.view + 1, True, node.reward, _named_sample(node))"
+COMMIT = "Commit(node.id, own, own, node.state.view, node.reward, _named_sample(node))"
+
+
+class Site(NamedTuple):
+    """A ``statement`` in a ``function`` of the ``module``, and the ``message`` that edits send."""
+
+    module: ast.Module
+    function: ast.FunctionDef
+    statement: ast.stmt
+    message: str | None
+
+    @property
+    def text(self) -> str:
+        return ast.unparse(self.statement)
+
+    @property
+    def has_node(self) -> bool:
+        return _takes_node(self.function)
+
+    @property
+    def is_write(self) -> bool:
+        return self.text.startswith(("node.log =", "node.state =", "node.record_reward("))
+
+
+class Change(NamedTuple):
+    """The code that replaces a statement.
+
+    Attributes:
+        detail: what tells the change from others of its kind at the same statement.
+        line: a line that the unedited rules run where the change matters; None for the statement's.
+    """
+
+    code: str
+    detail: str = ""
+    line: int | None = None
+
+
+class Edit(NamedTuple):
+    """The new ``source`` of a ``function``, under a ``name`` such as ``on_commit:no-guard:2``."""
+
+    name: str
+    kind: str
+    function: str
+    line: int
+    source: str
+
+
+def _takes_node(function: ast.FunctionDef) -> bool:
+    return any(one.arg == "node" for one in function.args.args)
+
+
+def _list_functions(module: ast.Module) -> list[ast.FunctionDef]:
+    return [one for one in module.body if isinstance(one, ast.FunctionDef)]
+
+
+def _list_statements(function: ast.FunctionDef) -> list[ast.stmt]:
+    inner = (one for one in ast.walk(function) if isinstance(one, ast.stmt) and one is not function)
+    return sorted(inner, key=lambda one: (one.lineno, one.col_offset))
+
+
+def _send(message: str) -> str:
+    """Return code that sends ``message``; one with the node's ``own`` label must wait for that."""
+    guard = "if (own := node.label) is not None: " if " own," in message else ""
+    return f"{guard}node.send({message})"
+
+
+def drop_a_guard(site: Site) -> Iterator[Change]:
+    match site.statement:
+        case ast.If(body=[*_, ast.Return() as last], orelse=[]):
+            yield Change("pass", line=last.lineno)
+
+
+def drop_a_write(site: Site) -> Iterator[Change]:
+    """Drop a whole write, or one of its several fields."""
+    if site.is_write:
+        yield Change("pass")
+        fields = getattr(site.statement.value, "keywords", [])
+        for index, field in enumerate(fields if len(fields) > 1 else []):
+            shorter = deepcopy(site.statement)
+            del shorter.value.keywords[index]
+            yield Change(ast.unparse(shorter), field.arg)
+
+
+def answer_what_was_ignored(site: Site) -> Iterator[Change]:
+    """Send a message in place of a reason, also of one that a function without a node gives."""
+    answer = f"{_send(site.message or VOTE)}\nreturn None"
+    if site.has_node and site.text.startswith(("return Reason.", "return obstacle")):
+        yield Change(answer)
+    if site.text.startswith("reason = _reason_to_ignore("):
+        lines = {
+            ast.unparse(one): one.lineno
+            for function in _list_functions(site.module)
+            for one in ast.walk(function)
+            if not _takes_node(function) and isinstance(one, ast.Attribute)
+            if ast.unparse(one.value) == "Reason"
+        }
+        for reason, line in lines.items():
+            code = f"{site.text}\nif reason is {reason}:\n{indent(answer, '    ')}"
+            yield Change(code, reason.removeprefix("Reason."), line)
+
+
+def reset_a_field(site: Site) -> Iterator[Change]:
+    """Let a duplicate reset the votes, or a field of the log that its function names."""
+    if site.has_node and site.text == "return Reason.DUPLICATE":
+        named = {
+            one.attr
+            for one in ast.walk(site.function)
+            if isinstance(one, ast.Attribute) and ast.unparse(one.value) in ("log", "node.log")
+        }
+        for field in sorted({"objectors", *named} - {"_replace"}):
+            reset = f"node.log = node.log._replace({field}=EMPTY_LOG.{field})"
+            # ``step`` drops the new state if there is no output.
+            yield Change(f"node.applies(Clause.VOTE_LOG)\n{reset}\nreturn None", field)
+
+
+def send_one_more(site: Site) -> Iterator[Change]:
+    if site.text.startswith("node.applies("):
+        yield Change(f"{site.text}\n{_send(site.message or COMMIT)}")
+
+
+KINDS: dict[str, Callable[[Site], Iterator[Change]]] = {
+    "no-guard": drop_a_guard,
+    "no-write": drop_a_write,
+    "answers": answer_what_was_ignored,
+    "resets": reset_a_field,
+    "sends-more": send_one_more,
+}
+
+
+class _Replacer(ast.NodeTransformer):
+    def __init__(self, old: ast.stmt, code: str) -> None:
+        self._old, self._code = old, code
+
+    def visit(self, node: ast.AST):
+        return ast.parse(self._code).body if node is self._old else self.generic_visit(node)
+
+
+def write_edits(source: str, message: str | None = None, kinds=KINDS) -> Iterator[Edit]:
+    """Yield all edits of the rules in ``source``.  They send ``message``, or a vote or a commit."""
+    module = ast.parse(source)
+    for function in _list_functions(module):
+        for kind, make in kinds.items():
+            sites = (Site(module, function, one, message) for one in _list_statements(function))
+            found = [(place, list(make(site))) for place, site in enumerate(sites)]
+            for number, (place, changes) in enumerate((one for one in found if one[1]), 1):
+                for code, detail, line in changes:
+                    edited = deepcopy(function)
+                    old = _list_statements(edited)[place]
+                    name = ":".join(filter(None, (function.name, kind, str(number), detail)))
+                    text = ast.unparse(_Replacer(old, code).visit(edited))
+                    yield Edit(name, kind, function.name, line or old.lineno, f"{text}\n")
+
+
+@contextmanager
+def applied(edit: Edit) -> Iterator[None]:
+    """Let the rules of this process have ``edit`` within the block."""
+    names = dict(vars(published))
+    run_source(edit.source, names)
+    old, new = unwrap(getattr(published, edit.function)), unwrap(names[edit.function])
+    try:
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(old, "__code__", new.__code__)
+            # No result is kept on disk then, whose key would take longer than a small search.
+            patch.setattr(cache, "running_code", lambda: None)
+            _forget_results()
+            yield
+    finally:
+        _forget_results()
+
+
+def _forget_results() -> None:
+    published.decide_conflict.cache_clear()
+    cache.notice_edits()
