@@ -9,11 +9,13 @@ from poqi.certifying.certificates import (
     name_protocol,
 )
 from poqi.certifying.certification import (
+    AVERAGE,
     AttackScenario,
 )
 from poqi_core.version import format_fields
 from poqi_runner.guessing import guess
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.voting.premises import LIES_ARE_PROBABILITIES
 
 
 def format_json(
@@ -39,7 +41,11 @@ def format_json(
             "methods": [
                 {"method": name, "undetermined": figures}
                 if isinstance(figures, str)
-                else {"method": name, **_collect_fields(scenario, figures)}
+                else {
+                    "method": name,
+                    **_collect_fields(scenario, figures),
+                    **_state_assumption(name),
+                }
                 for name, figures in methods.items()
             ],
             "wrong_without_liars": float((~scenario.right_without_liars).mean()),
@@ -51,6 +57,11 @@ def format_json(
         },
         indent=1,
     )
+
+
+def _state_assumption(method: str) -> dict[str, str]:
+    """Return what a method assumes beyond the ``scope``, which is about the network."""
+    return {"assumption": LIES_ARE_PROBABILITIES} if method == AVERAGE else {}
 
 
 def _collect_fields(scenario: AttackScenario, figures: Certified) -> dict[str, object]:

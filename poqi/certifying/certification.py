@@ -53,6 +53,9 @@ PROFILES_TO_CERTIFY = ("paper", "hardened", "synchronous")
 ONLY_FOR_WITNESSES = "experiments"
 """The profile that ``poqi certify`` takes only with ``--witness``."""
 
+AVERAGE = "weighted average"
+"""The title of the baseline that averages the scores."""
+
 MOST_PLACEMENTS = 1000
 """Maximum number of choices of liars that are listed one by one."""
 
@@ -373,5 +376,5 @@ def certify_aggregations(scenario: AttackScenario) -> dict[str, Method]:
     weights = np.nan_to_num(accuracy_of_models(scenario.outputs.votes, truth, is_truth=True))
     return {
         "majority voting": scenario.margins.harm_of_majority,
-        "weighted average": partial(harm_of_average, scenario.outputs.vectors, weights, truth),
+        AVERAGE: partial(harm_of_average, scenario.outputs.vectors, weights, truth),
     }

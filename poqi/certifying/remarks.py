@@ -3,11 +3,11 @@
 from collections.abc import Iterator
 
 from poqi.certifying.certificates import Certificates, Certified
-from poqi.certifying.certification import AttackScenario
+from poqi.certifying.certification import AVERAGE, AttackScenario
 from poqi.certifying.whole_run import WholeRun
 from poqi_common.words import counted, inflected, joined, percent
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.voting.premises import describe_late_votes
+from poqi_runner.voting.premises import LIES_ARE_PROBABILITIES, describe_late_votes
 
 
 def remarks(certificates: Certificates, reading: LoadedAnswers) -> Iterator[str]:
@@ -50,6 +50,8 @@ def remarks(certificates: Certificates, reading: LoadedAnswers) -> Iterator[str]
         )
     if certificates.baselines:
         yield f"{joined([*certificates.baselines])}: every honest vote counts, as on one machine."
+    if AVERAGE in certificates.baselines:
+        yield f"{AVERAGE}: certified only if {LIES_ARE_PROBABILITIES}."
     rules = [title for title, row in certificates.rules.items() if isinstance(row, Certified)]
     if rules:
         yield (

@@ -70,7 +70,7 @@ def conduct_experiment(
     )
     for warning in warn_of_memory(first_labels, decide_without_liars(ensemble, design)):
         warn(warning)
-    advice = advise_on_liars(request, design, outputs.nodes, source_options)
+    advice = advise_on_liars(request, design, ensemble, source_options)
     return reading, replace(result, advice=advice, label_match=reading.label_match)
 
 

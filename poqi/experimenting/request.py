@@ -76,11 +76,10 @@ class ExperimentRequest:
         attackers = attackers_of([_load_item(item, load) for item in self.attacks])
         return Design(methods, attackers, placements=(), seeds=self.seeds)
 
-    def list_rules_in_files(self) -> list[str]:
-        """Return ``FILE.py:NAME`` for each method that is a rule from a file inside a protocol."""
-        named = [function for function in map(_find_function, self.methods) if function]
-        splits = ((*split_profile(function.file), function.name) for function in named)
-        return [f"{file}:{name}" for profile, file, name in splits if profile is not None]
+    def list_rules_in_files(self) -> list[str | None]:
+        """Return for each method ``FILE.py:NAME``, without its profile; None if it has no file."""
+        named = map(_find_function, self.methods)
+        return [one and f"{split_profile(one.file)[1]}:{one.name}" for one in named]
 
 
 def list_items(given: object) -> tuple[object, ...]:

@@ -117,3 +117,30 @@ def test_no_command_is_suggested_for_a_schema_in_memory(experiment):
     )
     schema = {"sample": "id", "model": "by", "answer": "said", "truth": "gold"}
     assert "liars=itertools.combinations" in experiment("long.csv", schema=schema).advice
+
+
+@pytest.mark.parametrize(
+    ("methods", "models", "liars", "profiles"),
+    [
+        ("hardened majority", 5, 2, ["synchronous"]),
+        ("hardened synchronous", 5, 2, ["synchronous"]),
+        ("hardened synchronous", 4, 1, ["hardened", "synchronous"]),
+        ("paper majority", 3, 1, ["synchronous"]),
+        ("hardened", 5, 2, []),
+        ("majority", 4, 2, []),
+        ("'hardened+my rules.py:second' 'synchronous+my rules.py:second'", 5, 2, ["synchronous"]),
+        ("'synchronous+my rules.py:first_sample'", 4, 1, ["synchronous"]),
+    ],
+)
+def test_each_suggested_command_gets_a_verdict(methods, models, liars, profiles, capsys):
+    with Path("my rules.py").open("a") as file:
+        file.write("\ndef first_sample(votes):\n    return votes[1, :1].repeat(votes.shape[1])")
+    nodes = ",".join([*NAMES, "old"][:models])
+    asked = f"experiment --outputs 'my votes.csv' --label-col gold --nodes {nodes} --samples 4"
+    asked += f" --methods {methods} --attacks colluding --liars {liars} --workers 1"
+    assert main(shlex.split(asked)) == 0
+    printed = capsys.readouterr().out
+    commands = re.findall(r"^  poqi (certify .*)$", printed, re.M)
+    assert [main(shlex.split(command)) for command in commands] == [0] * len(commands)
+    assert re.findall(r"--profile (\w+)", " ".join(commands)) == profiles
+    assert ("with --liars" in " ".join(printed.split())) == (not profiles)

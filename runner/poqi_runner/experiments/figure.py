@@ -19,7 +19,7 @@ import numpy as np
 from poqi_common.errors import install_hint
 from poqi_common.output import MARK
 from poqi_common.words import counted
-from poqi_runner.experiments.rows import ExperimentRow
+from poqi_runner.experiments.rows import ExperimentRow, state_assumptions
 from poqi_runner.voting.significance import interval_over_samples
 
 if TYPE_CHECKING:
@@ -137,7 +137,8 @@ def draw(rows: Sequence[ExperimentRow], samples: int) -> "Figure":
             axes.set_title(_wrap(attack, room), fontsize=_FONT_SIZE)
             if number % columns == 0:
                 axes.set_ylabel("accuracy in %")
-        legend_lines = _add_legend(figure, styles, _name_numbered_liars(rows), width)
+        notes = [_name_numbered_liars(rows), *state_assumptions(rows)]
+        legend_lines = _add_legend(figure, styles, notes, width)
         label_lines = max(map(_count_label_lines, figure.axes))
         figure.set_figheight(
             lines * (_PANEL_HEIGHT + _LINE_HEIGHT * (label_lines - 2)) + _LINE_HEIGHT * legend_lines
@@ -267,8 +268,10 @@ def _choose_range(rows: Sequence[ExperimentRow], samples: int) -> tuple[float, f
     return bottom, top
 
 
-def _add_legend(figure: "Figure", styles: dict[str, _Style], liars: str, width: float) -> int:
-    """Add the legend below the panels, with the ``liars`` as its title; return its lines."""
+def _add_legend(
+    figure: "Figure", styles: dict[str, _Style], notes: Sequence[str], width: float
+) -> int:
+    """Add the legend below the panels, with the ``notes`` as its title; return its lines."""
     from matplotlib.lines import Line2D
 
     entries = [(method, style.make_line()) for method, style in styles.items()]
@@ -287,8 +290,9 @@ def _add_legend(figure: "Figure", styles: dict[str, _Style], liars: str, width: 
     legend = figure.legend(
         handles, labels, loc="outside lower center", ncols=columns, columnspacing=1, frameon=False
     )
-    title = _wrap(liars, width - 0.3)
+    title = "\n".join(_wrap(note, width - 0.3) for note in notes if note)
     legend.set_title(title)
+    legend.get_title().set_multialignment("center")
     label_lines = ceil(sum(label.count("\n") + 1.25 for label in labels) / columns)
     return label_lines + len(title.splitlines()) + 1
 

@@ -14,7 +14,7 @@ from poqi_common.terminal import fitted
 from poqi_common.words import counted
 from poqi_runner.agreement.export import TABLES, Results, format_of, serialized
 from poqi_runner.experiments.figure import FIGURES, NEEDS_MATPLOTLIB, draw, rendered
-from poqi_runner.experiments.rows import ExperimentRow
+from poqi_runner.experiments.rows import ExperimentRow, state_assumptions
 from poqi_runner.experiments.schedule import Runs
 from poqi_runner.experiments.table import as_html, as_latex, as_markdown, as_text
 from poqi_runner.reading.label_match import LabelMatch
@@ -59,8 +59,8 @@ class Experiment:
         """Return a table with a row for each attack, number of liars and method.
 
         Its columns are ``method``, ``attack``, ``liars``, ``accuracy``, ``low``, ``high``,
-        ``varies``, ``differ``, ``certified``, ``difference``, ``p_value``, ``seeds`` and
-        ``faulty_nodes``.  ``docs/guide/experiments.md`` explains them.
+        ``varies``, ``differ``, ``certified``, ``difference``, ``p_value``, ``seeds``,
+        ``faulty_nodes`` and ``assumption``.  ``docs/guide/experiments.md`` explains them.
 
         Args:
             package: ``pandas`` or ``polars``.
@@ -126,6 +126,7 @@ class Experiment:
             "differ: samples on which honest nodes have different labels.",
             "certified: samples that stay right whatever these liars do; empty without a "
             "certificate.",
+            *state_assumptions(self.rows),
         ]
         if any(row.p_value is not None for row in self.rows):
             notes.append(

@@ -5,10 +5,12 @@ from itertools import product
 from statistics import mean
 from typing import NamedTuple, TypeAlias
 
+from poqi_common.words import joined
 from poqi_runner.experiments.design import Design, one_line
 from poqi_runner.experiments.measurement import Measurement
-from poqi_runner.experiments.methods import BaselineMethod
+from poqi_runner.experiments.methods import AnyMethod, BaselineMethod, find_protocol
 from poqi_runner.experiments.schedule import Runs
+from poqi_runner.voting.premises import LIES_ARE_PROBABILITIES, ROUNDS_ARE_KEPT
 from poqi_runner.voting.significance import (
     interval_over_samples,
     interval_over_seeds,
@@ -34,6 +36,7 @@ class ExperimentRow(NamedTuple):
         p_value: of the exact paired test of this difference, over the samples.
         seeds: the number of runs.
         faulty_nodes: the names of the liars, with commas between them.
+        assumption: what the method's certificate needs; empty if it needs nothing but these liars.
     """
 
     method: str
@@ -49,6 +52,7 @@ class ExperimentRow(NamedTuple):
     p_value: float | None
     seeds: int
     faulty_nodes: str
+    assumption: str = ""
 
 
 def rows_of(
@@ -66,9 +70,9 @@ def rows_of(
         else:
             low, high = interval_over_samples(accuracies[0], len(own[0].right))
         bound = certified.get((method.title, liars))
-        is_average = isinstance(method, BaselineMethod) and method.name == "weighted_average"
-        if is_average and any(run.has_large_lies for run in own):
-            bound = None  # Its certificate is for liars that send probabilities.
+        assumption = "" if bound is None else _assumption_of(method)
+        if assumption == LIES_ARE_PROBABILITIES and any(run.has_large_lies for run in own):
+            bound = None
         difference = p_value = None
         if method.title != first:
             difference, p_value = _comparison(own, runs[first, attacker.title, liars])
@@ -86,7 +90,24 @@ def rows_of(
             p_value=p_value,
             seeds=len(own),
             faulty_nodes=", ".join(one_line(names[node]) for node in liars),
+            assumption=assumption,
         )
+
+
+def _assumption_of(method: AnyMethod) -> str:
+    if isinstance(method, BaselineMethod) and method.name == "weighted_average":
+        return LIES_ARE_PROBABILITIES
+    protocol = find_protocol(method)
+    return ROUNDS_ARE_KEPT if protocol and protocol.readings.agree_on == "broadcast" else ""
+
+
+def state_assumptions(rows: Sequence[ExperimentRow]) -> list[str]:
+    """Return a sentence for each assumption of a certificate, to be printed with the figures."""
+    titles: dict[str, dict[str, None]] = {}
+    for row in rows:
+        if row.assumption:
+            titles.setdefault(row.assumption, {})[row.method] = None
+    return [f"{joined([*own])}: certified only if {what}." for what, own in titles.items()]
 
 
 def _comparison(own: Sequence[Measurement], first: Sequence[Measurement]) -> tuple[float, float]:

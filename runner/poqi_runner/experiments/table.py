@@ -16,7 +16,7 @@ from poqi_common.output import MARK
 from poqi_common.terminal import columns, fitted
 from poqi_common.words import counted, listed, percent, percent_at_least
 from poqi_runner.experiments.latex import escape_latex
-from poqi_runner.experiments.rows import ExperimentRow
+from poqi_runner.experiments.rows import ExperimentRow, state_assumptions
 
 _FIGURES = "accuracy", "95 % interval", "differ", "certified", "p"
 
@@ -119,6 +119,8 @@ def _list_latex_lines(
                 title = ""
             yield format_line(title, *figures[place])
     yield r"\bottomrule"
+    for sentence in state_assumptions(rows):  # The comments with the notes are not printed.
+        yield from span(sentence, r"\footnotesize ")
     yield r"\end{tabular}"
 
 

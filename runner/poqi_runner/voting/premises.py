@@ -14,3 +14,10 @@ def describe_late_votes(faults: int) -> str:
     if not faults:
         return "f = 0 tolerates no liar and no late vote"
     return f"{counted(faults, 'honest vote')} can come too late"
+
+
+LIES_ARE_PROBABILITIES = "liars send probabilities, and no larger scores"
+"""What the certificate of the weighted average assumes."""
+
+ROUNDS_ARE_KEPT = "messages arrive in lock-step rounds"
+"""What a certificate of the profile ``synchronous`` assumes."""
