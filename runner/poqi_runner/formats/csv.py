@@ -432,12 +432,13 @@ def read_text(path: Path, options: TableOptions, progress: FileProgress) -> Iter
         size = max(path.stat().st_size, 1)
         lines: Iterator[str] = text
         if not options.quotes:
-            lines = (line.replace('"', "") for line in lines)
             start = [line.replace('"', "") for line in start]
         if start and all(pairs_in(line) for line in start):
             yield Table(path, (column_of_objects("", [*map(pairs_in, lines)]),), has_names=False)
             return
         mark = {"\\t": "\t", None: None}.get(mark, mark) or separator(start, options.decimal, path)
+        if not options.quotes:
+            lines = (_without_outer_quotes(line, mark) for line in lines)
         if options.is_verbatim:
             # A blank after a separator belongs to its cell, unless the header has such blanks too.
             is_padded = mark == " " or f"{mark} " in "".join(start[:1])
@@ -451,6 +452,14 @@ def read_text(path: Path, options: TableOptions, progress: FileProgress) -> Iter
             text if lines is text and size in _LONG_AND_NARROW[0] else None,
         )
         yield table_of_rows(path, split_rows(lines, mark), options, source)
+
+
+def _without_outer_quotes(line: str, mark: str) -> str:
+    """Drop the quotation marks that would hold cells together; that of ``5" disk`` stays."""
+    cells = line.rstrip("\r\n").split(mark)
+    if not any(cell.lstrip().startswith('"') for cell in cells):
+        return line
+    return mark.join(cell.strip().strip('"') for cell in cells) + "\n"
 
 
 def lines_in(path: Path, encoding: str | None = None) -> list[str]:

@@ -163,7 +163,7 @@ class TableOptions(NamedTuple):
 
     Attributes:
         header: the index of the header row, not counting empty rows, or :data:`NO_HEADER`.
-        quotes: False if quotation marks do not protect separators, and are dropped.
+        quotes: False if quotation marks do not protect separators; those around cells are dropped.
         nrows: the number of leading samples that the user needs; None for all.
         use_of: tells by its name whether a column is needed as ``numbers``, as ``texts``, or not at
             all (""); None if the meaning of the columns is not known yet.

@@ -179,3 +179,11 @@ def test_only_a_whole_element_of_a_list_marks_a_gap():
 def test_a_list_of_names_loses_only_the_quotes_that_protect_a_name():
     Path("names.txt").write_text('"a, ""b"""\n5"" disk\n')
     assert lines_in(Path("names.txt")) == ['a, "b"', '5"" disk']
+
+
+@pytest.mark.parametrize("line", ["{},{},{}", '"{},{},{}"', '{},"{},{}"', '"""{}"",{},{}"'])
+def test_quotes_that_do_not_protect_cells_stay_inside_a_name(line):
+    rows = [("id", "ann", "bob"), ('5" disk', "a", "a"), ("tape", "b", "b")]
+    Path("votes.csv").write_text("".join(f"{line.format(*row)}\n" for row in rows))
+    vote = vote_on("votes.csv", schema={"sample": "id", "answer": "{model}", "quotes": False})
+    assert ([*vote.samples], [*vote.classes]) == (['5" disk', "tape"], ["a", "b"])
