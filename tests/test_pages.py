@@ -225,6 +225,20 @@ def test_the_page_of_tables_has_what_the_command_prints(tmp_path: Path, capsys) 
     assert few or tables in page
 
 
+@pytest.mark.slow  # Runs experiments.
+def test_the_page_of_tables_has_the_figures_of_every_attack(tmp_path: Path, capsys) -> None:
+    """Our own figures need all samples, so only a soak compares them; CI compares the rest."""
+    few = scaled(ci="--samples 2 --seeds 1 --workers 1", soak="").split()
+    assert main(["paper", "tables", "--all", *few, "--output", str(tmp_path)]) == 0
+    page = (ROOT / "docs" / "results" / "tables.md").read_text(encoding="utf-8")
+    with_figures = runpy.run_path(str(ROOT / "docs" / "attack_tables.py"))["with_figures"]
+    written = with_figures(page, capsys.readouterr().out)
+    if few:  # The columns of the last table depend on its figures.
+        last = "**Cifar-10: samples in %"
+        page, written = (re.sub(r"\d+\.\d+", "", text.split(last)[0]) for text in (page, written))
+    assert written == page, "regenerate them: python docs/attack_tables.py"
+
+
 PAGES = sorted(
     path.relative_to(ROOT).as_posix()
     for pattern in (

@@ -189,7 +189,22 @@ def _notes(
         )
         return
     yield "The networks are not the paper's.  docs/results/experiments.md says what reproduces."
+    if any(map(_have_nodes_differed, results)):
+        yield (
+            "In Table II, the paper has one figure for all nodes of PoQI.  Ours differ, because "
+            "our liar draws another label for each node, and the protocol then lets honest nodes "
+            "decide different labels."
+        )
     yield from _about_the_average(results)
+
+
+def _have_nodes_differed(result: DataSetResult) -> bool:
+    """Return whether the honest nodes of PoQI have different figures in a row of Table II."""
+    (row,) = (row for row in _rows(result.design) if row.published == AS_PUBLISHED)
+    return any(
+        len({*_format_nodes(result.runs(row, faulty))}) > 1
+        for faulty in filter(None, result.design.placements)
+    )
 
 
 def _explain_mark(result: DataSetResult) -> Iterator[str]:
@@ -273,12 +288,16 @@ def _tables_ii(
                     lines.append([row.title, "published", DATA_SETS[data_set], *cells])
             for result, faulty in runs:
                 if (len(result.nodes), len(faulty)) == (nodes, liars):
-                    shares = zip(*(run.by_node for run in result.runs(row, faulty)), strict=True)
-                    cells = _by_node((_percent([mean(its)]) for its in shares), nodes, faulty)
+                    cells = _by_node(_format_nodes(result.runs(row, faulty)), nodes, faulty)
                     here = result.mark("here", row, faulty)
                     lines.append([row.title, here, result.title, *cells])
         title = f"Table II: accuracy in % at each node, {counted(liars, 'liar')} of {nodes}"
         yield _Table(title + (", sending random outputs" if liars else ""), lines, 3)
+
+
+def _format_nodes(runs: Sequence[Measurement]) -> list[str]:
+    """Format the accuracy at each honest node, as the mean over the seeds."""
+    return [_percent([mean(its)]) for its in zip(*(run.by_node for run in runs), strict=True)]
 
 
 def _by_node(figures: Iterable[str], nodes: int, faulty: Sequence[int]) -> list[str]:

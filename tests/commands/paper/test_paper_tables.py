@@ -145,3 +145,14 @@ def test_the_published_figures_fit_each_other() -> None:
         for way, figures in block.items():
             assert len(figures) + len(faulty) == len(NETWORKS)
             assert faulty or set(figures) == {TABLE_I[way][cifar10]}
+
+
+@pytest.mark.slow  # Runs experiments.
+@pytest.mark.parametrize(("samples", "do_differ"), [(2, False), (100, True)])
+def test_a_note_says_why_the_nodes_differ_if_they_do(samples, do_differ, tmp_path, capsys) -> None:
+    assert main(f"paper tables --samples {samples} --workers 1 --output {tmp_path}".split()) == 0
+    page = capsys.readouterr().out
+    rows = [line.split("|") for line in page.partition("Table II")[2].splitlines()]
+    ours = [row[4:] for row in rows if [*map(str.strip, row[1:3])] == ["PoQI", "here"]]
+    assert any(len({*map(str.strip, row)} - {"", "-"}) > 1 for row in ours) == do_differ
+    assert ("Ours differ, because" in " ".join(page.split())) == do_differ
