@@ -22,7 +22,7 @@ from dataclasses import replace
 from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from traceback import walk_tb
+from traceback import extract_tb, walk_tb
 from typing import NamedTuple
 
 from poqi_checker.budget import Budget
@@ -54,7 +54,7 @@ OUTCOMES = SAME, NOT_FINISHED, RAISED, DIFFERING = "same", "not finished", "rais
 WORK = 80_000
 """The judge's work for one case; the unedited rules need at most a third of it."""
 
-SECONDS = 20
+SECONDS = 12
 """The CPU time of the checker's methods in one case, against hangs."""
 
 ABSTRACTED = "heard", "rewards"
@@ -223,9 +223,10 @@ def try_case(question: Question, *, with_all_methods: bool = True) -> Trial:
     except (TooLargeError, _LateError):
         return Trial(name, NOT_FINISHED, "the judge" if judged is None else "the checker")
     except Exception as error:
-        if not _is_from_a_rule(error):
-            raise
-        return Trial(name, RAISED, repr(error))
+        if _is_from_a_rule(error):
+            return Trial(name, RAISED, repr(error))
+        place = extract_tb(error.__traceback__)[-1]
+        return Trial(name, DIFFERING, f"{error!r} in {Path(place.filename).name}:{place.lineno}")
     return Trial(name, DIFFERING if differences else SAME, "; ".join(differences))
 
 
@@ -272,7 +273,7 @@ def list_edits_of_repair(source: str) -> list[Edit]:
 
 def run_with_repair(folder: Path, *words: str, **options) -> subprocess.CompletedProcess[str]:
     """Run Python with these ``words``, and with the repaired core in ``folder``."""
-    environment = {**os.environ, "PYTHONPATH": str(Path(__file__).parents[3])}
+    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(filter(None, sys.path))}
     command = [sys.executable, *words]
     return subprocess.run(command, cwd=folder, env=environment, text=True, check=False, **options)
 

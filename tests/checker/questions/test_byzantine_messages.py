@@ -1,17 +1,25 @@
-"""The checker lets Byzantine nodes send every type of message.
+"""The checker lets Byzantine nodes send every type of message, with every value of its fields.
 
-Without one of the types, the checker could miss a violation.
+Without one of these lies, the checker could miss a violation.
 """
 
+from dataclasses import replace
+from pathlib import Path
 from typing import get_args
 
 import pytest
 
-from poqi_checker.instance import parse_patterns
+from poqi_checker.instance import Instance, parse_patterns
+from poqi_checker.poqi_protocol.adversary import byzantine
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
 from poqi_checker.question import Question
-from poqi_core.messages.message_types import EvidenceMessage, LabelMessage, Relay
-from poqi_core.readings import PROFILES
+from poqi_core.messages.events import Received
+from poqi_core.messages.message_types import EvidenceMessage, LabelMessage, Prepare, Relay
+from poqi_core.readings import PAPER, PROFILES
+from tests.changed_cores import run_with
+from tests.checker.helpers.echo_repair import copy_with_repair
+from tests.checker.helpers.partial_answers import asked
+from tests.checker.helpers.typed_lies import list_typed_lies
 
 
 @pytest.mark.parametrize(
@@ -28,3 +36,57 @@ def test_a_liar_sends_every_kind_of_message(profile: str, kinds: tuple[type, ...
     instance = question.instance(parse_patterns("?AAB"))
     sent = {type(one.received.message) for one in byzantine_messages(instance)}
     assert sent == set(kinds)
+
+
+def has_right_author(case: Instance, lie: Received) -> bool:
+    """Return whether a node can send ``lie`` in its own name, or relay it as the primary's."""
+    message = lie.message
+    if not hasattr(message, "primary"):
+        return message.node == lie.sender
+    is_primarys = message.primary == case.config.primary(message.view)
+    return is_primarys and (message.primary == lie.sender or isinstance(message, Prepare))
+
+
+def list_lies(case: Instance) -> set[Received]:
+    return {one.received for one in byzantine_messages(case)}
+
+
+CASES = {
+    "one liar": asked(case="?AAB"),
+    "two liars": asked(case="A??B", views=2, start_view=1),
+    "named samples": asked(readings=replace(PAPER, name_sample="yes"), case="AB?A,AA?A", views=2),
+    "one label": asked(case="AAB?,ABB?", views=2, adversary_labels=1),
+}
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_the_lies_are_those_that_the_types_of_messages_allow(name: str) -> None:
+    (case,) = CASES[name].instances()
+    assert list_lies(case) == {lie for lie in list_typed_lies(case) if has_right_author(case, lie)}
+
+
+def test_lies_have_each_quote_if_the_rules_may_heed_it(monkeypatch) -> None:
+    monkeypatch.setattr(byzantine, "may_heed_quotes", lambda _: True)
+    (case,) = CASES["two liars"].instances()
+    typed = list_typed_lies(case, byzantine.QUOTED_REWARDS)
+    assert list_lies(case) == {lie for lie in typed if has_right_author(case, lie)}
+
+
+def test_lies_have_false_authors_if_the_rules_heed_them(monkeypatch) -> None:
+    """Left out is only a message whose primary is neither its sender nor that of its view."""
+    monkeypatch.setattr(byzantine, "ignores_impostors", lambda _: False)
+    (case,) = CASES["two liars"].instances()
+    assert list_lies(case) == {
+        lie
+        for lie in list_typed_lies(case)
+        if getattr(lie.message, "primary", lie.sender)
+        in (lie.sender, case.config.primary(lie.message.view))
+    }
+
+
+@pytest.mark.slow  # Starts Python with an edited copy of the core.
+def test_the_lies_follow_the_new_types_of_a_repair(tmp_path: Path) -> None:
+    copy_with_repair(tmp_path)
+    test = f"{__file__}::{test_the_lies_are_those_that_the_types_of_messages_allow.__name__}"
+    ended = run_with(tmp_path, "pytest", "-q", "-p", "no:cacheprovider", test, "-k", "two")
+    assert ended.status == 0, ended.out
