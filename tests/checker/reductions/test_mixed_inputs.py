@@ -13,7 +13,9 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
+from poqi_checker.poqi_protocol.assumptions.quotes import may_heed_quotes
 from poqi_checker.poqi_protocol.monolithic.abstract_steps import AbstractSteps
+from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.vacuity import by_bounds
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
@@ -31,6 +33,7 @@ from tests.checker.helpers.edit_trials import reach_plainly
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.round_sets import reach_by_round_sets
+from tests.checker.helpers.unsafe_edits import before_counting, harmless
 from tests.checker.reductions.test_state_sets import case_of
 from tests.soaking import seed_range
 
@@ -88,7 +91,7 @@ def test_validity_is_vacuous_only_if_each_sample_has_all_labels(case, is_vacuous
     assert (vacuity is not None) == is_vacuous
 
 
-# Labels and properties
+# Labels, properties and edits
 
 
 @pytest.mark.parametrize("has_order", [False, True], ids=["pairwise", "mixed"])
@@ -111,6 +114,19 @@ def test_each_case_is_a_listed_one_with_renamed_labels(has_order: bool) -> None:
 def test_a_label_that_liars_lack_gets_cases_of_its_own() -> None:
     question = asked("unanimity", PAPER, 3, 0, byzantine=(0,), views=1, adversary_labels=1)
     assert verdict_of(replace(question, engine="full")) is Verdict.VIOLATED
+
+
+def test_signed_messages_are_seen_if_only_one_property_reads_them() -> None:
+    question = asked("participation,agreement", PAPER, 4, 1, "AABB", engine="full", views=2)
+    assert verdict_of(question) is Verdict.VIOLATED
+
+
+@pytest.mark.slow  # Tests edited rules.
+def test_liars_vary_a_quote_that_only_one_of_the_edits_reads(monkeypatch) -> None:
+    harmless(monkeypatch)
+    before_counting(monkeypatch, "commit", "if message.reward == 77:\n    _decide(node, 0)")
+    notice_edits()
+    assert may_heed_quotes(asked().config)
 
 
 # Nodes
