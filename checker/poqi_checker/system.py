@@ -138,6 +138,12 @@ class System(ABC, Generic[State, Event, Message, Shown]):
     Otherwise a search calls it twice with the same arguments, and compares the results.
     """
 
+    may_rest_while_resending = False
+    """True if a run can end although steps remain that leave the state of their process as it is.
+
+    Such a step, like a resend, is then a transition only if it sends or shows something new.
+    """
+
     @property
     @abstractmethod
     def processes(self) -> Sequence[int]:
@@ -179,7 +185,8 @@ class System(ABC, Generic[State, Event, Message, Shown]):
         have no effect until the process enters another stage, such as the next view
         (:meth:`stage`).
 
-        An :class:`Outcome` counts as a transition, even if the state stays the same.
+        An :class:`Outcome` counts as a transition, even if the state stays the same, unless
+        :attr:`may_rest_while_resending`.
         """
 
     def name(self, process: int) -> str:

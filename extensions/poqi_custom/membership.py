@@ -196,6 +196,7 @@ class ChangingMembers(System[MemberState, Event, Message, SettledSample]):
     """
 
     is_deterministic = True  # The core is pure.
+    may_rest_while_resending = True
 
     def __init__(self, change: MembersChange) -> None:
         self.change = change

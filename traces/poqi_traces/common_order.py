@@ -39,7 +39,8 @@ def find_disorder(run: Run, *, is_deadlock: bool = False) -> str | None:
 
     - samples and timers come before the messages of their round;
     - a message reaches all its recipients before the next one arrives, and a lie is for all nodes;
-    - the messages of an honest sender arrive in the next round, in the order of sending;
+    - the messages of an honest sender arrive in the next round, in the order of sending, and equal
+      ones only once;
     - a node handles the messages that were too early as soon as it can, oldest first.
 
     The run may leave out an honest message that all recipients would ignore.  A node beyond the
@@ -97,7 +98,11 @@ class _Audit:
         """Take the step, and note what it sends and what must wait."""
         node, event, number = delivery
         outputs = self._execution.perform(delivery).outputs
-        self._mail[number + 1, node] += [one for one in outputs if isinstance(one, Send)]
+        mail = self._mail[number + 1, node]
+        for send in (one for one in outputs if isinstance(one, Send)):
+            served = {to for one in mail if one.message == send.message for to in one.recipients}
+            if left := tuple(to for to in send.recipients if to not in served):
+                mail.append(Send(left, send.message))
         held = self._held[node]
         if not waits(outputs):
             held[:] = [one for one in held if one != event and not self._ignores(node, one)]

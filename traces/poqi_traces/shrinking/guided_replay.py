@@ -12,11 +12,12 @@ from poqi_core.messages.events import BallotTimeOut, Crash, Event, Received, Sam
 from poqi_core.messages.message_content import with_value
 from poqi_core.messages.message_types import ACCEPTING, Message, Relay
 from poqi_core.messages.prediction import Batch, label_of
-from poqi_core.node.step_outputs import Output, Send
+from poqi_core.node.step_outputs import Send
 from poqi_core.protocols.running_timers import time_out
 from poqi_core.runs.lock_step_rounds import waits
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery, Run
+from poqi_traces.effects import has_effect
 from poqi_traces.poqi_run import PoqiRun
 
 
@@ -37,10 +38,6 @@ def kind_of(sender: int, message: Message) -> tuple[object, ...]:
     about = message.prediction if isinstance(message, Relay) else message
     places = (getattr(about, name, None) for name in ("node", "sample", "view", "ballot"))
     return sender, type(message), *places
-
-
-def _sends(outputs: Iterable[Output]) -> bool:
-    return any(isinstance(output, Send) for output in outputs)
 
 
 class GuidedReplay:
@@ -136,7 +133,7 @@ class GuidedReplay:
                     continue
                 self._spend()
                 after, outputs = run.effect(delivery)
-                if after != state or isinstance(event, Crash) or _sends(outputs):
+                if has_effect(state, after, outputs) or isinstance(event, Crash):
                     yield delivery
                 elif waits(outputs):
                     self._left.append(one)
@@ -147,8 +144,7 @@ class GuidedReplay:
         return ()
 
     def _has_effect(self, delivery: Delivery) -> bool:
-        after, outputs = self._run.effect(delivery)
-        return _sends(outputs) or after != self._run.states[delivery.node]
+        return has_effect(self._run.states[delivery.node], *self._run.effect(delivery))
 
     def adapted(self, planned: Delivery) -> Event | None:
         """Return what takes the place of a planned event; None if its message was not sent."""

@@ -8,7 +8,8 @@ has three kinds of moves:
 - begin the next round, once all honest messages of this one have arrived.
 
 A message that is too early for a node waits there, also a lie.  The node handles it as soon as it
-can, oldest first.  Every such run is also a run of the network ``rounds``.
+can, oldest first.  Equal messages of one round arrive once.  Every such run is also a run of the
+network ``rounds``.
 
 Random runs (:mod:`.ordered_runs`) and the search (:mod:`..monolithic.ordered_search`) choose the
 moves.  States and events are their numbers in the rules.  A *place* is an index into the honest
@@ -156,7 +157,8 @@ class OrderedRounds:
             nodes[place] = reaction.node
             first += reaction.steps[:1]
             later += reaction.steps[1:]
-            sent += reaction.sent
+            for packet in reaction.sent:
+                sent += _without_repeats(packet, sent)
         sent.sort(key=attrgetter("sender"))
         return Move(World(tuple(nodes), world.due, tuple(sent)), first + later)
 
@@ -182,3 +184,12 @@ class OrderedRounds:
         event = rules.events.number(Received(sender, send.message))
         places = tuple(at for at, node in enumerate(self._honest) if node in send.recipients)
         return Packet(sender, event, places, rules.packets.number((sender, send)))
+
+
+def _without_repeats(packet: Packet, sent: Sequence[Packet]) -> list[Packet]:
+    """Return ``packet`` for the places that no equal one is ``sent`` to; none if that is none."""
+    equal = [one for one in sent if one.event == packet.event]
+    if not equal:
+        return [packet]
+    places = tuple(at for at in packet.places if not any(at in one.places for one in equal))
+    return [packet._replace(places=places)] if places else []

@@ -31,6 +31,7 @@ from poqi_core.properties import Property
 from poqi_core.runs.lock_step_rounds import RoundRules
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.common_order import find_disorder
+from poqi_traces.effects import has_effect
 
 _CHANCE = 0.15
 """How likely a lie that is timed by chance comes before the next move."""
@@ -40,7 +41,7 @@ _NOISE = 0, 0, 0, 0.05, 0.2
 
 
 class _Timing(Enum):
-    """When the liars send a lie, once it would change a node."""
+    """When the liars send a lie, once it would have an effect."""
 
     NEVER = auto()
     AT_ONCE = auto()
@@ -170,7 +171,7 @@ class _Liars:
                     or (timing is _Timing.WHEN_APART and are_apart)
                     or (timing is _Timing.BY_CHANCE and (is_at_rest or random.random() < _CHANCE))
                 )
-                if lies and is_due and self._changes_a_node(world, lies[-1]):
+                if lies and is_due and self._counts(world, lies[-1]):
                     return lies.pop()
         return None
 
@@ -183,8 +184,10 @@ class _Liars:
             form, labels, min(view + random.randrange(2), instance.last_view), sample
         )
 
-    def _changes_a_node(self, world: World, lie: int) -> bool:
-        return any(self._rounds.rules.changes(node.state, lie) for node in world.nodes)
+    def _counts(self, world: World, lie: int) -> bool:
+        rules, states = self._rounds.rules, self._rounds.rules.states.values
+        effects = ((node.state, rules.effect(node.state, lie)) for node in world.nodes)
+        return any(has_effect(states[at], states[one.state], one.outputs) for at, one in effects)
 
     def _draw_plan(self, view: int, sample: int) -> Iterator[_PlannedLie]:
         instance, random = self._instance, self._random

@@ -24,6 +24,7 @@ from poqi_core.node.state import NodeState, finished
 from poqi_core.node.step_outputs import IgnoredEvent, Send
 from poqi_core.protocols.running_timers import collection_timer, time_out
 from poqi_core.runs.possible_events import ExecutedStep
+from poqi_traces.effects import is_only_answered
 
 _KINDS = (*LABEL_MESSAGES, *EVIDENCE_MESSAGES, Relay)
 
@@ -121,6 +122,8 @@ class _PhasedRun:
         for node in self._nodes:
             while self._turn(node, [one.event for one in self._execution.pending(node)]):
                 pass
+            for event in self._list_only_answered(node):
+                self._deliver(node, event)
             for delivery in list(self._execution.pending(node)):  # Only the end of the round.
                 self._deliver(node, delivery.event)
         has_moved = len(self._player.deliveries) > before
@@ -129,6 +132,13 @@ class _PhasedRun:
         self._player.next_round()
         self._adversary.end_round()
         return has_moved or self._adversary.relent(self._states)
+
+    def _list_only_answered(self, node: int) -> list[Event]:
+        """Return the due events that only make a node record something; no round waits for them."""
+        rounds, state = self._execution.rounds, self._states[node]
+        assert rounds is not None
+        due = (event for recipient, event, _ in rounds.due() if recipient == node)
+        return [event for event in due if is_only_answered(state, *rounds.effect(node, event))]
 
     def _judge(self) -> None:
         self._player.judge()

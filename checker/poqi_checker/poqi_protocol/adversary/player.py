@@ -15,12 +15,13 @@ from poqi_core.history import Record
 from poqi_core.messages.events import Crash, Event, Received, Sample
 from poqi_core.messages.prediction import Batch
 from poqi_core.node.state import NodeState
-from poqi_core.node.step_outputs import Output, Send
+from poqi_core.node.step_outputs import Output
 from poqi_core.properties import Property
 from poqi_core.runs.endless_runs import violation_in_the_end
 from poqi_core.runs.possible_events import ExecutedStep, Execution
 from poqi_core.runs.run import Delivery, Run
 from poqi_core.step import step
+from poqi_traces.effects import has_effect
 
 Result: TypeAlias = tuple[NodeState, tuple[Output, ...]]
 """What ``step`` returns."""
@@ -146,9 +147,8 @@ class Player:
         """
         execution, (after, outputs) = self.execution, effect
         before = execution.states[node]
-        if after is before or after == before:
-            if not (isinstance(event, Crash) or any(isinstance(one, Send) for one in outputs)):
-                return None
+        if not (has_effect(before, after, outputs) or isinstance(event, Crash)):
+            return None
         delivery = Delivery(node, event, self.round)
         if self.is_cut_off or not execution.run.is_within_limits(before):
             return None

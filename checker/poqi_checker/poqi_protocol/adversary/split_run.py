@@ -22,6 +22,7 @@ from poqi_core.protocols.rules import penalised
 from poqi_core.protocols.running_timers import time_out
 from poqi_core.runs.run import Delivery
 from poqi_core.step import step
+from poqi_traces.effects import has_effect
 
 Scores: TypeAlias = Callable[[int, int], Prediction]
 """``(sample, node)`` -> what the node's model answers; samples count from the attack's first."""
@@ -183,7 +184,7 @@ class SplitRun:
         """Return the timer of each node, unless a message of an honest node has an effect now."""
         config, states = self._config, self._states
         if not config.has_timers or any(
-            step(config, state, event)[0] != state
+            has_effect(state, *step(config, state, event))
             for node, state in states.items()
             for event in arriving[node]
             if event.sender in states

@@ -14,6 +14,7 @@ from poqi_core.messages.events import Received
 from poqi_core.messages.message_content import MessageContent, content_of
 from poqi_core.messages.message_types import PASSED_ON
 from poqi_core.step import step
+from poqi_traces.effects import has_effect
 
 
 def impostures(
@@ -39,7 +40,7 @@ def ignores_impostors(config: Config) -> bool:
             if isinstance(event, Received) and (content := content_of(event.message)) is not None:
                 sender, sample = random.choice(walk.peers), config.named(state.sample)
                 for false in impostures(content, sender, walk.config, state.view, sample):
-                    if step(walk.config, state, false)[0] != state:
+                    if has_effect(state, *step(walk.config, state, false)):
                         return False
             walk.state, _ = step(walk.config, state, event)
         return True

@@ -23,6 +23,7 @@ from poqi_core.node.state import NodeState, finished, initial
 from poqi_core.node.step_outputs import AppliedRule, Output
 from poqi_core.protocols.running_timers import collection_timer, time_out
 from poqi_core.step import step
+from poqi_traces.effects import results_in
 
 _EVENTS, _IN_A_WALK = 4000, 25
 """The number of random events in a tree, and in each of its walks."""
@@ -36,7 +37,7 @@ _POSITIONS = "view", "opened", "sample", "prediction"
 
 
 class NodeStep(NamedTuple):
-    """An event that changes a node.
+    """An event that changes a node, or a message that the node only answers.
 
     Attributes:
         parent: the index of the step that has led to ``before``; None for an initial state.
@@ -89,7 +90,8 @@ class _Tree:
                 after, outputs = step(config, before, event)
             except Exception:  # If a run gets here, the search reports that.
                 continue
-            if after != before:
+            # A timer that only resends has nothing that a test could vary.
+            if after != before or (isinstance(event, Received) and results_in(outputs)):
                 walk.move_to(after)
                 latest = self._add(NodeStep(latest, before, event, after, outputs, ()), walk)
 

@@ -17,6 +17,7 @@ from poqi_core.messages.message_types import LabelMessage, PrePrepare, view_of
 from poqi_core.messages.prediction import Label
 from poqi_core.node.state import initial
 from poqi_core.step import step
+from poqi_traces.effects import has_effect
 
 
 def proposal_for(config: Config, view: int, label: Label, sample: int) -> Received:
@@ -37,7 +38,7 @@ def move_to_view(config: Config, lie: Received, view: int) -> Received:
 @until_edited
 @lru_cache
 def heeds_other_views(config: Config) -> bool:
-    """Return whether a proposal of an earlier or a later view changes a validator."""
+    """Return whether a proposal of an earlier or a later view has an effect on a validator."""
     if config.uses_evidence:
         return False
     config, now = replace(config, keep_early=False), config.nodes
@@ -45,7 +46,7 @@ def heeds_other_views(config: Config) -> bool:
     try:
         state, _ = step(config, initial(config, config.primary(now + 1), now), Sample(0, 0))
         return any(
-            step(config, state, proposal_for(config, view, label, 0))[0] != state
+            has_effect(state, *step(config, state, proposal_for(config, view, label, 0)))
             for view, label in product(others, (0, 1))
         )
     except Exception:  # An edited rule has raised it.  A run with these proposals reports that.

@@ -21,6 +21,7 @@ from poqi_core.messages.message_types import LABEL_MESSAGES, view_of
 from poqi_core.node.state import NodeState, initial
 from poqi_core.node.step_outputs import Decided, Output, Rejected, Send
 from poqi_core.step import step
+from poqi_traces.effects import has_effect
 
 
 @cached_on_disk
@@ -39,8 +40,9 @@ def _acts_as_in_view_0(walk: Walk, random: Random) -> bool:
         return False
     for event in walk.events():
         before = walk.state
-        if random.random() < 0.1 and step(walk.config, before, walk.elsewhere())[0] != before:
-            return False
+        if random.random() < 0.1:
+            if has_effect(before, *step(walk.config, before, walk.elsewhere())):
+                return False
         walk.state, outputs = step(walk.config, before, event)
         if not other.acts_alike(event, before, walk.state, outputs):
             return False
@@ -89,10 +91,11 @@ class _CopyInView0:
         self, event: Event, before: NodeState, after: NodeState, outputs: Sequence[Output]
     ) -> bool:
         """Return whether the copy reacts to ``event`` as the node did."""
+        counts = has_effect(before, after, outputs)
         if _view_in(event, self._view) != self._view:
-            return after == before
+            return not counts
         translated, content = self._translated(event)
-        if after == before:
+        if not counts:
             return not self._handle(translated)
         if isinstance(event, Received) and event.sender == before.node:
             content = None  # The engine counts a node's own message before those that wait.

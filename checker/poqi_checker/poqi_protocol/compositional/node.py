@@ -16,7 +16,6 @@ from typing import NamedTuple, TypeAlias
 
 from poqi_checker.budget import check_budget
 from poqi_checker.poqi_protocol.assumptions.added_messages import contents, message_of
-from poqi_checker.poqi_protocol.assumptions.effects import results_in
 from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.config import Config
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut
@@ -27,6 +26,7 @@ from poqi_core.node.counted_messages import Tally
 from poqi_core.node.state import NodeState, initial
 from poqi_core.node.step_outputs import Decided, Output, Send
 from poqi_core.step import step
+from poqi_traces.effects import has_effect, results_in
 
 _PRIMARY = 0
 """The node number of the primary of view 0, the only view that is simulated."""
@@ -303,7 +303,7 @@ class _Tabulation:
         """Run the protocol's ``step`` on ``event``; return None if it has no effect."""
         check_budget()
         after, outputs = step(self._config, state, event)
-        if after == state and not results_in(outputs):
+        if not has_effect(state, after, outputs):
             return None
         return _Reaction(self._with_lowest_senders(after), outputs)
 

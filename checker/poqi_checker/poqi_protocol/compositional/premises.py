@@ -19,7 +19,7 @@ from typing import NamedTuple
 
 from poqi_checker.budget import check_budget
 from poqi_checker.poqi_protocol.assumptions.added_messages import contents, message_of
-from poqi_checker.poqi_protocol.assumptions.effects import results_in
+from poqi_checker.poqi_protocol.assumptions.answers import ONLY_ANSWERS
 from poqi_checker.poqi_protocol.assumptions.sampling import LABELS
 from poqi_checker.poqi_protocol.compositional.node import (
     EndlessViewError,
@@ -41,8 +41,9 @@ from poqi_core.messages.message_types import LABEL_MESSAGES, Commit, view_of
 from poqi_core.messages.prediction import Label
 from poqi_core.misbehaviour import without_reward
 from poqi_core.node.state import NodeState, finished, initial
-from poqi_core.node.step_outputs import IgnoredEvent, Output, Send
+from poqi_core.node.step_outputs import Output, Send
 from poqi_core.step import step
+from poqi_traces.effects import has_effect, results_in
 
 MOST_NODES, MOST_SAMPLES = 10, 3
 """A larger question is checked with these numbers, at which the check takes some seconds."""
@@ -183,8 +184,10 @@ class _Check:
         check_budget()
         results = list[Output]()
         for event in events:
-            state, outputs = step(self._config, state, event)
-            results += results_in(outputs)
+            before, (state, outputs) = state, step(self._config, state, event)
+            if found := results_in(outputs):
+                _require(state != before, ONLY_ANSWERS)
+                results += found
         return _Walked(state, tuple(results))
 
     def _successors(self, start: NodeState, label: Label) -> Iterator[NodeState]:
@@ -254,6 +257,10 @@ class _Check:
         _require(
             only_counts(state, *counted),
             "a threshold depends on the number of a node, its view, its label or its past",
+        )
+        _require(
+            self._walk(counted.state, events[-2:-1]) == (counted.state, ()),
+            "a node reacts to the same message twice",
         )
         return self._walk(counted.state, events[-1:])
 
@@ -373,7 +380,7 @@ class _Check:
         counted = list[Event]()
         for number, event in enumerate(events):
             after, outputs = step(self._config, state, event)
-            if after is not state or not isinstance(outputs[0], IgnoredEvent):
+            if has_effect(state, after, outputs):
                 if not only_counts(state, after, outputs):
                     return _Counted(state, counted, number)
                 counted.append(event)

@@ -13,6 +13,7 @@ from poqi_core.properties import Property
 from poqi_core.runs.lock_step_rounds import waits
 from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Delivery, Run
+from poqi_traces.effects import has_effect
 
 MOST_REPLAYS = 20
 """The number of failed replays after which the ``composed`` engine gives up on a property.
@@ -124,7 +125,7 @@ class _Replay:
         if self._execution.why_impossible(delivery) is not None:
             return _Now.LATER
         after, outputs = self._execution.effect(delivery)
-        if after != state:
+        if has_effect(state, after, outputs):
             return _Now.YES
         return _Now.LATER if waits(outputs) else _Now.NEVER
 

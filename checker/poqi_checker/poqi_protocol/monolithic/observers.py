@@ -4,7 +4,7 @@ The properties themselves are in ``poqi_core/properties.py``.  A new property ne
 unless it depends on an output type missing from :data:`OBSERVED_OUTPUTS`.
 """
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Hashable, Iterable, Sequence
 from typing import NamedTuple, Protocol
 
 from poqi_checker.instance import Instance
@@ -35,10 +35,44 @@ OBSERVED_OUTPUTS: tuple[type[Output], ...] = (
 
 
 class Facts(NamedTuple):
-    """What properties need to know about a step: some outputs, and the node's state afterwards."""
+    """What properties need to know about a step: some outputs, and the node's state afterwards.
+
+    Attributes:
+        can_recur: True if the step has left the state as it was, so that it can happen again.
+    """
 
     outputs: tuple[Output, ...]
     after: NodeState
+    can_recur: bool = False
+
+
+class Recorder:
+    """Extends records with these ``facets``, and keeps them finite.
+
+    Edited rules may decide again and again without a change of state.  Once a record shows such a
+    repeat, further steps of that kind add nothing to it.
+
+    Attributes:
+        is_abridged: True if a record lacks a result for that reason.  No property then holds, and a
+            violation counts only if its run replays.
+    """
+
+    def __init__(self, facets: Facet) -> None:
+        self._facets = facets
+        self.is_abridged = False
+
+    def extend(self, record: Record, facts: Facts) -> Record:
+        """Return ``record`` after a step with these ``facts``."""
+        longer = extend_record(record, facts.outputs, facts.after, self._facets)
+        if facts.can_recur and longer != record and any(map(_has_repeat, record)):
+            self.is_abridged = True
+            return record
+        return longer
+
+
+def _has_repeat(entries: Sequence[Hashable]) -> bool:
+    """Return whether two entries of one part of a record are about the same sample or view."""
+    return len({one[0] if isinstance(one, tuple) else one for one in entries}) < len(entries)
 
 
 def observed_outputs(
@@ -85,6 +119,7 @@ class RecordObserver:
         """What the records have beside the decisions."""
         for entry in properties:
             self.facets |= entry.facets
+        self.recorder = Recorder(self.facets)
 
     @property
     def properties(self) -> Sequence[str]:
@@ -97,7 +132,7 @@ class RecordObserver:
 
     def observe(self, seen: Record, shown: Facts) -> Record:
         """Return the record ``seen``, extended by the outputs of one step."""
-        return extend_record(seen, shown.outputs, shown.after, self.facets)
+        return self.recorder.extend(seen, shown)
 
     def broken(self, seen: Sequence[Record], *, stuck: bool) -> Sequence[str]:
         """Return the names of the properties that the honest nodes violate.

@@ -9,7 +9,6 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from poqi_checker.budget import count_work
-from poqi_checker.poqi_protocol.assumptions.effects import results_in
 from poqi_core.config import Config
 from poqi_core.messages.events import Event, Received
 from poqi_core.messages.message_types import Commit, Prepare
@@ -17,6 +16,7 @@ from poqi_core.messages.prediction import Label, label_of
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Output
 from poqi_core.step import step
+from poqi_traces.effects import results_in
 
 _WORK_OF_A_STEP = 10
 

@@ -1,7 +1,8 @@
 """Test on random events what the searches of all nodes together assume of the protocol's code.
 
 - Searches skip an event that a node has ignored, forever or until its next view, sample or ballot.
-  The test delivers such events anyway, and the node must still do nothing.
+  The test delivers such events anyway, and the node must still do nothing.  With edited rules, the
+  plain search does not rely on this.
 - Searches defer the votes (prepares and commits) of faulty nodes until they can complete a quorum.
   The test checks that a vote has no effect before that.
 - Searches keep only the number of the signers of a certificate.
@@ -16,7 +17,6 @@ from random import Random
 
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors
-from poqi_checker.poqi_protocol.assumptions.effects import results_in
 from poqi_checker.poqi_protocol.assumptions.node_steps import list_node_steps, list_tested_configs
 from poqi_checker.poqi_protocol.assumptions.quotes import may_heed_quotes
 from poqi_checker.poqi_protocol.assumptions.sampling import (
@@ -40,13 +40,14 @@ from poqi_core.config import Config
 from poqi_core.messages.events import Received
 from poqi_core.node.step_outputs import Output
 from poqi_core.step import step
+from poqi_traces.effects import has_effect, results_in
 
 _EVER = 10**6
 """A bound on views and ballots that is too high to be reached in this test."""
 
 
 def may_skip_ignored(config: Config) -> bool:
-    """Return whether a search in rounds may skip what a node ignores; never with edited rules."""
+    """Return whether the plain search may skip what a node ignores; never with edited rules."""
     return not edited_rules(config.readings.agree_on) and ignored_events_have_no_effect(config)
 
 
@@ -70,7 +71,7 @@ def _skips_no_lie_in_rare_states(config: Config) -> bool:
         is_same_stage = system.stage(node, before) == system.stage(node, after)
         for lie in one.probes:
             with suppress(Exception):  # If a run gets here, the search reports that.
-                if step(config, after, lie)[0] == after:
+                if not has_effect(after, *step(config, after, lie)):
                     continue
                 was_ignored = system.ignores_until_next_stage(step(config, before, lie)[1][0])
                 is_elsewhere = system.slot(PossibleEvent(lie, None)) not in slots
@@ -97,18 +98,18 @@ def _ignores_repeated_events(as_lie: ChangeOfEvent, walk: Walk, random: Random) 
     A stage of None means that the event must be ignored forever.
     """
 
-    def has_effect(possible: PossibleEvent) -> bool:
+    def counts(possible: PossibleEvent) -> bool:
         return isinstance(system.step(node, walk.state, possible), Outcome)
 
     for event in walk.events():
         stage, slots = system.stage(node, walk.state), system.slots(node, walk.state)
         again = [possible for when, possible in ignored if when in (None, stage)]
-        if again and has_effect(random.choice(again)):
+        if again and counts(random.choice(again)):
             return False
         # Searches skip messages for other views, ballots and samples, so these must have no effect.
         elsewhere = PossibleEvent(as_lie(walk.elsewhere(), random), None)
         if slots is None or system.slot(elsewhere) not in slots:
-            if has_effect(elsewhere):
+            if counts(elsewhere):
                 return False
         possible = PossibleEvent(as_lie(event, random), None)
         answer = system.step(node, walk.state, possible)

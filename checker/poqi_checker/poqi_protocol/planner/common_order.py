@@ -216,6 +216,11 @@ class _Sweep:
         if Status.UNFINISHED in findings.values():
             reason = "the search met a deadlock that no trace in rounds can show"
             return PropertyResult(entry.name, Verdict.UNDETERMINED, method=method, reason=reason)
+        for found in findings.values():
+            if found.is_reason:
+                return PropertyResult(
+                    entry.name, Verdict.UNDETERMINED, method=method, reason=found.value
+                )
         is_whole = self._finished == len(self._cases)
         if is_whole and Status.BEYOND not in findings.values():
             return holds(entry, findings, method)

@@ -27,7 +27,6 @@ from poqi_checker.poqi_protocol.adversary.player import (
 from poqi_checker.poqi_protocol.adversary.simulation import run_of
 from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_checker.poqi_protocol.monolithic.node_events import SharedRules
-from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
 from poqi_checker.poqi_protocol.monolithic.state_sets import StateSetSearch
 from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
 from poqi_checker.poqi_protocol.planner.cross_check import (
@@ -135,7 +134,6 @@ class _TracedRuns:
             return
         rounds = with_true_symmetry(in_rounds(self._question))
         if rounds.instances_count <= MOST_INSTANCES:
-            ignored_events_have_no_effect(rounds.config)  # Its work depends on the cache.
             with collector_paused(), budget.turn(budget.work.done + WORK):
                 self._search(rounds, budget)
 

@@ -1,4 +1,4 @@
-"""When an event *counts*: the one definition for all searches, premise tests and random runs.
+"""When an event *counts*: one definition for searches, premise tests, random runs and shrinking.
 
 An event counts if it changes the node's state, or makes the node send or record something.  It is
 *only answered* if it counts and leaves the state as it is, so that it can count again and again.
@@ -24,3 +24,8 @@ def has_effect(before: NodeState, after: NodeState, outputs: Sequence[Output]) -
         if not isinstance(output, _REMARKS):
             return True
     return after is not before and after != before
+
+
+def is_only_answered(before: NodeState, after: NodeState, outputs: Sequence[Output]) -> bool:
+    """Return whether such an event counts, although it leaves the state as it is."""
+    return after == before and has_effect(before, after, outputs)

@@ -1,0 +1,253 @@
+"""A message counts if a node only answers it, or only records something, in every method."""
+
+from dataclasses import replace
+from random import Random
+
+import pytest
+
+from poqi_checker.answer import answer
+from poqi_checker.budget import Budget, Limits
+from poqi_checker.poqi_protocol.adversary.inputs import Inputs
+from poqi_checker.poqi_protocol.adversary.phases import Adversary, play_by_phases
+from poqi_checker.poqi_protocol.adversary.player import Player
+from poqi_checker.poqi_protocol.adversary.simulation import random_run
+from poqi_checker.poqi_protocol.adversary.uniform import play_uniformly
+from poqi_checker.poqi_protocol.assumptions.answers import notes_what_it_answers
+from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors
+from poqi_checker.poqi_protocol.assumptions.other_views import heeds_other_views
+from poqi_checker.poqi_protocol.assumptions.timers import find_omitted_timer
+from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
+from poqi_checker.poqi_protocol.compositional.independence import views_are_independent
+from poqi_checker.poqi_protocol.compositional.premises import meets_premises
+from poqi_checker.poqi_protocol.monolithic import premises, rounds
+from poqi_checker.poqi_protocol.monolithic.abstract_engine import AbstractEngine
+from poqi_checker.poqi_protocol.monolithic.engine import explore
+from poqi_checker.poqi_protocol.monolithic.ordered_search import OrderedSearch
+from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
+from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
+from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.poqi_protocol.results.counterexamples import violates
+from poqi_checker.poqi_protocol.results.verdicts import Finding, Status
+from poqi_checker.question import Question
+from poqi_checker.verdict import Verdict
+from poqi_core.protocols import hardened, published
+from poqi_core.readings import HARDENED, PAPER
+from poqi_core.runs.faults_and_networks import NONE, SILENCE
+from poqi_core.runs.run import Run
+from tests.checker.helpers.edited_functions import edit
+from tests.checker.helpers.partial_answers import asked
+from tests.checker.helpers.unsafe_edits import harmless
+from tests.selection import as_slow
+
+MAJORITY = replace(PAPER, quorum="majority")
+
+COMMITS = "node.send(Commit(node.id, {0}, {0}, node.state.view, node.reward))"
+DECIDES = "node.emit(Decided(node.state.sample, {}, node.state.view, DecisionRule.CONSENSUS))"
+NO_PRIMARY = "on_prediction", "Reason.NOT_FOR_THIS_NODE"
+LATER_VIEW = "isinstance(message, Commit) and reason is Reason.EARLY"
+BEFORE_HANDLERS = "on_message", "    if isinstance(message, PrePrepare) and"
+
+ANSWERS = {
+    "ignored": (*NO_PRIMARY, COMMITS.format("message.prediction")),
+    "repeated": ("on_commit", "return obstacle", f"return {COMMITS.format('final_label')}"),
+    "early": (
+        *BEFORE_HANDLERS,
+        f"    if {LATER_VIEW}: return {COMMITS.format('message.final')}\n{BEFORE_HANDLERS[1]}",
+    ),
+    "recorded": (*NO_PRIMARY, DECIDES.format("message.prediction")),
+}
+"""With each of these edits, a lie that changes no state makes a node decide the liar's label."""
+
+SEARCHES = {
+    "sets": {"network": "rounds"},
+    "abstract": {"network": "rounds", "abstract": ("heard",)},
+    "full": {"engine": "full"},
+    "reduced": {"engine": "reduced"},
+    "reduced in rounds": {"network": "rounds", "engine": "reduced"},
+    "ordered": {"network": "ordered"},
+}
+
+
+@pytest.fixture(autouse=True)
+def _forget_edits(monkeypatch):
+    yield
+    monkeypatch.undo()
+    notice_edits()
+
+
+def change(monkeypatch, *one: str, module=published) -> None:
+    edit(monkeypatch, module, *one)
+    notice_edits()
+
+
+def small(name: str = "decided-validity", **options) -> Question:
+    return asked(name, MAJORITY, 3, 1, "AA?", **{"views": 1, "adversary_labels": 2} | options)
+
+
+def search(question: Question) -> Finding:
+    """Return the finding of one search, without the random runs that a check would add."""
+    (case,), (entry,) = question.instances(), question.properties
+    budget = Budget(seconds=300)
+    if question.is_ordered:
+        ordered = OrderedSearch([case], [entry])
+        ordered.explore(budget)
+        found = ordered.violations.get(entry.name)
+        return ordered.list_findings(entry)[case] if found is None else found[1]
+    if question.engine != "auto":
+        (result,) = explore(question, case, [[entry]], budget, {})
+        return result.findings[entry.name]
+    engine = AbstractEngine(question.abstract, [case]) if question.abstract else StateSetEngine()
+    return engine.answer(case, [entry], budget).findings[entry.name]
+
+
+def assert_violated(question: Question) -> None:
+    found = search(question)
+    assert isinstance(found, Run), found
+    assert violates(found, question.properties[0])
+
+
+def list_searches(*quick: str) -> list:
+    """Return the options of each search; only those that are named are in the default run."""
+    marks = {name: () if name in quick else pytest.mark.slow for name in SEARCHES}
+    return [pytest.param(options, id=name, marks=marks[name]) for name, options in SEARCHES.items()]
+
+
+@pytest.mark.parametrize("options", list_searches("sets"))
+def test_without_an_answer_no_node_decides_the_liars_label(options) -> None:
+    assert search(small(**options)) is Status.HOLDS
+
+
+@pytest.mark.parametrize("options", list_searches("sets"))
+@pytest.mark.parametrize("kind", ["ignored", *as_slow("repeated", "recorded")])
+def test_each_search_follows_a_node_that_only_answers(kind: str, options, monkeypatch) -> None:
+    change(monkeypatch, *ANSWERS[kind])
+    assert_violated(small(**options))
+
+
+@pytest.mark.parametrize("name", ["sets", *as_slow("abstract", "full")])
+def test_the_plain_search_trusts_no_test_of_what_edited_rules_ignore(name, monkeypatch) -> None:
+    change(monkeypatch, *ANSWERS["early"])
+    monkeypatch.setattr(premises, "ignored_events_have_no_effect", lambda _: True)
+    assert_violated(small(views=2, **SEARCHES[name]))
+
+
+@pytest.mark.parametrize("options", list_searches("full"))
+def test_a_search_ends_and_says_why_if_a_node_records_without_end(options, monkeypatch) -> None:
+    change(monkeypatch, *NO_PRIMARY, DECIDES.format(0))
+    assert search(small(**options)) is Status.RECORDS_AGAIN
+    assert_violated(small("integrity", **options))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("network", ["rounds", "ordered"])
+def test_the_answer_names_a_node_that_records_without_end(network: str, monkeypatch) -> None:
+    change(monkeypatch, *NO_PRIMARY, DECIDES.format(0))
+    (result,) = answer(small(network=network), Limits(workers=1, seconds=300)).results
+    assert (result.verdict, result.reason) == (Verdict.UNDETERMINED, Status.RECORDS_AGAIN.value)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("network", ["asynchronous", "rounds", "ordered"])
+@pytest.mark.parametrize("kind", ["ignored", "recorded"])
+def test_random_runs_follow_a_node_that_only_answers(kind: str, network: str, monkeypatch) -> None:
+    change(monkeypatch, *ANSWERS[kind])
+    question = small(network=network)
+    assert any(random_run(question, 0, number).violated for number in range(500))
+
+
+def play_planned(player: Player, case, random: Random) -> None:
+    play_by_phases(player, Adversary(case, Inputs(case, random, has_batches=False), random))
+
+
+@pytest.mark.parametrize("play", [play_uniformly, play_planned])
+@pytest.mark.parametrize("network", ["asynchronous", "rounds"])
+@pytest.mark.parametrize("act", [COMMITS, DECIDES], ids=["sends", "records"])
+def test_a_random_run_delivers_an_honest_message_that_is_only_answered(
+    act: str, network: str, play, monkeypatch
+) -> None:
+    answers = f"    return {act.format(1)}\n    own = node.prediction"
+    change(monkeypatch, "on_preprepare", "    own = node.prediction", answers)
+    question = asked("decided-validity", MAJORITY, 3, 1, "AAA", network=network, fault=NONE)
+    (case,) = question.instances()
+    player = Player(case.run(network, ()), question.properties)
+    play(player, case, Random(0))
+    assert player.result().violated == {"decided-validity"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ANSWERS)
+def test_the_search_by_views_steps_aside_and_says_why(kind: str, monkeypatch) -> None:
+    change(monkeypatch, *ANSWERS[kind])
+    config = small().config
+    assert "without a change of its state" in obstacle_in_rules(config)
+    assert not meets_premises(config)
+
+
+@pytest.mark.slow
+def test_the_shipped_rules_note_what_they_answer() -> None:
+    for readings in PAPER, replace(PAPER, other_view="vote", timeout="vote", decide="obey"):
+        assert notes_what_it_answers(asked(readings=readings, samples=2).config)
+
+
+@pytest.mark.slow
+def test_a_harmless_edit_keeps_the_search_by_views(monkeypatch) -> None:
+    harmless(monkeypatch)
+    notice_edits()
+    assert obstacle_in_rules(asked().config) is None
+
+
+OBJECTS = "node.send(ViewChange(node.id, node.state.view + 1, True, node.reward))"
+OUT_OF_TURN = "isinstance(message, PrePrepare) and sender != node.config.primary(message.view)"
+
+
+@pytest.mark.parametrize(
+    ("one", "is_noticed"),
+    [
+        (ANSWERS["early"], lambda case: not ignored_events_have_no_effect(case.config)),
+        (ANSWERS["early"], lambda case: not views_are_independent(case.config)),
+        (
+            ("on_other_view", "_misplaced(node.state, message.view)", OBJECTS),
+            lambda case: heeds_other_views(case.config),
+        ),
+        (
+            ("on_message", "    assert", f"    if {OUT_OF_TURN}: return {OBJECTS}\n    assert"),
+            lambda case: not ignores_impostors(case.config),
+        ),
+        *as_slow((("on_timer", "Reason.NOT_BINDING", OBJECTS), find_omitted_timer)),
+    ],
+    ids=["ignored events", "independent views", "other views", "impostors", "timers"],
+)
+def test_the_tests_of_premises_notice_an_answer(one, is_noticed, monkeypatch) -> None:
+    (case,) = small().instances()
+    assert not is_noticed(case)
+    change(monkeypatch, *one)
+    assert is_noticed(case)
+
+
+# Deadlocks and endless runs
+
+
+@pytest.mark.parametrize("engine", ["full", "reduced"])
+def test_the_resends_of_hardened_hide_no_deadlock(engine: str) -> None:
+    options = {"fault": SILENCE, "ballots": 2, "network": "asynchronous", "engine": engine}
+    assert_violated(asked("termination", HARDENED, 3, 1, "AA?", **options))
+
+
+def in_ballots(**options) -> Question:
+    options = {"network": "rounds", "engine": "full", "fault": NONE} | options
+    return asked("termination", HARDENED, 2, 0, "AA", **options)
+
+
+def test_termination_does_not_hold_of_an_endless_exchange_in_ballots(monkeypatch) -> None:
+    assert search(in_ballots()) is Status.HOLDS
+    old = "    log = node.state.ballots"
+    echo = "    return node.send(SignedPrediction(node.id, 0, 0), only=message.node)\n"
+    change(monkeypatch, "_on_signed_prediction", old, echo + old, module=hardened)
+    assert search(in_ballots()) is Status.BEYOND
+
+
+@pytest.mark.slow
+def test_the_resends_of_hardened_are_no_endless_exchange(monkeypatch) -> None:
+    monkeypatch.setattr(rounds, "edited_rules", lambda _: ("an edit",))
+    for options in {}, {"network": "lossy", "losses": 2, "ballots": 4}:
+        assert search(in_ballots(**options)) is Status.HOLDS
