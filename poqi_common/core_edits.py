@@ -15,7 +15,9 @@ core, and then makes it the shipped one (:mod:`poqi_common.shipping`)::
 import dataclasses
 import gc
 import json
+import os
 import sys
+import threading
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 from importlib import import_module
@@ -79,9 +81,11 @@ def edited_rules(agree_on: str | None = None) -> tuple[str, ...]:
     With the reading ``agree_on`` of a protocol, the files that only others run are left out.  The
     core is compared once, and again only after one of its objects was replaced.
     """
-    if not _compare_core().is_current():
-        _compare_core.cache_clear()
-    return tuple(edit for edit in _compare_core().edits if is_run_by(edit, agree_on))
+    with _comparing:
+        if not _compare_core().is_current():
+            _compare_core.cache_clear()
+        edits = _compare_core().edits
+    return tuple(edit for edit in edits if is_run_by(edit, agree_on))
 
 
 def is_run_by(edit: str, agree_on: str | None) -> bool:
@@ -197,6 +201,19 @@ class _Comparison:
 @cache
 def _compare_core() -> _Comparison:
     return _Comparison()
+
+
+_comparing = threading.RLock()
+"""Lets one thread compare the core, while the others wait for its result."""
+
+
+def _renew_lock() -> None:
+    global _comparing
+    _comparing = threading.RLock()
+
+
+if hasattr(os, "register_at_fork"):  # The thread that holds the lock does not exist in a child.
+    os.register_at_fork(after_in_child=_renew_lock)
 
 
 class _ModuleFingerprint(Fingerprint):

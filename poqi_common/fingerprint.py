@@ -164,7 +164,7 @@ class Fingerprint:
             yield name[0].lstrip("_"), name[1]
             return
         yield name, cls.__bases__, _refusal_of(cls)
-        members = dict(vars(cls))
+        members = vars(cls).copy()
         if issubclass(cls, Enum):
             yield tuple(cls.__members__.items())
             members = {key: member for key, member in members.items() if key not in cls.__members__}
@@ -231,12 +231,12 @@ def _parts_of_instance(value: object) -> Iterator[object]:
     if isinstance(value, Enum):
         yield value.name, value.value
     elif isinstance(value, tuple | list):
-        yield from value
+        yield from tuple(value)  # Copies, as another thread can change a container meanwhile.
     elif isinstance(value, Mapping):
-        yield from value.items()
+        yield from dict(value).items()
     elif dataclasses.is_dataclass(value):
         yield from (getattr(value, field.name, MISSING_NAME) for field in dataclasses.fields(value))
-        for name in getattr(value, "__dict__", ()):
+        for name in tuple(getattr(value, "__dict__", ())):
             if not isinstance(getattr(type(value), name, None), cached_property):
                 yield name
     elif isinstance(value, property):

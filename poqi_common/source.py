@@ -145,8 +145,13 @@ def is_of_python(member: object) -> bool:
     if not isinstance(function, types.FunctionType):
         return False
     home = str(function.__globals__.get("__name__")).partition(".")[0]
-    is_generated = function.__code__.co_qualname.startswith("__create_fn__.")
-    return is_generated or home in sys.stdlib_module_names or home.startswith("namedtuple_")
+    return is_generated(function) or home in sys.stdlib_module_names
+
+
+def is_generated(function: types.FunctionType) -> bool:
+    """Return whether ``function`` was generated for a data class or a named tuple."""
+    is_of_tuple = str(function.__globals__.get("__name__")).startswith("namedtuple_")
+    return is_of_tuple or function.__code__.co_qualname.startswith("__create_fn__.")
 
 
 def is_reserved(name: str) -> bool:
@@ -166,7 +171,8 @@ def check_plain(cls: type, *allowed: str) -> None:
     for base in cls.__mro__:
         if base in (object, tuple, Enum, Generic):
             continue
-        for name, member in vars(base).items():
+        # A copy, as Python adds members when another thread pickles a record or asks for its hints.
+        for name, member in vars(base).copy().items():
             is_special = name.startswith("__") or name in ("_replace", "_make")
             is_method = callable(member) or hasattr(member, "__get__")
             is_slot = isinstance(member, types.GetSetDescriptorType)

@@ -10,6 +10,8 @@ import re
 import shutil
 import subprocess
 import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -235,3 +237,37 @@ def test_a_new_version_number_is_no_edit(name, value, is_shipped, site: Path) ->
 def test_a_module_that_cannot_be_imported_is_an_edit(site: Path) -> None:
     (site / "poqi_core/ledger.py").unlink()
     assert not is_shipped_in(site)
+
+
+def test_threads_that_ask_at_once_share_one_comparison(monkeypatch) -> None:
+    """The first thread waits within its comparison, until a second one has had time to begin."""
+    read, begun, second = core_edits.read_shipped_digests, [], threading.Event()
+
+    def read_slowly():
+        begun.append(threading.current_thread())
+        if len(begun) > 1:
+            second.set()
+        second.wait(0.2)
+        return read()
+
+    monkeypatch.setattr(core_edits, "read_shipped_digests", read_slowly)
+    monkeypatch.setattr(rules, "EARNED", 2)
+    core_edits._compare_core.cache_clear()
+    with ThreadPoolExecutor(5) as threads:
+        answers = list(threads.map(edited_rules, [None] * 5))
+    assert (len(begun), answers) == (1, [(RULES,)] * 5)
+
+
+def test_a_class_may_get_a_member_while_it_is_examined() -> None:
+    """Python adds one when another thread asks for the type hints, or pickles an instance."""
+
+    class Intruder:
+        def __getattr__(self, name: str) -> object:
+            Record.added = None
+            raise AttributeError(name)
+
+    class Record:
+        first, last = Intruder(), None
+
+    source.check_plain(Record)
+    assert "added" in vars(Record)
