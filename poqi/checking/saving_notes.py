@@ -50,6 +50,8 @@ def noting_saved_cases(folder: CaseFolder | None) -> Iterator[None]:
 def describe_saving(report: QuestionReport, folder: CaseFolder | None) -> list[str]:
     """Return the note for a check with this ``folder``, or for a long one without any."""
     stops = list_stops(report)
+    if folder is not None and folder.obstacle is not None:
+        return [folder.obstacle]
     if folder is not None:
         note = (
             f"found {counted(folder.found, 'finished case')} in {folder.path}, and saved "

@@ -26,6 +26,7 @@ from poqi_core.config import ConfigError
 from poqi_core.protocols.rules import Thresholds
 from poqi_core.readings import HARDENED, PAPER, PROFILES, with_changes
 from poqi_core.runs.faults_and_networks import CRASH, FAULTS, SILENCE
+from poqi_core.version import __version__
 from tests.checker.helpers.random_questions import random_readings
 from tests.soaking import seed_range
 
@@ -319,10 +320,29 @@ def test_the_order_of_the_properties_does_not_matter(tmp_path) -> None:
     assert check(replace(SMALL, properties=SMALL.properties[::-1]), tmp_path)[1].found == 6
 
 
-def test_another_checker_is_refused(monkeypatch, tmp_path) -> None:
-    CaseFolder(tmp_path, SMALL, pytest.fail)
-    monkeypatch.setattr(cache, "_CHECKER", "another")
-    assert "(PoQI's checker differs)" in refusal(SMALL, tmp_path)
+def test_after_an_upgrade_the_check_starts_again_and_keeps_the_files(monkeypatch, tmp_path) -> None:
+    @dataclass(frozen=True)
+    class Later(Question):
+        option: int = 0
+
+    check(SMALL, tmp_path)
+    before, warnings = files_in(tmp_path), []
+    later = Later(**{field.name: getattr(SMALL, field.name) for field in fields(SMALL)})
+    with monkeypatch.context() as patch:
+        patch.setattr(cache, "_CHECKER", "another")
+        patch.setattr(saved_cases, "__version__", "99.0")
+        assert "(views is 1 there, and 2 here)" in refusal(replace(later, views=2), tmp_path)
+        folder = check(later, tmp_path, warnings.append)[1]
+        assert (folder.found, folder.added) == (0, 6)
+        assert check(later, tmp_path)[1].found == 6
+    assert [f"PoQI {__version__}, so the check starts again" in one for one in warnings] == [True]
+    assert before.items() < files_in(tmp_path).items()
+    assert check(SMALL, tmp_path)[1].found == 6
+
+
+def test_a_refusal_says_that_ray_chooses_an_engine(tmp_path) -> None:
+    CaseFolder(tmp_path, Question(3, 1), pytest.fail)
+    assert "ray chooses fast" in refusal(Question(3, 1, engine="fast"), tmp_path)
 
 
 @pytest.mark.slow
@@ -342,7 +362,7 @@ class Limit:
     most = 0
 
     def judge(self, records, predicted):
-        return None if self.most < 9 else pytest.fail("never")
+        return None if self.most < 9 else self.most
 
 
 def judge(most, records, predicted):

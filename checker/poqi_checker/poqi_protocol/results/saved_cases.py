@@ -3,6 +3,7 @@
 A file ``cases-*.json`` has the description of its check (:mod:`.check_identity`), the cases that
 ended within about a second, and a checksum of both.  Files are written atomically and never
 changed, and each is valid without the others.  The first has no cases; it claims the folder.
+The files of another checker or Python stay, but their cases are not used.
 """
 
 import json
@@ -17,7 +18,12 @@ from typing import NamedTuple
 from uuid import uuid4
 
 from poqi_checker.instance import Instance, Pattern, QuestionError, pattern_text
-from poqi_checker.poqi_protocol.results.check_identity import describe_check, list_differences
+from poqi_checker.poqi_protocol.results.check_identity import (
+    identify_check,
+    is_same_release,
+    list_differences,
+    select_question,
+)
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import (
     Finding,
@@ -27,10 +33,12 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     Views,
 )
 from poqi_checker.question import Question
+from poqi_common.arguments import spell_argument
 from poqi_common.fileio import write_file
 from poqi_common.output import MARK
+from poqi_common.words import first_of
 from poqi_core.runs.run import Delivery, Run
-from poqi_core.version import format_fields, why_unreadable
+from poqi_core.version import __version__, format_fields, why_unreadable
 from poqi_traces.itf.codec import Json, decode, encode
 
 FORMAT = 1
@@ -100,7 +108,11 @@ class CaseFolder:
         self.added = 0
         """How many cases this command has written."""
         self._warn = warn
-        self._check = describe_check(question)
+        self._check, outside = identify_check(question)
+        self.obstacle = _explain_outside_reads(path, outside) if outside else None
+        """Why the folder is neither read nor written; None if it is."""
+        self._writers: dict[Path, str] = {}
+        """Each file of another checker or Python -> the words for that."""
         self._saved: dict[_Place, tuple[Path, str]] = {}
         """The file and the JSON text of each earlier result; text takes far less memory."""
         self._used: set[_Place] = set()
@@ -108,6 +120,9 @@ class CaseFolder:
         self._unwritten: list[Json] = []
         self._last_write = -inf
         self._has_failed = False
+        if self.obstacle is not None:
+            warn(self.obstacle)
+            return
         try:
             self._open()
         except OSError as error:
@@ -134,7 +149,12 @@ class CaseFolder:
         damaged = [file for file in files if not self._read(file)]
         for file in damaged:
             self._warn(f"{file} is damaged, so its cases are searched again; you can delete it")
-        if damaged == files:
+        if len(damaged) + len(self._writers) == len(files):
+            if self._writers:
+                self._warn(
+                    f"{self.path} has the cases of {self._writers[max(self._writers)]}, so the "
+                    "check starts again; the old files stay"
+                )
             self._write_file([])
 
     def _read(self, file: Path) -> bool:
@@ -149,8 +169,11 @@ class CaseFolder:
         check, cases = content.get("check"), content.get("cases")
         if not isinstance(check, dict) or content.get("checksum") != _checksum(check, cases):
             return False
-        if differences := "; ".join(list_differences(check, self._check)):
-            raise self._refusal(f"has the cases of another check ({differences})")
+        if not is_same_release(check, self._check):
+            self._compare(select_question(check, self._check), select_question(self._check, check))
+            self._writers[file] = _name_writer(content.get("poqi"), check, self._check)
+            return True
+        self._compare(check, self._check)
         try:
             self._saved |= {
                 _Place(one["task"], one["case"]): (file, json.dumps(one["result"])) for one in cases
@@ -158,6 +181,15 @@ class CaseFolder:
         except (LookupError, TypeError):
             return False
         return True
+
+    def _compare(self, there: Mapping[str, Json], here: Mapping[str, Json]) -> None:
+        """Refuse the folder if its description differs from that of this check."""
+        differences = list(list_differences(there, here))
+        if sorted(str(one.get("engine")) for one in (there, here)) == ["auto", "fast"]:
+            ray, engine = spell_argument("ray"), spell_argument("engine")
+            differences.append(f"without {engine}, {ray} chooses fast")
+        if differences:
+            raise self._refusal(f"has the cases of another check ({'; '.join(differences)})")
 
     def _refusal(self, reason: str) -> QuestionError:
         return QuestionError(f"{self.path} {reason}; name another folder")
@@ -185,7 +217,7 @@ class CaseFolder:
 
     def add(self, task: str, *results: InstanceResult) -> None:
         """Save ``results`` with the next file, except those whose search a limit has ended."""
-        for result in results:
+        for result in results if self.obstacle is None else ():
             place = _Place.of(task, result.instance)
             if result.exhausted is None and place not in self._new:
                 self._new.add(place)
@@ -217,6 +249,21 @@ class CaseFolder:
         # The time sorts a result after one that it replaces, and chance keeps two commands apart.
         name = f"cases-{time.time_ns():020}-{uuid4().hex[:8]}.json"
         write_file(self.path / name, json.dumps(head | {"check": self._check, "cases": cases}))
+
+
+def _explain_outside_reads(path: Path, outside: list[str]) -> str:
+    return (
+        f"no cases are saved in {path} or taken from it, as the rules or your properties use "
+        f"{first_of(outside, 3)}, which can differ in the next check"
+    )
+
+
+def _name_writer(version: object, there: Mapping[str, Json], here: Mapping[str, Json]) -> str:
+    if version != __version__:
+        return f"PoQI {version!s:.20}"
+    if there.get("python") != here["python"]:
+        return f"PoQI under Python {there.get('python')!s:.20}"
+    return f"another build of PoQI {version}"
 
 
 def _checksum(check: object, cases: object) -> str:

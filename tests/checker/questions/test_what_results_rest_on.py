@@ -1,0 +1,209 @@
+"""No stored result outlives what it rests on, and none is given up without a reason."""
+
+import os
+from collections import defaultdict, deque
+from dataclasses import replace
+from types import ModuleType
+
+import pytest
+
+from poqi_checker.poqi_protocol.results.cache import running_code
+from poqi_checker.poqi_protocol.results.check_identity import identify_check
+from poqi_checker.poqi_protocol.results.code_digest import CodeDigest, is_of_user
+from poqi_checker.poqi_protocol.results.saved_cases import CaseFolder
+from poqi_core.protocols import hardened, outcome_from_evidence, published
+from poqi_core.readings import HARDENED
+from tests.checker.helpers.check_command import report
+from tests.checker.helpers.edited_functions import edit
+from tests.checker.questions.test_saved_cases import SMALL, check, files_in, refusal
+
+LINE = "    label = label_of(final)\n"
+
+
+def describe(head: str, body: str = "pass", **values: object) -> CodeDigest:
+    """Describe a user's function with this ``body``, in a module that begins with ``head``."""
+    names: dict[str, object] = {"__name__": "mine", **values}
+    exec(compile(f"{head}\ndef rule():\n    {body}\n", "mine.py", "exec"), names)
+    description = CodeDigest(is_of_user)
+    description.add(names["rule"])
+    return description
+
+
+@pytest.mark.parametrize(
+    ("head", "body", "named"),
+    [
+        ("import os", "os.environ['A']", "os.environ"),
+        ("import os", "os.getenv('A')", "os.getenv"),
+        ("from os import environ as e", "e['A']", "e"),
+        ("from os import environ; get = environ.get", "get('A')", "get"),
+        ("import sys", "sys.argv[1]", "sys.argv"),
+        ("import sys", "getattr(sys, 'argv')", "sys"),
+        ("from sys import argv", "argv[1]", "argv"),
+        ("import logging", "logging.os.environ", "logging.os.environ"),
+        ("", "open('a').read()", "open"),
+        ("", "[open(name) for name in 'ab']", "open"),
+        ("", "__import__('os')", "__import__"),
+        ("", "eval('1')", "eval"),
+        ("", "hash('a')", "hash"),
+        ("from pathlib import Path; FILES = {1: [Path('a')]}", "FILES[1][0].read_text()", "FILES"),
+        ("from random import random", "random()", "random"),
+        ("from time import time", "time()", "time"),
+        ("import numpy", "numpy.load('a')", "numpy.load"),
+        ("", "import my_settings; my_settings.A", "my_settings.A"),
+        ("", "from my_settings import A", "my_settings.A"),
+        ("", "import os.path", "os.path"),
+        ("", "import sys; sys.argv", "sys.argv"),
+        ("", "import sys; print(sys.stderr, vars(sys))", "sys"),
+        ("VALUES = (one for one in (1, 2))", "next(VALUES)", "VALUES"),
+    ],
+)
+def test_what_can_differ_in_the_next_process_is_named_with_its_line(head, body, named) -> None:
+    (first, *_) = describe(head, body).outside
+    assert first == f"{named} (mine.py, line 3)"
+
+
+@pytest.mark.parametrize(
+    "head",
+    [
+        "def helper(read=os.getenv): pass",
+        "def helper(): return os.environ",
+        "class helper:\n    @property\n    def size(self): return os.environ",
+        "@functools.cache\ndef helper(): return os.environ",
+        "@contextlib.contextmanager\ndef helper(): yield os.environ",
+        "helper = functools.partial(os.getenv, 'A')",
+        "helper = types.SimpleNamespace(values=os.environ)",
+    ],
+)
+def test_a_read_is_found_behind_a_helper(head) -> None:
+    assert describe(f"import contextlib, functools, os, types\n{head}", "helper()").outside
+
+
+@pytest.mark.parametrize(
+    ("head", "body"),
+    [
+        ("from fractions import Fraction; HALF = Fraction(1, 2)", "Fraction(1, 3) < HALF"),
+        ("import math; from math import ceil", "math.floor(ceil(math.pi))"),
+        ("", "import math; from itertools import chain; math.floor(2.5)"),
+        ("import dataclasses as d\n@d.dataclass\nclass A:\n    x: int = 1", "d.replace(A(), x=2)"),
+        ("from typing import NamedTuple\nclass A(NamedTuple):\n    x: int", "A(1)._replace(x=2)"),
+        ("import enum\nclass A(enum.Enum):\n    X = enum.auto()", "A.X"),
+        ("import sys", "print(len('a'), file=sys.stderr)"),
+        ("from sys import stderr", "print(1, file=stderr)"),
+        ("", "import sys; print(1, file=sys.stderr)"),
+        ("import logging; LOG = logging.getLogger('a')", "LOG.debug('a'); logging.info('b')"),
+        ("import os; SIZE = len(os.environ)", "SIZE"),
+    ],
+)
+def test_harmless_code_keeps_its_results(head, body) -> None:
+    first, second = describe(head, body), describe(head, body)
+    assert (first.outside, first.digest) == ({}, second.digest)
+
+
+class Settings:
+    def __init__(self, size: int) -> None:
+        self.size = size
+
+
+def build_module(size: int) -> ModuleType:
+    module = ModuleType("settings")
+    module.size = size
+    return module
+
+
+def build_function(size: int) -> object:
+    def function() -> None: ...
+
+    function.size = size
+    return function
+
+
+@pytest.mark.parametrize(
+    ("build", "body"),
+    [
+        (build_module, "value.size"),
+        (build_module, "getattr(value, 'si' + 'ze'.lower())"),
+        (build_function, "value.size"),
+        (Settings, "value.size"),
+        (lambda size: deque([Settings(size)]), "value[0].size"),
+        (lambda size: defaultdict(lambda: size), "value[0]"),
+        (lambda size: {0: size}.get, "value(0)"),
+        (lambda size: iter([size]), "next(value)"),
+    ],
+)
+def test_the_digest_follows_a_value(build, body) -> None:
+    first, again, other = (describe("", body, value=build(size)) for size in (1, 1, 2))
+    assert not first.outside
+    assert first.digest == again.digest != other.digest
+
+
+def test_only_docstrings_and_layout_do_not_count() -> None:
+    bodies = ["return 'a'", "'A text.'\n    return 'a'", "'a'\n\n    return 'a'  # A comment."]
+    assert len({describe("", body).digest for body in bodies}) == 1
+    assert describe("", "return 'b'").digest != describe("", "return 'a'").digest
+
+
+def test_a_property_that_reads_the_environment_uses_no_folder(monkeypatch, tmp_path) -> None:
+    def judge(records, predicted):
+        return SMALL.properties[0].violation(records, predicted) if os.environ["ASKS"] else None
+
+    CaseFolder(tmp_path, SMALL, pytest.fail)
+    before, warnings = files_in(tmp_path), []
+    monkeypatch.setenv("ASKS", "yes")
+    mine = SMALL.properties[0]._replace(name="mine", violation=judge)
+    found, folder = check(replace(SMALL, properties=(mine,)), tmp_path, warnings.append)
+    assert (bool(found), folder.found, folder.added) == (True, 0, 0)
+    assert ["use os.environ (test_what_results_rest_on.py" in one for one in warnings] == [True]
+    assert files_in(tmp_path) == before
+
+
+@pytest.mark.slow
+def test_rules_that_read_outside_are_checked_anew_and_notes_say_why(monkeypatch, tmp_path) -> None:
+    edit(monkeypatch, published, "_count_commit", LINE, f"{LINE}    from os import environ\n")
+    assert running_code() is None
+    asked = "-n 2 -f 1 --views 1 --network rounds --engine full --property integrity --workers 1"
+    notes = report(f"{asked} --save {tmp_path}")["notes"]
+    assert notes[-2].startswith("no test of these rules is remembered, as they use os.environ (")
+    assert notes[-1].startswith(f"no cases are saved in {tmp_path} or taken from it")
+    assert not files_in(tmp_path)
+
+
+@pytest.mark.slow
+def test_rules_with_harmless_calls_keep_their_results(monkeypatch) -> None:
+    calls = "    import logging, math\n    logging.debug(math.ceil(Fraction(1)), print)\n"
+    edit(monkeypatch, published, "_count_commit", LINE, LINE + calls)
+    assert running_code() is not None
+    assert identify_check(SMALL) == (identify_check(SMALL).description, [])
+
+
+def edit_hardened(monkeypatch) -> None:
+    edit(monkeypatch, hardened, "_ballot_of", "return -1", "return 0")
+
+
+@pytest.mark.slow
+def test_an_edit_that_the_rules_cannot_reach_keeps_the_cases(monkeypatch, tmp_path) -> None:
+    check(SMALL, tmp_path)
+    repaired = replace(SMALL, readings=HARDENED, views=None)
+    before = identify_check(repaired)
+    edit_hardened(monkeypatch)
+    edit(monkeypatch, outcome_from_evidence, "settle", "=outcome.", "=None or outcome.")
+    monkeypatch.setattr(published, "UNUSED", 1, raising=False)
+    assert check(SMALL, tmp_path)[1].found == 6
+    assert identify_check(repaired) != before
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "call",
+    [
+        "from poqi_core.protocols.hardened import _ballot_of",
+        "from poqi_core.protocols import hardened; hardened._ballot_of",
+        "from .hardened import on_message",
+        "import poqi_core.protocols.hardened",
+        "from poqi_core.protocols.protocol_choice import protocol_of",
+    ],
+)
+def test_an_edit_of_another_protocol_counts_if_a_rule_calls_it(call, monkeypatch, tmp_path) -> None:
+    edit(monkeypatch, published, "_count_commit", LINE, f"{LINE}    {call}\n")
+    CaseFolder(tmp_path, SMALL, pytest.fail)
+    edit_hardened(monkeypatch)
+    assert "(the rules differ)" in refusal(SMALL, tmp_path)
