@@ -21,6 +21,7 @@ from traceback import format_exc
 from typing import Generic, NamedTuple, TypeVar, cast
 
 from poqi_common.interrupt import interrupted, remember_ctrl_c
+from poqi_common.rule_errors import blame_edit
 
 Item = TypeVar("Item")
 Result = TypeVar("Result")
@@ -169,6 +170,7 @@ class Failure:
     """An error in a worker, with its traceback as text, since a traceback cannot be pickled."""
 
     def __init__(self, error: BaseException) -> None:
+        blame_edit(error)
         self.traceback = format_exc()
         try:
             self.error: BaseException = pickle.loads(pickle.dumps(error))

@@ -19,6 +19,7 @@ from poqi_checker.poqi_protocol.results.declared_parts import UndeclaredPartErro
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.progress import Progress
 from poqi_checker.question import Question
+from poqi_common.rule_errors import blame_edit
 
 
 def answer(
@@ -48,3 +49,6 @@ def answer(
         except UndeclaredPartError as error:
             declared = tuple(map(error.declared_in, question.properties))
             question = replace(question, properties=declared)
+        except Exception as error:
+            blame_edit(error)
+            raise

@@ -110,6 +110,7 @@ def _failed(error: BaseException, arguments: Sequence[str]) -> str:
     """Return the message for an unexpected error, such as a full disk or a bug."""
     # Lazy import, so that commands start fast.
     from poqi_checker.budget import CapacityError
+    from poqi_common.rule_errors import blame_edit
 
     for cause in _chain(error):
         if isinstance(cause, FileMemoryError):
@@ -121,6 +122,8 @@ def _failed(error: BaseException, arguments: Sequence[str]) -> str:
         )
     if isinstance(error, CapacityError):
         return str(error)
+    if blamed := blame_edit(error):
+        return f"{blamed}; correct that rule (python -X dev -m poqi shows the traceback)"
     # Avoid the import: if the module is not loaded, no worker process can have failed.
     futures = sys.modules.get("concurrent.futures")
     if futures is not None and isinstance(error, futures.BrokenExecutor):

@@ -1,15 +1,14 @@
 """A random run in progress: take steps on the protocol's code, and judge the properties."""
 
-import traceback
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import replace
-from pathlib import Path
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple, Self, TypeAlias
 
 from poqi_checker.budget import check_budget, count_work
 from poqi_checker.poqi_protocol.results.counterexamples import RuleError, require_same_result
+from poqi_common.rule_errors import describe_rule_error
 from poqi_core.config import Config
 from poqi_core.history import Record
 from poqi_core.messages.events import Crash, Event, Received, Sample
@@ -42,6 +41,11 @@ nodes in each view or ballot."""
 class RuleRaisesError(RuleError):
     """An edited rule raises an exception, though ``step`` must have a result for every event."""
 
+    @classmethod
+    def of(cls, error: Exception) -> Self:
+        """Return the user's error for an exception that ``step`` has raised."""
+        return cls(f"{describe_rule_error(error)}; let it ignore that event with a reason instead")
+
 
 def checked_step(config: Config, state: NodeState, event: Event) -> Result:
     """Return the result of ``step``, with the errors of :meth:`Player.effect`."""
@@ -49,11 +53,7 @@ def checked_step(config: Config, state: NodeState, event: Event) -> Result:
     try:
         return step(config, state, event)
     except Exception as error:
-        frame = traceback.extract_tb(error.__traceback__)[-1]
-        raise RuleRaisesError(
-            f"a rule raises {error!r} ({Path(frame.filename).name}, line {frame.lineno}) when "
-            f"node {state.node} gets {event}; let it ignore that event with a reason instead"
-        ) from error
+        raise RuleRaisesError.of(error) from error
 
 
 @contextmanager

@@ -49,7 +49,13 @@ def _reads_a_quote(place: str) -> bool:
             (ast.unparse(one.value), one.attr) for one in parts if isinstance(one, ast.Attribute)
         }
         return any(
-            (field == "reward" and owner != "node") or (field == "label" and owner in commits)
+            (field == "reward" and _may_be_a_message(owner))
+            or (field == "label" and owner in commits)
             for owner, field in read
         )
     return False
+
+
+def _may_be_a_message(expression: str) -> bool:
+    """Return False for the node and the readings, which also have an attribute ``reward``."""
+    return expression != "node" and expression.rpartition(".")[2] != "readings"

@@ -1,0 +1,88 @@
+"""What a check says if edited rules raise an exception, or take too long."""
+
+import re
+import shlex
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from poqi.command_line.errors import failure
+from poqi_checker.answer import answer
+from poqi_checker.budget import Limits
+from poqi_checker.poqi_protocol.assumptions.quotes import may_heed_quotes
+from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.question import Question, properties_named
+from poqi_core import Config
+from poqi_core.protocols import published
+from tests.changed_cores import run_with
+from tests.checker.helpers.check_command import report
+from tests.checker.helpers.edited_functions import edit
+from tests.test_edited_rules import CORE, copy_with
+
+SMALL = "-n 3 -f 1 --views 1 --network rounds --engine full --property agreement"
+LINE = "    label = label_of(final)\n"
+
+
+def test_an_exception_of_the_checker_is_not_blamed_on_an_edit(monkeypatch) -> None:
+    edit(monkeypatch, published, "_count_commit", LINE, f"{LINE}    assert label >= 0\n")
+    with pytest.raises(AttributeError) as raised:
+        answer(None)
+    assert "please report it" in failure(raised.value, ["check"])[0]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("workers", [1, 2])
+def test_a_caller_in_python_gets_the_exception_with_its_event(workers, monkeypatch) -> None:
+    edit(monkeypatch, published, "_count_commit", LINE, f"{LINE}    Fraction(1, 0)\n")
+    question = Question(3, 1, engine="full", views=1, properties=properties_named(["agreement"]))
+    with pytest.raises(ZeroDivisionError) as raised:
+        answer(replace(question, network="rounds"), Limits(workers=workers))
+    (note,) = raised.value.__notes__
+    assert re.search(r"line \d+\) when node \d gets Received\(", note)
+    assert "fractions.py" not in note
+
+
+@pytest.mark.slow  # Checks an edited copy of the core.
+@pytest.mark.parametrize(
+    ("anchor", "old", "new", "event"),
+    [
+        ("def _count_commit", LINE, "    label = label_of(Fraction(1, 0))\n", "gets Received("),
+        ("def _count_commit", "def _decide(", "SIZE = unknown\ndef _decide(", "NameError"),
+    ],
+    ids=["in a library", "at import"],
+)
+def test_the_command_names_the_edited_line(anchor, old, new, event, tmp_path: Path) -> None:
+    copy_with(tmp_path, "protocols/published.py", (anchor, old, new))
+    lines = (tmp_path / CORE.name / "protocols/published.py").read_text().splitlines()
+    line = lines.index(new.splitlines()[0]) + 1
+    ended = run_with(tmp_path, "poqi", "check", *SMALL.split(), "--workers", "1")
+    assert (ended.status, "report" in ended.err, "Traceback" in ended.err) == (4, False, False)
+    assert f"(published.py, line {line})" in ended.err
+    assert event in ended.err
+
+
+@pytest.mark.slow
+def test_a_limit_suggests_a_case_that_can_be_checked(monkeypatch) -> None:
+    asked = f"{SMALL} --workers 1 --byzantine 1 --samples 1"
+    assert not any("--predictions" in note for note in report(f"{asked} --max-states 3")["notes"])
+    edit(monkeypatch, published, "_count_commit", LINE, f"{LINE}    assert label >= 0\n")
+    notes = report(f"{asked} --max-states 3")["notes"]
+    (option,) = [note[note.index("--predictions") :] for note in notes if "--predictions" in note]
+    assert any("--abstract" in note for note in notes)
+    single = report(f"{asked} {' '.join(shlex.split(option))}")
+    assert (single["verdict"], single["instances"]) == ("holds", 1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("function", "old", "new", "is_heeded"),
+    [
+        ("rewarded", "reward + EARNED", "EARNED + reward", False),
+        ("on_commit", "    final_label =", "    message.reward\n    final_label =", True),
+    ],
+)
+def test_only_a_messages_reward_adds_lies(function, old, new, is_heeded, monkeypatch) -> None:
+    edit(monkeypatch, published, function, old, new)
+    notice_edits()
+    assert may_heed_quotes(Config(3, 1)) == is_heeded
