@@ -54,7 +54,7 @@ OUTCOMES = SAME, NOT_FINISHED, RAISED, DIFFERING = "same", "not finished", "rais
 WORK = 80_000
 """The judge's work for one case; the unedited rules need at most a third of it."""
 
-SECONDS = 12
+SECONDS = 10
 """The CPU time of the checker's methods in one case, against hangs."""
 
 ABSTRACTED = "heard", "rewards"
@@ -157,11 +157,11 @@ def _without_rewards(reached: Reached) -> Reached:
     return Reached(*bare, reached.is_cut)
 
 
-def _list_differences(case: Instance, judged: Reached) -> Iterator[str]:
+def _list_differences(case: Instance, judged: Reached, *, with_abstract: bool) -> Iterator[str]:
     plain = reach_plainly(case)
     yield from (f"the plain search lacks {some}" for some in _list_losses(judged, plain))
     yield from (f"the plain search adds {some}" for some in _list_losses(plain, judged))
-    if (abstract := reach_abstractly(case)) is not None:
+    if with_abstract and (abstract := reach_abstractly(case)) is not None:
         lost = _list_losses(_without_rewards(judged), abstract)
         yield from (f"--abstract lacks {some}" for some in lost)
 
@@ -215,9 +215,8 @@ def try_case(question: Question, *, with_all_methods: bool = True) -> Trial:
                     raise
                 reach_plainly(case)
                 return Trial(name, DIFFERING, f"only the judge meets {error!r}")
-            if differences := list(_list_differences(case, judged)):
-                return Trial(name, DIFFERING, "; ".join(differences))
-            if with_all_methods:
+            differences = list(_list_differences(case, judged, with_abstract=with_all_methods))
+            if with_all_methods and not differences:
                 with suppress(RuleRaisesError):  # A rule raises in a state that only others reach.
                     differences += list_holding(question, list_violated(case, judged))
     except (TooLargeError, _LateError):
@@ -289,7 +288,7 @@ def main() -> int:
             return run_with_repair(Path(folder), "-m", __spec__.name, *given.words).returncode
     source, counts = inspect.getsource(published), Counter()
     gc.freeze()
-    gc.set_threshold(50_000)
+    gc.disable()
     for edit in list_edits_of_repair(source) if is_repaired else write_edits(source):
         if any(word in edit.name for word in given.words):
             began = time.process_time()

@@ -39,8 +39,8 @@ _MOST_STATES_OF_A_MESSAGE = 50
 """A bound on the states of an automaton, for each content that a message can have."""
 
 
-class EndlessViewError(Exception):
-    """The automaton of a node outgrows any that the protocol's readings give."""
+class NoAutomatonError(Exception):
+    """Edited rules give a node no automaton; the message says what the node does."""
 
 
 class Guard(NamedTuple):
@@ -255,7 +255,7 @@ def tabulate(config: Config, labels: int, *, is_primary: bool, remembers_proposa
     with a later sample.
 
     Raises:
-        EndlessViewError: edited rules give the node too many states.
+        NoAutomatonError: edited rules give the node too many states, or it ignores its model.
     """
     in_a_view = within_a_view(config, remembers_proposal=remembers_proposal)
     return _tabulated(in_a_view, labels, is_primary=is_primary)
@@ -285,7 +285,9 @@ class _Tabulation:
             () if node.leave is not None else tuple(self._edges_from(node))
             for node in self._states_as_found()
         ]
-        answered = self._after(start, self._deliver(start.state, Sample(0, 0)))
+        if (reaction := self._deliver(start.state, Sample(0, 0))) is None:
+            raise NoAutomatonError("a node does not keep its model's answer")
+        answered = self._after(start, reaction)
         states = tuple(self._states)
         simulations = _simulations(states, edges, remembers_proposal=self._remembers_proposal)
         return Role(states, self._states[answered], tuple(edges), simulations)
@@ -295,7 +297,7 @@ class _Tabulation:
         done = 0
         while done < len(self._states):
             if done > _MOST_STATES_OF_A_MESSAGE * len(self._contents):
-                raise EndlessViewError
+                raise NoAutomatonError("a node has no end of states in one view")
             yield list(self._states)[done]
             done += 1
 
@@ -307,9 +309,8 @@ class _Tabulation:
             return None
         return _Reaction(self._with_lowest_senders(after), outputs)
 
-    def _after(self, node: NodeInView, reaction: _Reaction | None) -> NodeInView:
+    def _after(self, node: NodeInView, reaction: _Reaction) -> NodeInView:
         """Return the state of ``node`` after ``reaction``, including the newly sent messages."""
-        assert reaction is not None
         sent, to_itself = set(node.sent), set(node.sent_to_itself)
         for output in reaction.outputs:
             if not isinstance(output, Send) or not isinstance(output.message, LABEL_MESSAGES):

@@ -22,8 +22,8 @@ from poqi_checker.poqi_protocol.assumptions.added_messages import contents, mess
 from poqi_checker.poqi_protocol.assumptions.answers import ONLY_ANSWERS
 from poqi_checker.poqi_protocol.assumptions.sampling import LABELS
 from poqi_checker.poqi_protocol.compositional.node import (
-    EndlessViewError,
     Leave,
+    NoAutomatonError,
     Role,
     Sent,
     ViewEvent,
@@ -80,9 +80,7 @@ def broken_premise(config: Config) -> str | None:
     """Return what the code does that the ``composed`` engine rules out; None if nothing."""
     try:
         _Check(_within_bounds(config)).every_kind_of_view()
-    except EndlessViewError:
-        return "a node has no end of states in one view"
-    except _BrokenPremiseError as error:
+    except (NoAutomatonError, _BrokenPremiseError) as error:
         return str(error)
     return None
 
