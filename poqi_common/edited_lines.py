@@ -6,7 +6,7 @@ removed leaves no line, and neither does an edit outside functions, such as that
 """
 
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from types import CodeType, FrameType, FunctionType, ModuleType
@@ -67,14 +67,25 @@ class LineWatch:
     def list_unreached(self) -> tuple[SourceLine, ...]:
         """Return the edited lines that were not executed, in order."""
         places = ((code.co_filename, line) for code in self._left for line in self._left[code])
-        return tuple(sorted({SourceLine(_name_file(file), line) for file, line in places}))
+        return tuple(sorted({SourceLine(name_file(file), line) for file, line in places}))
+
+    def leave_out(self, reached: Container[SourceLine]) -> None:
+        """Count these lines as executed."""
+        for code, lines in self._left.items():
+            file = name_file(code.co_filename)
+            lines -= {line for line in lines if SourceLine(file, line) in reached}
 
     @contextmanager
-    def tracing(self) -> Iterator[None]:
-        """Count the lines that the block executes, also in functions with an ``lru_cache``."""
+    def tracing(self, tell: Callable[[FrameType], None] | None = None) -> Iterator[None]:
+        """Count the lines that the block executes, also in functions with an ``lru_cache``.
+
+        ``tell`` gets the frame of each call, as Python has only one tracer at a time.
+        """
         left = self._left_by_id
 
         def on_call(frame: FrameType, event: str, _: object) -> "TraceFunction | None":
+            if tell is not None:
+                tell(frame)
             return on_line if left.get(id(frame.f_code)) else None
 
         def on_line(frame: FrameType, event: str, _: object) -> "TraceFunction":
@@ -141,7 +152,8 @@ def _find_edited_lines(function: FunctionType, shipped_outline: str) -> set[int]
     return lines
 
 
-def _name_file(file: str) -> str:
+def name_file(file: str) -> str:
+    """Return the path of a file of the core from ``poqi_core/`` on; any other stays as it is."""
     folder = Path(sys.modules[_CORE].__path__[0])
     is_inside = Path(file).is_relative_to(folder)
     return f"{_CORE}/{Path(file).relative_to(folder).as_posix()}" if is_inside else file

@@ -12,7 +12,12 @@ from poqi_checker.answer import answer
 from poqi_checker.budget import Budget, ExhaustedError, Limits
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary import byzantine
-from poqi_checker.poqi_protocol.monolithic import abstract_engine, abstract_steps, state_sets_engine
+from poqi_checker.poqi_protocol.monolithic import (
+    abstract_engine,
+    abstract_scan,
+    abstract_steps,
+    state_sets_engine,
+)
 from poqi_checker.poqi_protocol.monolithic.abstract_engine import AbstractEngine, list_attempts
 from poqi_checker.poqi_protocol.monolithic.abstract_search import AbstractRules, OutdatedError
 from poqi_checker.poqi_protocol.monolithic.abstract_steps import UnsupportedError
@@ -20,6 +25,7 @@ from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngi
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_checker.verdict import Verdict
+from poqi_common import edited_lines
 from poqi_core.history import EVERY_FACET, Facet
 from poqi_core.messages.events import Sample, TimeOut
 from poqi_core.properties import property_named
@@ -58,6 +64,8 @@ def known_premises(monkeypatch) -> None:
         monkeypatch.setattr(module, "may_skip_ignored", lambda _: True)
     for module in byzantine, abstract_steps:
         monkeypatch.setattr(module, "may_heed_quotes", lambda _: False)
+    for module in abstract_scan, edited_lines:  # An edit in memory is scanned in any case.
+        monkeypatch.setattr(module, "edited_rules", lambda: ())
 
 
 def summarise(search, case: Instance, budget: Budget) -> set:

@@ -2,6 +2,7 @@
 
 The first random runs are played again, and then the plain search gets a fixed amount of work.  Both
 end as soon as every edited line has run, so a usual edit costs a few runs.
+With ``--abstract``, the lines of the abstract search count, and the exact search is left out.
 
 Only *steps of runs* count: an event that can happen to a node in a state that it has reached,
 also if the node ignores the event.  Adversaries and searches call ``step`` for more than that, and
@@ -41,9 +42,8 @@ from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.searches import with_true_symmetry
 from poqi_checker.poqi_protocol.results.cache import note_result, recall_result
 from poqi_checker.poqi_protocol.results.cross_checks import SearchedCases
-from poqi_checker.poqi_protocol.results.unreached_lines import UnreachedLines
+from poqi_checker.poqi_protocol.results.unreached_lines import UnreachedLines, watch_edited_lines
 from poqi_checker.question import MOST_INSTANCES, Question
-from poqi_common.core_edits import is_run_by
 from poqi_common.edited_lines import LineWatch
 from poqi_common.garbage import collector_paused
 from poqi_core.config import Config
@@ -56,17 +56,6 @@ from poqi_core.runs.run import Run
 WORK = 1_000_000
 """The work of the plain search; with four nodes and one sample, enough for a few cases."""
 
-_AROUND_THE_NODES = (
-    "history.py",
-    "interning.py",
-    "messages/message_content.py",
-    "messages/quoted_signatures.py",
-    "misbehaviour.py",
-    "properties.py",
-    "runs/",
-)
-"""The parts of the core that make and judge runs.  No step of a node executes them."""
-
 
 def find_unreached_lines(answer: PartialAnswer, question: Question) -> UnreachedLines | None:
     """Return the edited lines that no run of ``question`` has reached; None if there are none.
@@ -78,10 +67,9 @@ def find_unreached_lines(answer: PartialAnswer, question: Question) -> Unreached
     """
     if not is_edited(question.config):
         return None
-    agree_on = question.readings.agree_on
-    watch = LineWatch(
-        lambda file: is_run_by(file, agree_on) and not file.startswith(_AROUND_THE_NODES)
-    )
+    watch = watch_edited_lines(question.readings.agree_on)
+    taken = {index for result in answer.found.results for index in result.taken_lines}
+    watch.leave_out({line for index, line in enumerate(watch.list_unreached()) if index in taken})
     if not watch.has_unreached:
         return None
     edited, key = watch.list_unreached(), _build_key(question, watch)
@@ -130,7 +118,7 @@ class _TracedRuns:
         with suppress(ExhaustedError), bounded_by(budget):
             self._play_random_runs()
         is_wanted = self._watch.has_unreached and budget.exhausted is None
-        if not (is_wanted and _has_runs_in_rounds(self._question)):
+        if self._question.abstract or not (is_wanted and _has_runs_in_rounds(self._question)):
             return
         rounds = with_true_symmetry(in_rounds(self._question))
         if rounds.instances_count <= MOST_INSTANCES:

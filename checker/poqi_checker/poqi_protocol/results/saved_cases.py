@@ -28,6 +28,7 @@ from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import (
     Finding,
     InstanceResult,
+    RulesMet,
     SearchSize,
     Status,
     Views,
@@ -78,6 +79,7 @@ class _SavedCase(NamedTuple):
     shares: Mapping[str, int]
     views: Mapping[str, str]
     sizes: Mapping[str, SearchSize]
+    taken_lines: tuple[int, ...] = ()
 
 
 class _Place(NamedTuple):
@@ -219,7 +221,8 @@ class CaseFolder:
         """Save ``results`` with the next file, except those whose search a limit has ended."""
         for result in results if self.obstacle is None else ():
             place = _Place.of(task, result.instance)
-            if result.exhausted is None and place not in self._new:
+            # A comment moves the line that a result names, and is no edit.
+            if result.exhausted is None and not result.met.place and place not in self._new:
                 self._new.add(place)
                 self._unwritten.append({**place._asdict(), "result": _as_json(result)})
         self.write_if_due()
@@ -290,6 +293,7 @@ def _as_json(result: InstanceResult) -> Json:
         result.shares,
         {name: " ".join(map(name_view, views)) for name, views in result.views.items()},
         {name_view(key): size for views in result.views.values() for key, size in views.items()},
+        result.met.taken_lines,
     )
     return encode(_SavedCase, saved)
 
@@ -329,4 +333,5 @@ def _restore(
         saved.shares,
         views,
         by_sets=frozenset(saved.by_sets),
+        met=RulesMet(saved.taken_lines),
     )

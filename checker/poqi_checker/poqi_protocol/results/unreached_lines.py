@@ -4,7 +4,26 @@ from typing import NamedTuple
 
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.results.cross_checks import SearchedCases
-from poqi_common.edited_lines import SourceLine
+from poqi_common.core_edits import is_run_by
+from poqi_common.edited_lines import LineWatch, SourceLine
+
+_AROUND_THE_NODES = (
+    "history.py",
+    "interning.py",
+    "messages/message_content.py",
+    "messages/quoted_signatures.py",
+    "misbehaviour.py",
+    "properties.py",
+    "runs/",
+)
+"""The parts of the core that make and judge runs.  No step of a node executes them."""
+
+
+def watch_edited_lines(agree_on: str) -> LineWatch:
+    """Return a watch of the edited lines that a node of this protocol can execute."""
+    return LineWatch(
+        lambda file: is_run_by(file, agree_on) and not file.startswith(_AROUND_THE_NODES)
+    )
 
 
 class UnreachedLines(NamedTuple):

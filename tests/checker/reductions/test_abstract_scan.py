@@ -1,0 +1,136 @@
+"""No rule tells the stand-in of ``--abstract`` from a state in silence, and harmless rules pass."""
+
+import operator
+from functools import partial
+
+import pytest
+
+from poqi_checker.budget import Budget
+from poqi_checker.poqi_protocol.monolithic.abstract_engine import AbstractEngine
+from poqi_checker.poqi_protocol.results.verdicts import Status
+from poqi_core.node.state import EMPTY_LOG, NodeState, ViewLog
+from poqi_core.protocols import published
+from poqi_core.runs.faults_and_networks import NONE
+from tests.checker.helpers.edited_functions import edit, run_source
+from tests.checker.reductions.test_abstraction import AGREEMENT, FIELDS, known_premises
+from tests.checker.reductions.test_state_sets import case_of
+
+__all__ = ["known_premises"]
+
+GUARD = "    if node.log.heard:\n"
+
+HELPERS = """
+def is_fresh(log):
+    return log is EMPTY_LOG
+
+def name_type(value):
+    return type(value).__name__
+"""
+
+
+@pytest.fixture(autouse=True)
+def helpers(monkeypatch) -> None:
+    """Give the rules some functions of another module."""
+    names = {"__name__": "helpers", "EMPTY_LOG": EMPTY_LOG}
+    run_source(HELPERS, names)
+    exec("def without_source(log): return log is EMPTY_LOG", names)
+    names |= {"operator": operator, "ViewLog": ViewLog, "same": partial(operator.is_, EMPTY_LOG)}
+    for name in names.keys() - vars(published).keys():
+        monkeypatch.setattr(published, name, names[name], raising=False)
+
+
+def search():
+    case = case_of("AA", faults=0, fault=NONE)
+    result = AbstractEngine(FIELDS, [case]).answer(case, [AGREEMENT], Budget())
+    return result.findings["agreement"], result.met.place
+
+
+def search_with(monkeypatch, statement: str):
+    edit(monkeypatch, published, "on_preprepare", GUARD, f"    {statement}\n{GUARD}")
+    return search()
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "node.log is EMPTY_LOG",
+        "None is not node.log is EMPTY_LOG",
+        "[log for log in (node.log,) if log is not EMPTY_LOG]",
+        "before = node.state; before is node.state",
+        "type(node.log) is ViewLog",
+        "type(node.state) in (Commit, NodeState)",
+        "type(node.log).__name__",
+        "message = node.log; type(message).__name__",
+        "[*map(type, [node.log])]",
+        "id(node.log) == id(EMPTY_LOG)",
+        "operator.is_(node.log, EMPTY_LOG)",
+        "from operator import is_ as equal",
+        "same(node.log)",
+        "object.__repr__(node.log)",
+        "is_fresh(node.log)",
+        "name_type(node.log)",
+        "without_source(node.log)",
+        "try: len(node.log)\n    except: pass",
+        "try: len(node.log)\n    except BaseException: pass",
+    ],
+)
+def test_a_rule_that_could_tell_is_refused_with_its_line(monkeypatch, statement: str) -> None:
+    status, place = search_with(monkeypatch, statement)
+    assert status is Status.TELLS_STAND_IN
+    assert ", line " in place
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "isinstance(node.log, ViewLog)",
+        "f'{node.log}'",
+        "match node.log:\n        case (False, *_): pass",
+        "try: node.log < EMPTY_LOG\n    except TypeError: pass",
+        "hasattr(node.state, 'index')",
+    ],
+)
+def test_a_use_of_the_whole_is_noticed_in_its_line(monkeypatch, statement: str) -> None:
+    status, place = search_with(monkeypatch, statement)
+    assert status is Status.USES_WHOLE_STATE
+    assert place.endswith(("line 10", "line 11"))
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "node.state.prediction is None",
+        "node.log.heard is True",
+        "_misplaced(node.state, 0) is not Reason.STALE",
+        "type(message) is PrePrepare",
+        "type(message).__name__",
+        "type(own) in LABEL_MESSAGES",
+        "type(own) is int",
+        "[type(kept.message) is type(message) for kept in node.state.early]",
+        "name_type(message)",
+        "try: {}[0]\n    except KeyError: pass",
+    ],
+)
+def test_a_harmless_rule_keeps_its_verdict(monkeypatch, statement: str) -> None:
+    assert search_with(monkeypatch, statement) == (Status.HOLDS, "")
+
+
+@pytest.mark.parametrize(
+    ("condition", "status"),
+    [
+        ("state.log is EMPTY_LOG", Status.TELLS_STAND_IN),
+        ("state[8] == ()", Status.USES_WHOLE_STATE),
+        ("state.log == EMPTY_LOG", Status.HOLDS),
+    ],
+)
+def test_timers_are_watched_too(monkeypatch, condition: str, status: Status) -> None:
+    edit(monkeypatch, published, "timers", "    return", f"    {condition}\n    return")
+    assert search()[0] is status
+
+
+def test_properties_and_methods_of_a_state_read_its_fields(monkeypatch) -> None:
+    has_heard = property(lambda state: state.log.has("heard"))
+    monkeypatch.setattr(NodeState, "has_heard", has_heard, raising=False)
+    monkeypatch.setattr(ViewLog, "has", lambda log, name: getattr(log, name), raising=False)
+    edit(monkeypatch, published, "on_preprepare", GUARD, "    if node.state.has_heard:\n")
+    assert search() == (Status.HOLDS, "")
