@@ -62,7 +62,8 @@ def list_uses(code: CodeType) -> tuple[Use, ...]:
             line = one.line
             if one.opname in ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS"):
                 uses.append(Use(None, (str(one.argval), *_read_attributes(body, place)), line))
-            if "LOAD" in one.opname and variables.keys() & (names := _list_variables(one)):
+            if "LOAD" in one.opname:
+                names = _list_variables(one)[1 if one.opname.startswith("STORE") else 0 :]
                 for index, name in enumerate(names, 1):
                     read = _read_attributes(body, place) if index == len(names) else ()
                     uses += [Use(module, read, line) for module in sorted(variables.get(name, ()))]
