@@ -40,7 +40,7 @@ TOLD = {
     ),
     "d83d1e6/crash": (
         "termination is violated after 4 steps",
-        "Node 0 crashed, so no honest step is left",
+        "Node 0 crashed in view 0, so no honest node can act any more",
     ),
     "d83d1e6/lossy": (
         "agreement is violated after 9 steps",

@@ -37,7 +37,7 @@ def said(tmp_path: Path, capsys):
 @pytest.mark.slow
 def test_a_conflict_that_waits_for_the_next_sample_acquits_no_liar(said) -> None:
     text = said("show", DEADLOCK)
-    assert re.search(r"steps Node 3 \(m3\) [^.]*, so no honest step is left", text)
+    assert re.search(r"steps Node 3 \(m3\) [^.]*, so no honest node can act any more", text)
     assert "is honest" not in text
 
 
@@ -46,7 +46,7 @@ def test_a_liar_is_not_blamed_for_a_deadlock_that_its_answer_may_leave(said) -> 
     text = said(
         "show", "aaaabbb aaaaaaa --profile paper --faulty-nodes 6 --attack equivocating --explain 0"
     )
-    assert "Node 6 (m6) is Byzantine, and no honest step is left" in text
+    assert "Node 6 (m6) is Byzantine, and no honest node can act any more" in text
     assert "termination if node 6 is honest and predicts bee, but the trace does not say" in text
     assert "is needed" not in text
 

@@ -20,7 +20,8 @@ from poqi_traces.counterfactuals.missing_messages import Absence, Missing
 from poqi_traces.counterfactuals.needed_faults import Cause
 from poqi_traces.drawings.overview import Overview
 from poqi_traces.drawings.table import CellLine, table_slide
-from poqi_traces.text.episodes import Episode, episodes, sentences
+from poqi_traces.text.episode_sentences import sentences
+from poqi_traces.text.episodes import Episode, episodes
 from poqi_traces.text.explanation import Miscount
 from poqi_traces.text.run import describe_steps
 from tests.traces.helpers.slide_tables import cells_of, shapes_of
@@ -55,7 +56,7 @@ def in_view_0(**deeds) -> Episode:
         (
             {"received": {1: [PROPOSAL]}, "sent": {1: [COMMIT]}, "miscounted": {1: MISCOUNT}},
             "commits A / node 2 counts this commit for sample 2",
-            "last sent commit A (counted towards sample 2)",
+            "sent commit A (counted towards sample 2)",
         ),
         (
             {"results": {1: [EARLIER, OWN]}, "quorums": {1: (1, 2)}, "samples": {1: 1}},

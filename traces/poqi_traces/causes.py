@@ -13,6 +13,7 @@ from poqi_core.messages.quoted_signatures import Statement, quoted, statements
 from poqi_core.node.step_outputs import Send
 from poqi_core.runs.faults_and_networks import has_rounds
 from poqi_core.runs.possible_events import ExecutedStep
+from poqi_core.runs.run import Run
 from poqi_traces.trace import Trace
 
 
@@ -68,6 +69,22 @@ def causes(executed_steps: Sequence[ExecutedStep], network: str) -> list[Causes]
                     if statement.node == node:
                         signed.setdefault(statement, index)
     return found
+
+
+def find_held_messages(run: Run, executed_steps: Sequence[ExecutedStep]) -> dict[int, int]:
+    """Return the index of each step that takes a held message -> the round of its arrival.
+
+    In rounds, a message arrives in the next round.  If it is too early for its recipient, such as
+    one of a later view, it is held until the recipient can take it.
+    """
+    if not run.has_rounds:
+        return {}
+    rounds = [step.delivery.round for step in executed_steps]
+    return {
+        index: rounds[sending] + 1
+        for index, (sending, _) in enumerate(causes(executed_steps, run.network))
+        if sending is not None and rounds[sending] + 1 < rounds[index]
+    }
 
 
 def steps_behind_violation(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> Collection[int]:

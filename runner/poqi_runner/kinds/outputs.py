@@ -190,6 +190,11 @@ class LoadedAnswers:
         return [path_of(name) for name, key in self.used.items() if not key]
 
     @property
+    def own_fields(self) -> tuple[str, ...]:
+        """The fields by which PoQI matches the files that it has written; no screen lists them."""
+        return ("hashes",) if self.versions else ()
+
+    @property
     def columns(self) -> dict[str, ColumnRole]:
         """Name of each class, and of each column without votes -> what reports call it."""
         has_scores = any(source.kind != "votes" for source in self.sources)

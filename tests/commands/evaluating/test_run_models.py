@@ -81,6 +81,8 @@ def test_the_poisoned_model_is_named_and_the_outputs_can_be_read_again(capsys: C
     ]
     assert main(["evaluate", *INPUTS, *saved, "--json"]) == 0
     assert json.loads(capsys.readouterr().out)["accuracy"] == json.loads(printed.out)["accuracy"]
+    assert main(["evaluate", *saved]) == 0
+    assert "hashes" not in capsys.readouterr().out, "PoQI's own column is no news to the user"
 
 
 @pytest.mark.slow  # Runs models.

@@ -1,5 +1,6 @@
 """Whatever scrolls away, a screen ends with the cause of its run."""
 
+import re
 import sys
 from dataclasses import replace
 
@@ -32,6 +33,16 @@ def test_a_run_ends_with_the_cause_that_opens_it(file, printed) -> None:
     cause = brief.partition("\n")[2].partition("\n- ")[0].split()
     assert cause
     assert whole.partition("\n  cause: ")[2].split() == cause
+
+
+@pytest.mark.slow_after_first
+@pytest.mark.parametrize("name", ["conflict-rule", "common-order", "other-view", "crash-conflict"])
+def test_a_brief_run_ends_with_its_verdict_and_cause_in_sight(name, printed, monkeypatch) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
+    brief = printed("show", "--brief", str(FOLDER / f"{name}.itf.json"))
+    opening = brief.partition("\n- ")[0]
+    assert re.search(" is violated after .*\nNode . (lied|crashed in view 8)", opening)
+    assert opening in "\n".join(brief.splitlines()[-23:])
 
 
 def test_the_sentence_of_the_search_is_verbose_and_stands_before_the_steps(printed) -> None:
@@ -73,3 +84,14 @@ def test_a_check_leaves_out_the_steps_that_do_not_fit_a_terminal(
     assert text.startswith("termination is violated")
     assert ("\nround 0\n" in text, f"screen: {how}\n" in text) == (how is None, how is not None)
     assert how is None or len(text.splitlines()) < rows
+
+
+@pytest.mark.slow  # Shrinks a run.
+def test_a_check_leaves_out_the_views_that_would_push_its_cause_away(printed, monkeypatch) -> None:
+    for name, value in {"COLUMNS": "80", "LINES": "24", "NO_COLOR": "1"}.items():
+        monkeypatch.setenv(name, value)
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    step_four = "-n 4 -f 1 --samples 2 --network rounds --reading name_sample=yes"
+    text = printed(*f"check {step_four} --property agreement --workers 1".split())
+    assert len(text.splitlines()) < 24
+    assert re.search(r"^Node . lied.*^agreement  violated", text, re.M | re.S)

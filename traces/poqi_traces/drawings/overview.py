@@ -139,7 +139,7 @@ class Overview:
         if node not in self._trace.run.running and episode is self._story[0]:
             yield CellLine("lie", "sends nothing")
         if node in episode.crashed:
-            yield CellLine("lie", "crashes")
+            yield from _crash(episode, node)
         if episode is self._story[-1] and (state := stuck_nodes(self._trace).get(node)):
             yield CellLine("name", "waits forever")
             yield CellLine("note", f"for {waits_for(self._trace.run.config, state)}")
@@ -208,6 +208,13 @@ class Overview:
         return table_slide(self._trace, sentences, [([], heading), *self._rows], legend)
 
 
+def _crash(episode: Episode, node: int) -> Iterator[CellLine]:
+    yield CellLine("lie", "crashes")
+    for message, takers in episode.cut.get(node, ()):
+        who = f"only {numbers(takers)}" if takers else "no node"
+        yield CellLine("lie", f"{who} took its {_lie_in_words(message, episode)}")
+
+
 def _name_place(message: Message) -> str:
     """Return the view or sample of a message for which the table has no column."""
     if isinstance(message, LABEL_MESSAGES):
@@ -224,7 +231,8 @@ def _name_of(evidence: Evidence, episode: Episode) -> str:
 
 def _lie_in_words(message: Message, episode: Episode) -> str:
     if isinstance(message, ViewChange):
-        return "vote against the primary" if message.objection else "view-change with vo = 0"
+        vote = "vote against the primary" if message.objection else "view-change with vo = 0"
+        return vote + other_view_in_words(message, episode.view)
     if isinstance(message, Relay):
         return f"{message_label(message)[0]} of node {message.prediction.node}"
     if hasattr(message, "evidence"):

@@ -16,7 +16,7 @@ from poqi_core.node.step_outputs import Conflicted, Decided, Rejected, Undecided
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
 from poqi_traces.broadcast_lies import find_broadcast_lies
-from poqi_traces.causes import causes
+from poqi_traces.causes import causes, find_held_messages
 from poqi_traces.counterfactuals.missing_messages import find_violating_loss
 from poqi_traces.counterfactuals.needed_faults import Cause, cause_of
 from poqi_traces.drawings.diagram import Drawing, svg_arc, svg_document, svg_line, svg_text
@@ -39,6 +39,8 @@ _MOST_ZOOM = 1.4
 """A slide with arrows may be this many times larger than usual; its labels then have 11 pixels."""
 _MANY_NODES = 7
 """From this number on, nodes that act alike are drawn as one, which only the table does."""
+_HELD = "*"
+"""Follows the label of a held message; the last line of the slide explains it."""
 
 
 class _Fact(NamedTuple):
@@ -58,6 +60,7 @@ class _Mark(NamedTuple):
         sending: the index of the step that sent it; None if its sender is Byzantine.
         facts: what the node concludes, such as "decides A".
         is_lie: True if the message belongs to a lie that the first sentence names.
+        is_held: True if the message came in an earlier round, too early for its recipient.
     """
 
     node: int
@@ -69,6 +72,7 @@ class _Mark(NamedTuple):
     sending: int | None
     facts: tuple[_Fact, ...]
     is_lie: bool
+    is_held: bool
 
     @property
     def is_byzantine(self) -> bool:
@@ -135,7 +139,7 @@ def _marks(
 ) -> dict[int, _Mark]:
     """Put each needed step into the first column after its causes; return index -> mark."""
     run, nodes = trace.run, trace.run.config.nodes
-    caused = causes(steps, run.network)
+    caused, held = causes(steps, run.network), find_held_messages(run, steps)
     sendings = {caused[index].sending for index in needed}
     marks: dict[int, _Mark] = {}
     free: dict[int, int] = {}
@@ -154,8 +158,10 @@ def _marks(
         free[node] = column + 1
         sender = event.sender % nodes if isinstance(event, Received) else None
         label, says = (in_own_names(words, run) for words in _label(steps[index]))
+        is_lie, is_held = index in lies, index in held
+        label += _HELD * is_held
         marks[index] = _Mark(
-            node, column, current_round, label, says, sender, sending, facts, index in lies
+            node, column, current_round, label, says, sender, sending, facts, is_lie, is_held
         )
     return marks
 
@@ -225,6 +231,8 @@ class _Arrows:
             *self._legend(),
         ]
         drawn = f"{len(self._marks)} of {counted(self._trace.steps, 'step')} are drawn"
+        if any(mark.is_held for mark in self._marks.values()):
+            drawn += f"; {_HELD} came too early for its node, and was held"
         return Slide(self.frame, shapes, drawn)
 
     def _x(self, column: int) -> int:
@@ -291,7 +299,8 @@ class _Arrows:
         if any(mark.is_byzantine and not mark.is_lie for mark in self._marks.values()):
             other = "other " if lies else ""
             keys.append(("arrow byzantine", f"{other}message of a Byzantine node"))
-        for style, words in (*keys, ("arrow", "message of an honest node")):
+        usual = "message" if self._trace.run.fault.crashes else "message of an honest node"
+        for style, words in (*keys, ("arrow", usual)):
             yield svg_line(f"{style} key", x, y - 5, x + 44, y - 5)
             yield svg_text("note", x + 52, y, words)
             x += 76 + len(words) * 8

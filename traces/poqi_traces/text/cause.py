@@ -25,6 +25,7 @@ from poqi_traces.counterfactuals.lies import Lie, labels_that_count
 from poqi_traces.counterfactuals.missing_messages import Absence, Missing
 from poqi_traces.counterfactuals.needed_faults import Cause
 from poqi_traces.poqi_run import ends_with_open_sample
+from poqi_traces.text.crashes import NodeCrash, time_of_crash
 from poqi_traces.text.episodes import message_label
 from poqi_traces.text.steps import message_in_short, name_in_words
 from poqi_traces.text.words import answer_in_words, letter, node_names
@@ -34,7 +35,14 @@ _MOST_AWAITED = 3
 """The most groups of lost messages that are named as those for which a deadlock waits."""
 
 
-def cause_in_words(trace: Trace, cause: Cause, effect: str, *, is_brief: bool = False) -> str:
+def cause_in_words(
+    trace: Trace,
+    cause: Cause,
+    effect: str,
+    crashes: Sequence[NodeCrash] = (),
+    *,
+    is_brief: bool = False,
+) -> str:
     """Say which faults led to ``effect``, the violation; ``is_brief`` leaves out the lies."""
     run = trace.run
     if not cause.is_tested:
@@ -45,7 +53,7 @@ def cause_in_words(trace: Trace, cause: Cause, effect: str, *, is_brief: bool = 
         return f"No fault is needed {_if_predicted(run.faulty, cause.honest_run)}: {effect}."
     # Beside a lie, a late message is a detail: it gets a sentence of its own.
     late = [_late(run, cause, group) for group in cause.missing if group[0].absence.is_delay]
-    faults = [*_of_nodes(run, cause, is_brief=is_brief), *_of_the_network(run, cause)]
+    faults = [*_of_nodes(run, cause, crashes, is_brief=is_brief), *_of_the_network(run, cause)]
     faults += [] if cause.liars else late
     sentences = [_first_sentence(run, cause, ", and ".join(faults), effect)]
     if cause.liars and late:
@@ -131,7 +139,9 @@ def _if_predicted(nodes: Sequence[int], honest_run: Run) -> str:
     return f"if {', and '.join(parts)}"
 
 
-def _of_nodes(run: Run, cause: Cause, *, is_brief: bool) -> Iterator[str]:
+def _of_nodes(
+    run: Run, cause: Cause, crashes: Sequence[NodeCrash], *, is_brief: bool
+) -> Iterator[str]:
     """Yield a clause for the liars, and for each other kind of faulty node."""
     if cause.liars:
         lies = "" if is_brief else _lies(run, cause)
@@ -139,10 +149,12 @@ def _of_nodes(run: Run, cause: Cause, *, is_brief: bool) -> Iterator[str]:
     withheld = [group for group in cause.missing if group[0].absence is Absence.WITHHELD]
     yield from (_missing(run, group) for group in withheld)
     named = {*cause.liars, *(one.sender for group in withheld for one in group)}
+    times = {crash.node: time_of_crash(run, crash) for crash in crashes}
     deeds: dict[str, list[int]] = {}
     for node in cause.faulty:
         if node not in named:
-            deeds.setdefault(_deed(run, node, cause.broadcasts), []).append(node)
+            deed = f"{_deed(run, node, cause.broadcasts)} {times.get(node, '')}".rstrip()
+            deeds.setdefault(deed, []).append(node)
     yield from (f"{node_names(nodes)} {deed}" for deed, nodes in deeds.items())
 
 

@@ -1,8 +1,8 @@
 """A whole run as text for a terminal: summary, scope, steps, the nodes in the end, and the cause.
 
 The summary of a violation is its tested cause (:mod:`.cause`), such as ``Node 0 lied, so node 1
-decided A``.  A long run also has a sentence for each view (:mod:`.episodes`).  The cause is said
-again in the last lines, as only these stay on a screen.
+decided A``.  A long run also has a sentence for each view (:mod:`.episode_sentences`).  The cause
+is said again in the last lines, as only these stay on a screen.
 """
 
 import re
@@ -16,13 +16,15 @@ from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.readings import PAPER, PROFILES
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
-from poqi_traces.causes import steps_behind_violation
+from poqi_traces.causes import find_held_messages, steps_behind_violation
 from poqi_traces.common_order import Order
 from poqi_traces.counterfactuals.needed_faults import SHORT, Cause, cause_of
 from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.itf.migrations import NOT_READINGS
 from poqi_traces.text.cause import cause_in_words
-from poqi_traces.text.episodes import episodes, sentences
+from poqi_traces.text.crashes import NodeCrash, find_crashes
+from poqi_traces.text.episode_sentences import sentences
+from poqi_traces.text.episodes import episodes
 from poqi_traces.text.explanation import explanation
 from poqi_traces.text.names import in_own_names, legend
 from poqi_traces.text.steps import (
@@ -46,7 +48,8 @@ def violation_summary(trace: Trace, cause: Cause) -> str:
     """Say which faults the violation needs, and what followed; empty if there is no violation."""
     if trace.breach is None:
         return ""
-    return in_own_names(cause_in_words(trace, cause, _effect(trace)), trace.run, models=True)
+    words = cause_in_words(trace, cause, _effect(trace), _list_crashes(trace))
+    return in_own_names(words, trace.run, models=True)
 
 
 def short_summary(trace: Trace) -> str:
@@ -54,7 +57,14 @@ def short_summary(trace: Trace) -> str:
     if trace.breach is None:
         return ""
     cause = cause_of(recorded_steps(trace))
-    return in_own_names(cause_in_words(trace, cause, _effect(trace), is_brief=True), trace.run)
+    words = cause_in_words(trace, cause, _effect(trace), _list_crashes(trace), is_brief=True)
+    return in_own_names(words, trace.run)
+
+
+def _list_crashes(trace: Trace) -> list[NodeCrash]:
+    if not trace.run.fault.crashes:  # This spares a replay.
+        return []
+    return list(find_crashes(trace.run, recorded_steps(trace).steps))
 
 
 def opening(
@@ -88,7 +98,8 @@ def reason(trace: Trace) -> str:
 
 
 def with_letters(sentence: str) -> str:
-    """Replace label numbers by letters in a violation's text: ``label 0`` becomes ``label A``."""
+    """Return a violation's stored text for the screen: ``label 0`` becomes ``label A``."""
+    sentence = sentence.replace("no honest step is left", "no honest node can act any more")
     return _LABELS.sub(
         lambda found: _NUMBER.sub(lambda number: letter(int(number[0])), found[0]), sentence
     )
@@ -240,9 +251,12 @@ def describe_steps(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> tupl
 
 def steps_in_letters(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> tuple[Step, ...]:
     """Describe every step of ``trace`` with letters for labels, given the steps of its replay."""
-    needed = steps_behind_violation(trace, executed_steps)
+    # A crash works by what it prevents, and so lies outside the causal past of the violation.
+    crashes = (crash.step for crash in find_crashes(trace.run, executed_steps))
+    needed = {*steps_behind_violation(trace, executed_steps), *crashes}
+    held = find_held_messages(trace.run, executed_steps)
     return tuple(
-        describe_step(trace.run, index, executed, needed=index in needed)
+        describe_step(trace.run, index, executed, needed=index in needed, due=held.get(index))
         for index, executed in enumerate(executed_steps)
     )
 

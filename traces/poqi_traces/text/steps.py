@@ -160,7 +160,7 @@ def message_in_words(message: Message, sender: int, *, in_letters: bool = False)
             return f"{name} {against}, vo = {int(message.objection)}"
         case Prepare() | Commit():
             of_another = isinstance(message, Prepare) and message.primary != sender
-            relay = f", passed on for node {author(message)}" if of_another else ""
+            relay = f", relaying the prepare of node {author(message)}" if of_another else ""
             labels = labels_in_words(message.label, message.final)
             return f"{name} {labels}, view {message.view}{relay}"
         case SignedPrediction():
@@ -269,15 +269,21 @@ class Step(NamedTuple):
         )
 
 
-def describe_step(run: Run, index: int, executed: ExecutedStep, *, needed: bool) -> Step:
+def describe_step(
+    run: Run, index: int, executed: ExecutedStep, *, needed: bool, due: int | None = None
+) -> Step:
     """Describe one step.
 
     ``index`` is the index of the step in the run, from 0.  ``needed`` is True if the violation
-    depends on the step.
+    depends on the step.  ``due`` is the round in which a held message has arrived.
     """
     delivery, event, node = executed.delivery, executed.delivery.event, executed.delivery.node
     from_faulty = isinstance(event, Received) and event.sender not in run.honest
     changed = list(changes(run.config, executed.before, executed.after, executed.outputs))
+    if isinstance(event, Crash):  # The rules ignore it, as only the network knows of crashes.
+        changed = []
+    if due is not None:
+        changed.insert(0, f"has held it since round {due}, when it came too early")
     sent = [
         f"{message_in_words(output.message, node)} -> {_recipients(output, node, run.config.nodes)}"
         for output in executed.outputs
