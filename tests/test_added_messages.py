@@ -142,9 +142,24 @@ def test_liars_send_new_types_and_votes_with_new_fields_in_ballots(tmp_path: Pat
     assert runs["Nudge"] > 16
 
 
-@pytest.mark.parametrize("command", ["check", "simulate"])
-def test_a_field_that_liars_cannot_fill_is_refused_with_its_file(command, tmp_path: Path) -> None:
-    copy_with(tmp_path, TYPES, ("class BallotChange", "None\n", "None\n    urgent: bool\n"))
-    ended = run_with(tmp_path, "poqi", command, "-n", "4", "-f", "1", "--profile", "hardened")
+@pytest.mark.parametrize(
+    ("command", "edit", "problem"),
+    [
+        (
+            "simulate --profile hardened",
+            ("class BallotChange", "None\n", "None\n    urgent: bool\n"),
+            "fill the field urgent of BallotChange",
+        ),
+        (
+            "check",
+            ("class Commit", SAMPLE, f"{SAMPLE}    urgent: bool = field(kw_only=True)\n"),
+            "fill the field urgent of Commit",
+        ),
+        ("check --views 1", ("class Decision:", "    view: int\n", ""), "send Decision"),
+    ],
+)
+def test_an_unusable_message_is_refused_with_its_file(command, edit, problem, tmp_path) -> None:
+    copy_with(tmp_path, TYPES, edit)
+    ended = run_with(tmp_path, "poqi", *command.split(), "-n", "4", "-f", "1")
     assert ended.status == 2
-    assert "the field urgent of BallotChange; in poqi_core/messages/message_types.py" in ended.err
+    assert f"liars cannot {problem}; in poqi_core/messages/message_types.py" in ended.err

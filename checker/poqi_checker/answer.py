@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from poqi_checker.budget import Limits
-from poqi_checker.poqi_protocol.assumptions.added_messages import require_defaults
+from poqi_checker.poqi_protocol.assumptions.added_messages import require_usable_messages
 from poqi_checker.poqi_protocol.planner.conclusion import conclude
 from poqi_checker.poqi_protocol.planner.methods import ask_in_order
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
@@ -40,7 +40,7 @@ def answer(
     """
     started = time.monotonic()
     notice_edits()
-    require_defaults(question.config)
+    require_usable_messages(question.config)
     while True:
         partial = PartialAnswer(question, limits or Limits(), report, started)
         try:

@@ -40,7 +40,7 @@ from poqi_checker.poqi_protocol.adversary.steering import SteeredAdversary, ball
 from poqi_checker.poqi_protocol.adversary.timely import draw_length, with_timely_end
 from poqi_checker.poqi_protocol.adversary.uniform import play_uniformly
 from poqi_checker.poqi_protocol.adversary.views import ViewAdversary
-from poqi_checker.poqi_protocol.assumptions.added_messages import require_defaults
+from poqi_checker.poqi_protocol.assumptions.added_messages import require_usable_messages
 from poqi_checker.question import Question
 from poqi_checker.random_runs import RunSource, Series, draw_runs
 from poqi_checker.verdict import Verdict
@@ -322,7 +322,7 @@ def simulate(
     Ctrl-C (``KeyboardInterrupt``) ends the series early, and the function returns the results so
     far.  ``progress`` is called with the number of finished runs.
     """
-    require_defaults(question.config)
+    require_usable_messages(question.config)
     drawn, results = draw_runs(_PoqiRunSource(question), series, progress), []
     counts = drawn.counts
     for entry in question.properties:
