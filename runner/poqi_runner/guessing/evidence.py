@@ -22,7 +22,8 @@ from poqi_runner.formats.table import Rows, Table, thinned
 from poqi_runner.guessing.axes import fields_as_samples, longer_field
 from poqi_runner.guessing.layout import LayoutError, Objection, Rival
 from poqi_runner.guessing.named_truth import is_rival_task
-from poqi_runner.guessing.rivals import crowd_in, has_key_pair, other_fields
+from poqi_runner.guessing.repeated_votes import is_copied, predict_column
+from poqi_runner.guessing.rivals import crowd_in, fields_beside_copies, has_key_pair, other_fields
 from poqi_runner.guessing.samples import other_keys
 from poqi_runner.guessing.shared_names import different_names
 from poqi_runner.guessing.statistics import (
@@ -65,6 +66,7 @@ from poqi_runner.reading.names import (
     role_by_name,
     words_of,
 )
+from poqi_runner.reading.paths import path_of
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Schema
 
@@ -298,7 +300,10 @@ def _likelier_field(found: Found, models: Sequence[ModelAnswers]) -> Objection |
             columns = (*names,) if is_wide else (name,)
             rival = Rival(f"if {name} has the votes", keys=Schema(kind="votes"), usecols=columns)
             doubt = f"the answers may be in {name}, and not in {', '.join(paths[:3])}"
-            return Objection(doubt, [rival])
+            if not (is_copied(models, path_of(name)) and predict_column(models, path_of(name))):
+                return Objection(doubt, [rival])
+            if first.role != "scores":  # The field can be the true labels, or perfect answers.
+                return Objection(doubt, [Rival("as guessed", found.schemas), rival])
     return None
 
 
@@ -422,4 +427,7 @@ def _no_vote(
     if are_votes and unused and is_own and len(pairs) == len(np.unique(sample)):
         doubt = f"all models have the same answers in {values[0]}, which may be the true labels"
         return Objection(doubt, [*other_fields(found, takes_texts=True)])
+    if rivals := fields_beside_copies(found):
+        doubt = f"many models have the same answers in {values[0]}, which may be the true labels"
+        return Objection(doubt, rivals)
     return None

@@ -41,7 +41,7 @@ _MOST_ADDITIONS = 10**8
 """Maximum number of additions in the search for adjacent columns with a constant row sum."""
 
 _MOST_COLUMNS = 2000
-"""Maximum number of columns that :func:`_with_common_sums` divides into groups."""
+"""Maximum number of columns that :func:`with_common_sums` divides into groups."""
 
 
 class Grouping(NamedTuple):
@@ -72,7 +72,7 @@ def groupings(
         is_alone: True if there is only one table, and it has no column of model names.  Each
             numeric column can then be a separate model.
     """
-    groups = _with_common_sums(names, rows)
+    groups = with_common_sums(names, rows)
     if fractional:  # Next to fractional columns, all-integer groups are not outputs.
         groups = [group for group in groups if {*group} & {*fractional}]
     elif is_alone:
@@ -175,7 +175,7 @@ def _facts_if_opposite(rows: Rows) -> frozenset[str]:
 
 
 @np.errstate(invalid="ignore")  # A model can have infinite numbers.
-def _with_common_sums(names: Names, rows: Rows) -> list[Names]:
+def with_common_sums(names: Names, rows: Rows) -> list[Names]:
     """Find groups of columns with a constant row sum, such as probabilities or vote counts.
 
     The columns of a group are adjacent, or share a word in their names.

@@ -291,7 +291,7 @@ def _free_columns(table: Table, shared: SharedColumns) -> list[Column]:
     options = shared.options
     if chosen := [one for one in table.columns if one.name in options.usecols]:
         return chosen
-    said = {options.index_col, options.label_col, options.models_in}
+    said = {options.index_col, options.label_col, options.models_in, *shared.bystanders}
     free = [one for one in table.columns if one.name not in said and not _is_key(one, table)]
     # A tag can have any name, even "target".
     names = without_letter_y([one.name for one in free])

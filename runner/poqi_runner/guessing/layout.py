@@ -128,6 +128,7 @@ class SharedColumns:
             answers.
         cell_kinds: the kind of cells in each column, as
             :func:`~poqi_runner.guessing.statistics.kind_of_cells` returns it.
+        bystanders: the columns of numbers that only describe the samples or the run.
         fractional: the columns that contain non-integers, and so can be scores.
         groupings: the candidate ways to group the columns by model.
     """
@@ -139,6 +140,7 @@ class SharedColumns:
     label_count: int = 0
     equal_columns: frozenset[str] = frozenset()
     cell_kinds: Mapping[str, str] = field(default_factory=dict)
+    bystanders: frozenset[str] = frozenset()
     fractional: tuple[str, ...] = ()
     groupings: tuple[Grouping, ...] = ()
     _texts: dict[str, frozenset[str]] = field(default_factory=dict, init=False)

@@ -13,9 +13,10 @@ import numpy as np
 
 from poqi_runner.arrays import AnyArray
 from poqi_runner.formats.cells import as_numbers
-from poqi_runner.formats.coded import Coded, Indices, are_distinct, occurrences
+from poqi_runner.formats.coded import Coded, Indices, are_distinct, first_rows, occurrences
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import ROWS_LOOKED_AT, Rows, Table, some_rows, thinned
+from poqi_runner.guessing.bystanders import list_task_columns, names_rows_with_models
 from poqi_runner.guessing.layout import (
     ROWS_SUM_UP,
     SharedColumns,
@@ -32,7 +33,14 @@ from poqi_runner.guessing.statistics import (
     is_ranked,
 )
 from poqi_runner.guessing.votes import can_be_answers
-from poqi_runner.reading.names import ALL_LABELS, MODEL_LABELS, ColumnRole, is_model, role_by_name
+from poqi_runner.reading.names import (
+    ALL_LABELS,
+    MODEL_LABELS,
+    ColumnRole,
+    is_model,
+    names_samples,
+    role_by_name,
+)
 from poqi_runner.reading.schema import Schema
 from poqi_runner.reading.spelling import are_consecutive
 
@@ -60,7 +68,7 @@ def layouts_with_row_for_each_class(
         for name in other_columns
         if len(columns[name].texts.values) > 1 and not columns[name].is_distinct
     }
-    labels = [name for name in keys if not is_model(name)]
+    labels = [name for name in keys if not is_model(name) and name not in shared.bystanders]
     labels = [name for name in labels if role_by_name(name) is not ColumnRole.SAMPLE] or labels
     for others in (0, 1):
         # Try one column as the sample key first, then pairs of columns.
@@ -74,7 +82,7 @@ def layouts_with_row_for_each_class(
                     continue
                 grid = _Grid.of(keys, label, samples)
                 for name in fractional if grid else ():
-                    layout = grid and _pivoted(grid, name, columns[name].cells, shared)
+                    layout = grid and _pivoted(grid, name, table, shared)
                     if layout and (ROWS_SUM_UP in layout.facts or len(fractional) == 1):
                         is_sure |= ROWS_SUM_UP in layout.facts
                         yield layout
@@ -150,11 +158,12 @@ class _Grid(NamedTuple):
         return values
 
 
-def _pivoted(grid: _Grid, name: str, scores: AnyArray, shared: SharedColumns) -> TableLayout | None:
+def _pivoted(grid: _Grid, name: str, table: Table, shared: SharedColumns) -> TableLayout | None:
     """Return the layout that pivots the column ``name`` into the samples and classes of ``grid``.
 
     Return None if the column ``grid.label`` does not name classes.
     """
+    scores = table.scalars[name].cells
     looked_at = grid.first_samples(scores)
     if is_ranked(looked_at, grid.classes) or _has_true_labels(grid, looked_at, shared):
         return None
@@ -163,9 +172,9 @@ def _pivoted(grid: _Grid, name: str, scores: AnyArray, shared: SharedColumns) ->
         if are_models or common_variance(looked_at) > 0.8:
             return None
     facts = facts_about(looked_at, grid.classes, {}, shared)
-    if ROWS_SUM_UP not in facts and role_by_name(grid.label) is ColumnRole.SAMPLE:
-        if any(map(is_model, grid.samples)):
-            return None  # Each model has one number for each sample.
+    if ROWS_SUM_UP not in facts:
+        if _has_samples(grid, looked_at, table, shared) or _is_fixed(grid, scores):
+            return None
     hints = (role_by_name(grid.label) in ALL_LABELS) + (not grid.classes[0].isdigit())
     hints += any(role_by_name(one or "id") is ColumnRole.SAMPLE for one in grid.samples)
     shown = " and ".join(one or "the order of the rows" for one in grid.samples)
@@ -177,6 +186,28 @@ def _pivoted(grid: _Grid, name: str, scores: AnyArray, shared: SharedColumns) ->
         width=grid.width if "" in grid.samples else None,
     )
     return TableLayout.of_scores(what, schema, [looked_at], facts, hints)
+
+
+def _has_samples(grid: _Grid, rows: Rows, table: Table, shared: SharedColumns) -> bool:
+    """Return whether the column ``grid.label`` names samples, each with one number of a model."""
+    if names_rows_with_models(table.scalars[grid.label], table, shared):
+        return True
+    if role_by_name(grid.label) is not ColumnRole.SAMPLE:
+        return False
+    # The rows within folds count up again and again, as classes do, but beside names of their own.
+    columns = table.scalars.items()
+    has_key = any(names_samples(n) and not is_unnamed(n) and one.is_distinct for n, one in columns)
+    are_rows = has_key and grid.samples == ("",) and 0 <= rows.min() <= rows.max() <= 1
+    return bool(are_rows) or any(map(is_model, grid.samples))
+
+
+def _is_fixed(grid: _Grid, scores: AnyArray) -> bool:
+    """Return whether each sample, or each class, has one number, as a task has one difficulty."""
+    for keys in (grid.sample_of_row, grid.class_of_row) if len(scores) > _FEW else ():
+        first = first_rows(keys, int(keys.max()) + 1)
+        if 2 * len(first) <= len(keys) and (scores == scores[first[keys]]).all():
+            return True
+    return False
 
 
 def _has_true_labels(grid: _Grid, rows: Rows, shared: SharedColumns) -> bool:
@@ -218,10 +249,12 @@ def layouts_with_number_in_each_row(
     (name,), columns = shared.fractional, table.scalars
     values, usecols = as_numbers(columns[name].cells), {*shared.options.usecols}
     labels = {other: texts for other in other_columns if len(texts := shared.texts(other)) > 1}
+    keys = () if usecols else (*list_task_columns(table, shared), *shared.bystanders)
     answers = {  # Columns that may contain the model's answers.
         other: texts
         for other, texts in labels.items()
         if (other in usecols if usecols else can_be_answers(other, shared))
+        if other not in keys
     }
     answer_columns = [other for other in other_columns if role_by_name(other) in MODEL_LABELS]
     if not answers and not answer_columns:

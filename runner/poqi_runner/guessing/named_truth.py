@@ -1,7 +1,8 @@
 """Guess a schema if the models have a column of the name that the user gives for the true labels.
 
-If all models share that column, it is a copy of the true labels.  If it differs between them, it
-has their answers to the task that the user has named, and no other task may take its place.
+If all models share that column, it is a copy of the true labels.  So it is if half of them do, and
+another field predicts it: the other copies are outdated.  Otherwise it may have their answers to
+the task that the user has named, and no other task may take its place.
 """
 
 from collections.abc import Sequence
@@ -11,16 +12,22 @@ from dataclasses import replace
 import numpy as np
 
 from poqi_common.words import first_of
-from poqi_runner.errors import DataError
+from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.cells import as_numbers
 from poqi_runner.formats.coded import Coded, objects_of
 from poqi_runner.formats.table import Column, Table, some_rows
 from poqi_runner.guessing.keyed_records import select_record_field
 from poqi_runner.guessing.layout import LayoutError, Rival, TableLayout, paths_of
 from poqi_runner.guessing.proposal import propose
-from poqi_runner.guessing.repeated_votes import repeats_votes
-from poqi_runner.guessing.statistics import argmax_of, constant_sum, kind_of_cells
+from poqi_runner.guessing.repeated_votes import (
+    is_copied,
+    list_voters,
+    predict_column,
+    repeats_votes,
+)
+from poqi_runner.guessing.statistics import argmax_of, constant_sum, kind_of_cells, pooled_votes
 from poqi_runner.kinds.assembly import Found
+from poqi_runner.kinds.checks import kappa
 from poqi_runner.reading.answers import ModelAnswers, most
 from poqi_runner.reading.column_copies import find_differing
 from poqi_runner.reading.fields import place_in
@@ -29,6 +36,7 @@ from poqi_runner.reading.names import (
     KINDS_OF_NUMBERS,
     SCORES,
     ColumnRole,
+    has_answers,
     role_by_name,
     words_of,
 )
@@ -63,6 +71,12 @@ def propose_for_task(
     is_compared = is_compared and (own is None or own.schemas[0].model == guess.schemas[0].model)
     compared = guess if is_compared else own
     if compared is None or not _differs(compared, column, hints):
+        return guess
+    if _is_outdated_copy(guess, column, hints):
+        guess.files.warnings.append(
+            f"the models' own {column.name} differs between them; it is taken for copies of the "
+            "true labels, of which some are outdated, and does not vote"
+        )
         return guess
     return _settle(column, own, guess, files, hints)
 
@@ -215,14 +229,56 @@ def _may_be_copy(column: Column, request: ReadRequest) -> bool:
 def _may_be_same_task(found: Found, column: Column, request: ReadRequest) -> bool:
     """Return whether the answers of a reading may be about the column, of which copies differ."""
     fields = _list_answer_fields(found)
-    if not _list_true_columns(found.files).isdisjoint(fields) or column.name in fields:
+    if column.name in fields:
         return False
+    if not _list_true_columns(found.files).isdisjoint(fields):
+        # The file of true labels can have another task, or the answers of an earlier model.
+        return _looks_like_copy(found, column, request) and (
+            _has_answers_by_name(found, column) or is_copied(found.models, path_of(column.name))
+        )
     if all(map(_is_called_output, fields)):
         return True
     if _may_be_copy(column, request) and most(_scores_classes(one, column) for one in found.models):
         return True
     differing = find_differing(found.models, path_of(column.name))
     return bool(differing) and most(one not in differing for one in found.models)
+
+
+def _is_outdated_copy(found: Found, column: Column, request: ReadRequest) -> bool:
+    """Return whether both names and cells show that a column has true labels, and no answers."""
+    return (
+        column.name not in _list_answer_fields(found)
+        and _has_answers_by_name(found, column)
+        and is_copied(found.models, path_of(column.name))
+        and _looks_like_copy(found, column, request)
+    )
+
+
+def _has_answers_by_name(found: Found, column: Column) -> bool:
+    """Return whether a reading's fields are called like answers or classes, and not like a task."""
+    fields = _list_answer_fields(found)
+    return all(_is_called_output(name) or has_answers(name) for name in fields) or most(
+        _scores_classes(one, column) for one in found.models
+    )
+
+
+def _looks_like_copy(found: Found, column: Column, request: ReadRequest) -> bool:
+    """Return whether a reading's answers predict a column, in which the models agree better."""
+    models, path = found.models, path_of(column.name)
+    if not _may_be_copy(column, request):
+        return False
+    is_called = all(map(_is_prediction, _list_answer_fields(found)))
+    if request.kind in ("numbers", "texts", "multilabel"):
+        return is_called or (_has_answers_by_name(found, column) and is_copied(models, path))
+    if not (is_called or predict_column(models, path)):
+        return False
+    agreed = kappa(*pooled_votes(list_voters(models, path)))
+    return agreed > kappa(*pooled_votes(models)) or is_copied(models, path)
+
+
+def _is_prediction(name: str) -> bool:
+    # A task can be called "answer".
+    return role_by_name(name) is ColumnRole.PREDICTION and words_of(name) != "answer"
 
 
 def _scores_classes(model: ModelAnswers, column: Column) -> bool:
@@ -250,14 +306,22 @@ def _settle(
     rivals = [Rival(f"if {column.name} has the answers", own.schemas)] if own else []
     if guess is not None and _may_be_same_task(guess, column, hints):
         fields = first_of(_list_answer_fields(guess), 3)
-        rivals.append(Rival(f"if the answers are in {fields}", guess.schemas))
+        place = 0 if _looks_like_copy(guess, column, hints) else len(rivals)
+        rivals.insert(place, Rival(f"if the answers are in {fields}", guess.schemas))
     elif own is not None:
         tasks = _list_true_columns(own.files)
         others = [name for name, key in own.used.items() if not key and name not in tasks]
         others = [name for name in others if role_by_name(name) is not ColumnRole.SAMPLE]
-        if not (others and _may_be_copy(column, hints)):
+        if not _may_be_copy(column, hints):
             return own
-        rivals += (
+        if not others:
+            own.files.warnings.append(
+                f"the models' own {column.name} differs between them, and so votes; if it has "
+                f"copies of the true labels, name the answers with {setting('answer')}"
+            )
+            return own
+        place = 0 if is_copied(own.models, path_of(column.name)) else len(rivals)
+        rivals[place:place] = (
             Rival(f"if the answers are in {name}", usecols=(name,))
             for name in filter(_is_called_output, others)
         )

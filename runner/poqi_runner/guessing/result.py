@@ -21,7 +21,8 @@ from poqi_runner.guessing.named_truth import (
 )
 from poqi_runner.guessing.plain import plain_schemas
 from poqi_runner.guessing.questions import as_question, asked
-from poqi_runner.guessing.rivals import crowd_in, is_turned, other_fields
+from poqi_runner.guessing.repeated_votes import are_mostly_copies
+from poqi_runner.guessing.rivals import crowd_in, fields_beside_copies, is_turned, other_fields
 from poqi_runner.guessing.shared_names import different_names
 from poqi_runner.guessing.votes_in_ids import check_records_for_votes, votes_without_guess
 from poqi_runner.kinds.assembly import Found, assembled
@@ -30,6 +31,7 @@ from poqi_runner.reading.answers import ModelAnswers
 from poqi_runner.reading.containers import value_column
 from poqi_runner.reading.fields import select
 from poqi_runner.reading.files import GivenFiles
+from poqi_runner.reading.names import ColumnRole, role_by_name
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Schema
 
@@ -101,6 +103,7 @@ def _offers(
 ) -> dict[str, tuple[Schema, ...]]:
     """Complete each reading to schemas, and return those that work; none lets the ``keys`` vote."""
     offers: dict[str, tuple[Schema, ...]] = {}
+    doubted = set()
     for rival in rivals[:_MOST_OFFERS]:
         own = request._replace(
             settings=rival.keys.over(request.settings),
@@ -127,7 +130,18 @@ def _offers(
             size = f"{counted(len(reading.sources), 'model')}, {counted(reading.samples, 'sample')}"
             if reading.schemas and reading.schemas not in offers.values():
                 offers[f"{rival.caption}: {size}"] = reading.schemas
-    return offers
+                if _may_be_true_labels(found):
+                    doubted.add(reading.schemas)
+    return dict(sorted(offers.items(), key=lambda offer: offer[1] in doubted))
+
+
+def _may_be_true_labels(found: Found) -> bool:
+    """Return whether the votes of a reading are rather the models' copies of the true labels."""
+    if not found.schemas:
+        return False
+    if any(role_by_name(path) is ColumnRole.TRUTH for path in found.schemas[0].answer):
+        return are_mostly_copies(found.models)
+    return bool(fields_beside_copies(found))
 
 
 def _inferred(

@@ -9,6 +9,7 @@ from poqi_runner.formats.cells import as_numbers
 from poqi_runner.formats.coded import Coded
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import Column, Rows
+from poqi_runner.guessing.bystanders import find_bystanders
 from poqi_runner.guessing.groups import Grouping, groupings
 from poqi_runner.guessing.layout import SharedColumns
 from poqi_runner.guessing.statistics import constant_sum, is_descending, kind_of_cells, rows_of
@@ -32,13 +33,14 @@ def with_groupings(shared: SharedColumns) -> SharedColumns:
     """
     tables = [table.scalars for table in shared.group]
     cell_kinds = {name: kind_of_cells([each[name] for each in tables]) for name in tables[0]}
+    shared = replace(shared, cell_kinds=cell_kinds)
+    shared = replace(shared, bystanders=find_bystanders(shared))
     if shared.options.kind in ("votes", "texts", "numbers", "multilabel"):
-        return replace(shared, cell_kinds=cell_kinds)
+        return shared
     for name, cell_kind in cell_kinds.items():
         # In a long table of class numbers, the fractions of a few models are their own fault.
         if cell_kind == "fraction" and has_answers(name) and _few_have_fractions(tables[0], name):
             cell_kinds[name] = "whole"
-    shared = replace(shared, cell_kinds=cell_kinds)
     numbers, fractional = _score_columns(shared, tables)
     shared = replace(shared, fractional=tuple(fractional))
     if len(numbers) < 2:
@@ -55,6 +57,7 @@ def _score_columns(
         name
         for name, cell_kind in kinds.items()
         if cell_kind not in ("text", "nothing") and has_decimals(tables[0][name])
+        if name not in shared.bystanders
     ]
     candidates = _candidates(shared, tables, written)
     fractional = [name for name in candidates if _is_score(name, shared, tables[0], written)]
@@ -78,7 +81,7 @@ def _candidates(
     options = shared.options
     if options.usecols:
         return [name for name in shared.cell_kinds if name in options.usecols]
-    excluded = {options.index_col, options.label_col}
+    excluded = {options.index_col, options.label_col, *shared.bystanders}
     # If all columns sum up to 1, they are classes, even those that are equal in all files.
     if len(written) < 2 or constant_sum(numbers_of_all_tables(tables, written)) != 1:
         excluded |= shared.equal_columns

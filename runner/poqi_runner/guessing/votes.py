@@ -240,7 +240,7 @@ def _candidates(
     if len(table.scalars) == 1:
         return [*compared]
     options = shared.options
-    said = (options.label_col, options.index_col, options.models_in)
+    said = (options.label_col, options.index_col, options.models_in, *shared.bystanders)
     # "correct" is mostly a flag, but "correct answer" has the true labels.
     flags = {*filter(marks_right_answers, compared)} - {*called_true(compared)}
     return [

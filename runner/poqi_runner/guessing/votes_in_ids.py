@@ -1,6 +1,8 @@
 """Find votes in a column that is called like ids, as in timm's ``filename,index,prob``.
 
-Ids are the same for all models.  Votes repeat, and differ between the models.
+Ids are the same for all models.  Votes repeat, and differ between the models.  So do the folds of
+several splits and the rows within them, but these are dealt out evenly, and two splits hardly
+agree.
 """
 
 from collections.abc import Iterator, Sequence
@@ -12,15 +14,15 @@ from poqi_runner.errors import DataError
 from poqi_runner.formats.cells import as_numbers
 from poqi_runner.formats.coded import Coded, are_distinct, objects_of
 from poqi_runner.formats.header import is_unnamed
-from poqi_runner.formats.table import Table
+from poqi_runner.formats.table import Table, some_rows
 from poqi_runner.guessing.keyed_records import select_record_field
 from poqi_runner.guessing.layout import LayoutError, Objection, Rival
 from poqi_runner.guessing.proposal import propose
-from poqi_runner.guessing.repeated_votes import repeats_votes
-from poqi_runner.guessing.statistics import kind_of_cells, pooled_votes
+from poqi_runner.guessing.repeated_votes import group_copies, list_voters, repeats_votes
+from poqi_runner.guessing.statistics import constant_sum, kind_of_cells, pooled_votes
 from poqi_runner.kinds.assembly import Found
 from poqi_runner.kinds.checks import kappa
-from poqi_runner.reading.answers import ModelAnswers, most
+from poqi_runner.reading.answers import ModelAnswers, most, usual
 from poqi_runner.reading.column_copies import find_differing
 from poqi_runner.reading.files import GivenFiles
 from poqi_runner.reading.names import ANSWERS, ColumnRole, role_by_name, words_of
@@ -34,6 +36,12 @@ _PLAIN_NAMES = ("index", "idx", "id", "ids")
 _MOST_COLUMNS, _MOST_MODELS, _ROWS = 10, 7, 20_000
 """Maximum numbers of columns, models and leading rows that are examined."""
 
+_FEW_CLASSES = 7
+"""Number of classes up to which a model's votes can be spread evenly by chance."""
+
+_WEAK = 0.5
+"""Kappa that the row numbers of two splits into folds do not reach, even in sorted rows."""
+
 
 def votes_beside_guess(found: Found, table: Table, request: ReadRequest) -> Objection | None:
     """Doubt a guess that leaves such a column unused."""
@@ -41,15 +49,22 @@ def votes_beside_guess(found: Found, table: Table, request: ReadRequest) -> Obje
     models, paths = models[:_MOST_MODELS], " ".join(found.schemas[0].values)
     if len(models) < 2 or models[0].role not in ("answer", "scores"):
         return None
+    if models[0].role == "scores" and most(map(_adds_up, models)):
+        return None
     is_lone_score = models[0].role == "scores" and models[0].array.shape[1:] in ((), (1,))
     for name in _list_candidates(table, request):
-        voters = [] if found.used.get(name) else _list_voters(models, name)
+        voters = [] if found.used.get(name) else list_voters(models, path_of(name))
         if not _can_be_votes(voters):
             continue
         pairs = ((one.field(path_of(name)), one) for one in models)
         if most(cells is not None and repeats_votes(cells, one) for cells, one in pairs):
             continue
-        differing, agreed = find_differing(voters, path_of(name)), kappa(*pooled_votes(voters))
+        differing = find_differing(voters, path_of(name))
+        agreed = kappa(*pooled_votes([group[0] for group in group_copies(voters)]))
+        are_folds = agreed < _WEAK and all(map(_is_dealt_evenly, voters))
+        # The votes of weak models for a few balanced classes look like that too.
+        if are_folds and not (is_lone_score and len(np.unique(voters[0].array)) <= _FEW_CLASSES):
+            continue
         if words_of(name) in _PLAIN_NAMES:
             # A lone score is a weak guess, and a thousand classes need not repeat often.
             signs = (agreed, is_lone_score, _are_few(voters))
@@ -58,7 +73,9 @@ def votes_beside_guess(found: Found, table: Table, request: ReadRequest) -> Obje
             is_called = ANSWERS.search(words_of(paths))
             is_likely = agreed > 0 and not is_called and 2 * len(differing) >= len(voters)
         if is_likely:
-            return _object_to(name)
+            doubt = _object_to(name)
+            guess = [Rival("as guessed", found.schemas)] if are_folds else []
+            return doubt._replace(rivals=[*guess, *doubt.rivals])
     return None
 
 
@@ -114,13 +131,16 @@ def _vote_apart(models: Sequence[ModelAnswers]) -> bool:
     return _can_be_votes(voters) and _are_few(voters) and 0 < kappa(*pooled_votes(voters)) < 1
 
 
-def _list_voters(models: Sequence[ModelAnswers], name: str) -> list[ModelAnswers]:
-    """Return the models that have a column, with its cells as their votes."""
-    return [
-        ModelAnswers(one.name, "answer", cells, samples=one.samples, field=one.field)
-        for one in models
-        if (cells := one.field(path_of(name))) is not None
-    ]
+def _adds_up(model: ModelAnswers) -> bool:
+    return model.array.ndim == 2 and bool(constant_sum(some_rows(model.array)))
+
+
+def _is_dealt_evenly(voter: ModelAnswers) -> bool:
+    """Return whether most values are equally frequent, as folds and the rows within them are."""
+    counts = np.unique(voter.array, return_counts=True)[1]
+    # The counts of a weak model's votes vary about as much as chance lets them, by their mean.
+    are_close = 4 * counts.var() < counts.mean() or most(counts == usual(counts.tolist()))
+    return bool(counts.mean() >= 2 and are_close)
 
 
 def _can_be_votes(voters: Sequence[ModelAnswers]) -> bool:

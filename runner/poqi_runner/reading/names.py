@@ -122,6 +122,14 @@ ANSWERS = re.compile(r"\b(answer|label|pred\w*|verdict|decision|vote|choice|judg
 _OPTIONS = re.compile(r"(answer )?(options|choices|candidates)")
 """Pattern for names of columns with the possible answers to each question."""
 
+_FOLDS = re.compile(r"((cv|k|(row|index|idx) (in|within)) ?)?fold( (id|idx|index|number|nr|no))?")
+"""Pattern for names of columns with the fold of a cross-validation, or the row within it."""
+
+_BOOKKEEPING = re.compile(
+    rf"{_FOLDS.pattern}|reward|pay(ment)?|bonus|((sample|task|item) )?(weight|difficulty)"
+)
+"""Pattern for names of columns that describe a sample or a run, such as ``fold``."""
+
 
 _CACHED_NAMES = 1 << 14
 """Number of names whose words and role are kept; a guess asks for them dozens of times."""
@@ -154,6 +162,19 @@ def names_samples(name: str) -> bool:
 def has_options(name: str) -> bool:
     """Return whether a column name, such as ``choices``, suggests a list of possible answers."""
     return _OPTIONS.fullmatch(words_of(name)) is not None
+
+
+def is_fold(name: str) -> bool:
+    """Return whether a column name, such as ``kfold``, suggests folds or the rows within them."""
+    return _FOLDS.fullmatch(words_of(name)) is not None
+
+
+def is_bookkeeping(name: str) -> bool:
+    """Return whether a column name, such as ``fold`` or ``weight``, suggests that it is no model.
+
+    Meant for tables with one column per model.
+    """
+    return _BOOKKEEPING.fullmatch(words_of(name)) is not None
 
 
 def has_answers(name: str) -> bool:

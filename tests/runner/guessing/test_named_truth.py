@@ -126,13 +126,13 @@ def test_the_answers_to_the_named_task_vote(columns_of):
 
 
 @pytest.mark.slow
-def test_a_copy_that_has_changed_is_asked_about_and_does_not_vote():
+def test_copies_that_have_all_changed_are_asked_about_and_do_not_vote():
     tables, keys = read_sick(
-        lambda model: {"sick": SICK if model else OLD, "pred": flipped(SICK, model)}
+        lambda model: {"sick": SICK ^ (model == ROWS), "pred": flipped(SICK, model)}
     )
     with pytest.raises(ValueError, match="differs between them") as question:
         measure(tables, **keys)
-    assert [one["answer"] for one in list_offers(question.value)] == ["sick", "pred"]
+    assert [one["answer"] for one in list_offers(question.value)] == ["pred", "sick"]
 
 
 @pytest.mark.slow

@@ -1,0 +1,209 @@
+"""Find *bystanders*: columns of numbers that describe the samples or the run, and never vote.
+
+Examples are a fixed reward, the difficulty of each task, and the fold of a cross-validation.
+"""
+
+from collections.abc import Iterator, Sequence
+
+import numpy as np
+
+from poqi_runner.formats.cells import as_numbers
+from poqi_runner.formats.coded import Coded, are_distinct, first_rows, texts_of
+from poqi_runner.formats.table import Column, Table, thinned
+from poqi_runner.guessing.groups import with_common_sums
+from poqi_runner.guessing.layout import SharedColumns
+from poqi_runner.guessing.statistics import agreements, rows_of
+from poqi_runner.kinds.checks import SIGNIFICANT
+from poqi_runner.reading.names import (
+    ANSWERS,
+    MEASURES,
+    SCORES,
+    called_true,
+    has_answers,
+    is_bookkeeping,
+    is_fold,
+    is_model,
+    names_samples,
+    words_of,
+)
+
+_FEWEST_ROWS = 8
+"""Number of rows from which equal cells are no accident."""
+
+_MOST_COLUMNS = 50
+"""Maximum number of columns that are compared with a bystander, or are tried as the samples."""
+
+_TASKS = 2000
+"""Number of leading samples in which the models are compared."""
+
+_MOST_FOLDS = 20
+"""Number of values above which a column called ``fold`` can have classes, as those of proteins."""
+
+
+def find_bystanders(shared: SharedColumns) -> frozenset[str]:
+    """Return the bystanders of tables with the same columns, whose ``cell_kinds`` are known."""
+    table, options = shared.group[0], shared.options
+    if options.usecols or table.rows < _FEWEST_ROWS or options.kind == "multilabel":
+        return frozenset()
+    if shared.tables == 1 and not list_model_columns(table, shared):
+        found = [*_find_by_name(table, shared)]
+    else:
+        found = [*_find_by_layout(shared), *_find_folds(shared)]
+    return frozenset(found and {*found} - _list_classes(shared))
+
+
+def list_model_columns(table: Table, shared: SharedColumns) -> list[Column]:
+    """Return the columns that name the model of each row, by their header or the user's word."""
+    return [
+        column
+        for name, column in table.scalars.items()
+        if is_model(name) or name == shared.options.model_col
+        if shared.cell_kinds[name] != "fraction" and 1 < len(column.texts.values) < table.rows
+    ]
+
+
+def names_rows_with_models(column: Column, table: Table, shared: SharedColumns) -> bool:
+    """Return whether each model has each of a column's values once, as it has each task."""
+    models = list_model_columns(table, shared)
+    if not models or column in models or _is_called_answers(column.name) or column.is_distinct:
+        return False
+    codes = column.texts.codes
+    return any(are_distinct(codes * len(one.texts.values) + one.texts.codes) for one in models)
+
+
+def list_task_columns(table: Table, shared: SharedColumns) -> list[str]:
+    """Return the columns that name the samples of a table that has a row for each answer."""
+    if not list_model_columns(table, shared):
+        return []
+    keys = _list_possible_keys(shared)
+    sure = [name for name in keys if names_rows_with_models(table.scalars[name], table, shared)]
+    return [*filter(names_samples, sure)] or sure
+
+
+def _list_possible_keys(shared: SharedColumns) -> list[str]:
+    kinds = shared.cell_kinds
+    return [name for name in kinds if kinds[name] not in ("fraction", "nothing")][:_MOST_COLUMNS]
+
+
+def _is_called_answers(name: str) -> bool:
+    words = words_of(name)
+    return bool(has_answers(name) or ANSWERS.search(words) or SCORES.search(words))
+
+
+def _list_free_columns(shared: SharedColumns) -> list[str]:
+    """Return the columns that are not known to name the models or the samples."""
+    said = (shared.options.index_col, shared.options.label_col, shared.options.model_col)
+    return [
+        name
+        for name, kind in shared.cell_kinds.items()
+        if kind != "nothing" and name not in said
+        if kind == "fraction" or not (is_model(name) or names_samples(name))
+    ]
+
+
+def _find_by_name(table: Table, shared: SharedColumns) -> Iterator[str]:
+    """Yield the bystanders beside a column for each model.
+
+    Only its name tells such a column from a bad model.  One that agrees with a model is a model.
+    """
+    numbers = [name for name in _list_free_columns(shared) if shared.cell_kinds[name] != "text"]
+    if not (named := [*filter(is_bookkeeping, numbers)]):
+        return
+    excluded = {*named, *called_true(numbers)}
+    others = [rows_of([table.scalars[name]]) for name in numbers if name not in excluded]
+    for name in named if len(others) > 1 else ():
+        own = rows_of([table.scalars[name]])
+        agreeing = sum(agreements([own, one])[0] > SIGNIFICANT for one in others[:_MOST_COLUMNS])
+        if agreeing < 2 or not np.ptp(own):
+            yield name
+
+
+def _find_folds(shared: SharedColumns) -> list[str]:
+    """Return the numbers of folds, and of the rows within them, if another column has answers."""
+    folds = [
+        name
+        for name, kind in shared.cell_kinds.items()
+        if kind == "whole" and is_fold(name)
+        if words_of(name).split()[0] != "fold" or len(shared.texts(name)) <= _MOST_FOLDS
+    ]
+    return folds if {*_list_free_columns(shared)} - {*folds} - shared.equal_columns else []
+
+
+def _find_by_layout(shared: SharedColumns) -> list[str]:
+    """Return the numbers that all models of a sample share, if another column has the answers."""
+    free, table = _list_free_columns(shared), shared.group[0]
+    kinds = ("fraction", "whole", "binary") if shared.options.kind == "numbers" else ("fraction",)
+    numbers = [name for name in free if shared.cell_kinds[name] in kinds]
+    numbers = [name for name in numbers if not _is_called_answers(name)]
+    # Among more columns, these are the classes, which are slow to compare.
+    if len(numbers) > _MOST_COLUMNS:
+        numbers = [*filter(is_bookkeeping, numbers)]
+    if not numbers:
+        return []
+    tasks = list_task_columns(table, shared)
+    keys = [name for name in _list_possible_keys(shared) if not _is_called_answers(name)]
+    if not tasks and list_model_columns(table, shared):  # Each class can have a row.
+        tasks = [*filter(names_samples, keys)]
+    elif not tasks and len(shared.group) > 1:
+        tasks = [name for name in keys if table.scalars[name].is_distinct]
+    found = {name for name in numbers if _is_constant(name, shared.group)}
+    for task in tasks:
+        found.update(_list_fixed(numbers, task, shared.group))
+    rest = [name for name in free if name not in found and name not in tasks]
+    rest = [name for name in rest if not MEASURES.search(words_of(name))]
+    if shared.options.kind == "numbers":
+        rest = [name for name in rest if shared.cell_kinds[name] != "text"]
+    if len(found) == 1 and any(map(_is_called_answers, rest)):
+        return [*found]
+    # If nothing else differs between the models, these are copies of one model.
+    fixed = {
+        name
+        for task in tasks
+        if found
+        for name in _list_fixed(rest[:_MOST_COLUMNS], task, shared.group)
+    }
+    return [*found] if {*rest} - fixed - shared.equal_columns else []
+
+
+def _is_constant(name: str, tables: Sequence[Table]) -> bool:
+    first = as_numbers(tables[0].scalars[name].cells[:1])
+    # A masked class has the logit -inf in every row.
+    return bool(0 < first[0] < np.inf) and all(
+        (as_numbers(thinned(table.scalars[name].cells)) == first).all() for table in tables
+    )
+
+
+def _list_fixed(names: Sequence[str], task: str, tables: Sequence[Table]) -> list[str]:
+    """Return those of the columns ``names`` that have one value for each of the first tasks."""
+    for pair in [(tables[0], other) for other in tables[1:]] or [tables]:
+        keys = [table.scalars[task].texts for table in pair]
+        rows = [np.flatnonzero(one.codes < _TASKS)[: 10 * _TASKS] for one in keys]
+        texts = (
+            text for one, at in zip(keys, rows, strict=True) for text in texts_of(one.take(at))
+        )
+        tasks = Coded.of(texts)
+        first = first_rows(tasks.codes, len(tasks.values))[tasks.codes]
+        if len(first) - len(tasks.values) < _FEWEST_ROWS:
+            return []
+        columns = (
+            Coded.of(
+                text
+                for table, at in zip(pair, rows, strict=True)
+                for text in texts_of(table.scalars[name].some(at))
+            ).codes
+            for name in names
+        )
+        names = [
+            name for name, own in zip(names, columns, strict=True) if (own == own[first]).all()
+        ]
+    return [*names]
+
+
+def _list_classes(shared: SharedColumns) -> set[str]:
+    """Return the columns of fractions that add up: a class can have one score in all models."""
+    names = (*(name for name, kind in shared.cell_kinds.items() if kind == "fraction"),)
+    if len(names) < 2:
+        return set()
+    rows = rows_of(shared.group[0].scalars[name] for name in names)
+    groups = with_common_sums(names, np.nan_to_num(rows))
+    return {name for group in groups for name in group}
