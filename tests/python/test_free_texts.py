@@ -71,6 +71,7 @@ def test_sentences_are_read_as_with_options() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:names repeat")
 def test_a_table_can_have_the_same_question_twice() -> None:
     table = pd.DataFrame({"question": ["2 + 2?"] * 2 + ["2 + 3?"], "gpt": ["4", "It is 4.", "5"]})
     table = table.assign(claude=["4.", "4", "five"], llama=["4", "5", "5"])
