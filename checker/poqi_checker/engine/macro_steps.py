@@ -255,6 +255,9 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
             if targets is not None:
                 more = True
                 following += [self._after(vector, index, target) for target in targets]
+        if self.processes.tables.system.may_rest_while_resending:
+            # A forgotten message looks new when it is resent, and is forgotten again at once.
+            following = [after for after in following if after != vector]
         return Successors(following, more)
 
     def _after(self, vector: Vector, index: int, target: int) -> Vector:
