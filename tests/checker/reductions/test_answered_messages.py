@@ -5,6 +5,8 @@ from random import Random
 
 import pytest
 
+from poqi.checking.scope import Scope
+from poqi.checking.trust import describe_trust
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget, Limits
 from poqi_checker.poqi_protocol.adversary.inputs import Inputs
@@ -27,15 +29,16 @@ from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_n
 from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.counterexamples import violates
-from poqi_checker.poqi_protocol.results.verdicts import Finding, Status
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Finding, Status
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
-from poqi_core.protocols import hardened, published
-from poqi_core.readings import HARDENED, PAPER
+from poqi_core.protocols import broadcast, hardened, published
+from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import NONE, SILENCE
 from poqi_core.runs.run import Run
+from poqi_traces.common_order import find_disorder
 from tests.checker.helpers.edited_functions import edit
-from tests.checker.helpers.partial_answers import asked
+from tests.checker.helpers.partial_answers import asked, found, holding
 from tests.checker.helpers.unsafe_edits import harmless
 from tests.selection import as_slow
 
@@ -91,8 +94,8 @@ def search(question: Question) -> Finding:
     if question.is_ordered:
         ordered = OrderedSearch([case], [entry])
         ordered.explore(budget)
-        found = ordered.violations.get(entry.name)
-        return ordered.list_findings(entry)[case] if found is None else found[1]
+        violation = ordered.violations.get(entry.name)
+        return ordered.list_findings(entry)[case] if violation is None else violation[1]
     if question.engine != "auto":
         (result,) = explore(question, case, [[entry]], budget, {})
         return result.findings[entry.name]
@@ -101,9 +104,9 @@ def search(question: Question) -> Finding:
 
 
 def assert_violated(question: Question) -> None:
-    found = search(question)
-    assert isinstance(found, Run), found
-    assert violates(found, question.properties[0])
+    run = search(question)
+    assert isinstance(run, Run), run
+    assert violates(run, question.properties[0])
 
 
 def list_searches(*quick: str) -> list:
@@ -136,6 +139,39 @@ def test_a_search_ends_and_says_why_if_a_node_records_without_end(options, monke
     change(monkeypatch, *NO_PRIMARY, DECIDES.format(0))
     assert search(small(**options)) is Status.RECORDS_AGAIN
     assert_violated(small("integrity", **options))
+
+
+@pytest.mark.parametrize("options", list_searches("ordered"))
+def test_a_search_ends_if_a_node_answers_without_end(options, monkeypatch) -> None:
+    change(monkeypatch, *NO_PRIMARY, COMMITS.format(0))
+    assert search(small(**options)) is Status.HOLDS
+
+
+def test_equal_messages_of_an_ordered_round_arrive_once(monkeypatch) -> None:
+    old = "node.send(answer, only=node.primary)"
+    change(monkeypatch, "on_preprepare", old, f"{old}; node.send(answer); {old}")
+    question = asked("agreement", MAJORITY, 3, 1, "AAA", network="ordered", fault=NONE)
+    played = random_run(question, 0, 0)
+    assert (played.decided, find_disorder(played.run)) == (1, None)
+
+
+@pytest.mark.parametrize("engine", ["full", *as_slow("reduced")])
+def test_a_broadcast_goes_on_after_a_message_that_is_only_answered(engine, monkeypatch) -> None:
+    echo = "    return node.send(Relay(node.id, message.prediction, 0))\n    state, prediction ="
+    change(monkeypatch, "on_message", "    state, prediction =", echo, module=broadcast)
+    options = {"network": "rounds", "engine": engine, "fault": NONE}
+    assert_violated(asked("evidence-agreement", SYNCHRONOUS, 2, 0, "AB", **options))
+
+
+@pytest.mark.slow
+def test_only_a_method_that_skips_ignored_messages_names_that_premise(monkeypatch) -> None:
+    harmless(monkeypatch)
+    notice_edits()
+    question = small("agreement", network="rounds")
+    for method in CheckMethod.STATE_SETS, CheckMethod.FULL, CheckMethod.REDUCED:
+        result = found(question, results=(holding("agreement", method=method),))
+        trust = describe_trust([Scope("paper", question, result)])
+        assert ("ignored messages stay ignored" in trust) == (method is CheckMethod.REDUCED)
 
 
 @pytest.mark.slow
