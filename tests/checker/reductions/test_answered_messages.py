@@ -127,6 +127,13 @@ def test_each_search_follows_a_node_that_only_answers(kind: str, options, monkey
     assert_violated(small(**options))
 
 
+@pytest.mark.slow
+def test_the_ordered_search_repeats_a_vote_before_it_postpones_it(monkeypatch) -> None:
+    change(monkeypatch, *ANSWERS["repeated"])
+    monkeypatch.setattr(premises, "lets_votes_wait", lambda _: True)
+    assert_violated(small(network="ordered"))
+
+
 @pytest.mark.parametrize("name", ["sets", *as_slow("abstract", "full")])
 def test_the_plain_search_trusts_no_test_of_what_edited_rules_ignore(name, monkeypatch) -> None:
     change(monkeypatch, *ANSWERS["early"])
@@ -141,7 +148,7 @@ def test_a_search_ends_and_says_why_if_a_node_records_without_end(options, monke
     assert_violated(small("integrity", **options))
 
 
-@pytest.mark.parametrize("options", list_searches("ordered"))
+@pytest.mark.parametrize("options", list_searches("full"))
 def test_a_search_ends_if_a_node_answers_without_end(options, monkeypatch) -> None:
     change(monkeypatch, *NO_PRIMARY, COMMITS.format(0))
     assert search(small(**options)) is Status.HOLDS

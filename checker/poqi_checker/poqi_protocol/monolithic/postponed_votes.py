@@ -6,6 +6,7 @@ make no difference to the node's other steps.
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from itertools import chain
 from typing import NamedTuple
 
 from poqi_checker.budget import count_work
@@ -90,8 +91,9 @@ class PostponedVotes:
             self._counted.append(self._counted[-1].then(config, vote))
 
     def stay_quiet(self, ignored: Iterable[Event]) -> bool:
-        """Return whether the votes are only counted together, and rouse no ``ignored`` event."""
-        after_all = (self._counted[-1].then(self._config, event) for event in ignored)
+        """Return whether the votes are only counted, also twice, and rouse no ``ignored`` event."""
+        events = chain(ignored, self._votes)
+        after_all = (self._counted[-1].then(self._config, event) for event in events)
         return not self._votes or all(map(self._start.ends_like, (*self._counted, *after_all)))
 
     def can_follow(self, event: Event) -> bool:

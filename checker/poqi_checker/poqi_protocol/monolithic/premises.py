@@ -164,6 +164,9 @@ def _acts_alike_with_late_votes(walk: Walk, random: Random) -> bool:
             told += more
         if _results(outputs) != _results(told):
             return False
+        # A search that defers a vote does not repeat it either.
+        if event in held and has_effect(walk.state, *step(config, walk.state, event)):
+            return False
     return True
 
 
