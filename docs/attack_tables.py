@@ -2,7 +2,7 @@
 
     python docs/attack_tables.py [FOLDER]
 
-The script runs ``poqi paper tables --all``, which takes about an hour, and keeps the runs in FOLDER.
+The script runs ``poqi paper tables --all``, which takes an hour, and keeps the runs in FOLDER.
 The page has that command's figures with a row for each method, and without their deviations.
 """
 
