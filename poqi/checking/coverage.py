@@ -2,7 +2,7 @@
 
 import shlex
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import poqi_traces
@@ -168,7 +168,11 @@ def add_coverage(request: CheckRequest, check: CheckReport) -> CoverageReport:
     if seconds is not None:
         seconds = max(seconds - sum(scope.answer.seconds for scope in scopes), _LEAST_SECONDS)
     budget = Budget(seconds=seconds, exhausted=Resource.CTRL_C if check.is_interrupted else None)
-    scope = Scope(check.scope.profile, scopes[0].question)
+    question = scopes[0].question
+    if question.is_for_any_sample:  # Real runs have a certain number of samples.
+        rows = question.predictions and question.predictions * 2
+        question = replace(question, abstract=(), samples=2, predictions=rows)
+    scope = Scope(check.scope.profile, question)
     with ctrl_c_of_a_command(), TaskProgress("playing random runs for the coverage"):
         coverage = measure_coverage(scope.question, budget)
     rule = request.coverage if isinstance(request.coverage, str) else None

@@ -30,8 +30,10 @@ def list_unreached_fields(scope: Scope) -> dict[str, object]:
 
 
 def _describe_runs(scope: Scope, unreached: UnreachedLines) -> str:
-    samples = counted(scope.question.samples, "sample")
-    runs = f"{counted(unreached.random_runs, 'random run')} with {samples}"
+    question, runs = scope.question, counted(unreached.random_runs, "random run")
+    if question.abstract:
+        runs += " and the abstract search"
+    runs += f" with {question.samples_in_words}"
     if (searched := unreached.searched) is not None:
         cases = f"{searched.finished:,} of {counted(searched.cases, 'case')}"
         runs += f" and a plain search in rounds that finished {cases}"

@@ -8,12 +8,12 @@ from random import Random
 
 from poqi_checker.poqi_protocol.assumptions.added_messages import message_of
 from poqi_checker.poqi_protocol.assumptions.sampling import Walk, passes_on_random_walks
+from poqi_checker.poqi_protocol.assumptions.tested_step import step
 from poqi_checker.poqi_protocol.results.cache import cached_on_disk
 from poqi_core.config import Config
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_content import MessageContent, content_of
 from poqi_core.messages.message_types import PASSED_ON
-from poqi_core.step import step
 from poqi_traces.effects import has_effect
 
 

@@ -14,6 +14,7 @@ from random import Random
 from typing import NamedTuple
 
 from poqi_checker.poqi_protocol.assumptions.sampling import Walk, walk_of
+from poqi_checker.poqi_protocol.assumptions.tested_step import step
 from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.config import Config
 from poqi_core.messages.events import Event, Received
@@ -22,7 +23,6 @@ from poqi_core.node.counted_messages import Tally
 from poqi_core.node.state import NodeState, finished, initial
 from poqi_core.node.step_outputs import AppliedRule, Output
 from poqi_core.protocols.running_timers import collection_timer, time_out
-from poqi_core.step import step
 from poqi_traces.effects import results_in
 
 _EVENTS, _IN_A_WALK = 4000, 25

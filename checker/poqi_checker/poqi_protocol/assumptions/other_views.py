@@ -9,6 +9,7 @@ from functools import lru_cache
 from itertools import product
 
 from poqi_checker.poqi_protocol.assumptions.added_messages import message_of
+from poqi_checker.poqi_protocol.assumptions.tested_step import step
 from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
@@ -16,7 +17,6 @@ from poqi_core.messages.message_content import MessageContent, with_value
 from poqi_core.messages.message_types import LabelMessage, PrePrepare, view_of
 from poqi_core.messages.prediction import Label
 from poqi_core.node.state import initial
-from poqi_core.step import step
 from poqi_traces.effects import has_effect
 
 

@@ -24,6 +24,7 @@ from poqi_checker.poqi_protocol.assumptions.added_messages import (
     vote_of,
 )
 from poqi_checker.poqi_protocol.assumptions.other_views import move_to_view, proposal_for
+from poqi_checker.poqi_protocol.assumptions.tested_step import step
 from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.config import Config
 from poqi_core.messages.events import (
@@ -58,7 +59,6 @@ from poqi_core.misbehaviour import without_reward
 from poqi_core.node.message_validity import returns_to_sender
 from poqi_core.node.state import NodeState, awaited_sample, finished, initial
 from poqi_core.node.step_outputs import Decided, Output, Send
-from poqi_core.step import step
 
 LABELS = 3
 """The number of different labels in the random messages."""

@@ -2,7 +2,8 @@
 
 A stand-in notices each use that goes through a method.  ``is``, ``type()`` and ``id()`` do not, and
 a rule could catch a refusal.  So each function is scanned for these when it is first called, in
-whatever module it is.  Only the shipped functions, the checker's and Python's own are left out.
+whatever module it is.  Left out are the shipped functions, the checker's, Python's own, and those
+of an installed library that get neither a node nor a stand-in.
 
 ``is`` passes if one side is None, a truth value, a member of an enum or a class.  ``type(x)``
 passes if ``x`` is a message, an argument that is no stand-in, or if the result is only compared
@@ -27,6 +28,7 @@ from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_common import source
 from poqi_common.core_edits import edited_rules, read_shipped_digests
 from poqi_common.edited_lines import name_file
+from poqi_core.node.node_in_step import Node
 
 _TELLING = (type, id, operator.is_, operator.is_not, eval, exec, BaseException)
 """What tells two objects apart without asking them, runs hidden code, or catches a refusal."""
@@ -103,6 +105,8 @@ class RuleWatch:
     def _on_call(self, frame: FrameType) -> None:
         code = frame.f_code
         if id(code) not in self._scanned:
+            if _is_library(frame) and {Node, *self._stand_ins}.isdisjoint(_list_types(frame)):
+                return  # Such as the stream to which a rule prints in a notebook.
             self._scanned[id(code)] = code, self._scan(frame)
         for name, line in self._scanned[id(code)][1].items():
             if type(frame.f_locals.get(name)) in self._stand_ins:
@@ -132,6 +136,18 @@ def _is_rule(frame: FrameType) -> bool:
     is_generated = frame.f_code.co_qualname.startswith("__create_fn__.")
     is_pythons = package in sys.stdlib_module_names or package.startswith("namedtuple_")
     return not (is_generated or is_pythons or f"{module}.".startswith(_NO_RULES))
+
+
+def _is_library(frame: FrameType) -> bool:
+    is_core = str(frame.f_globals.get("__name__")).startswith("poqi_core.")
+    return "-packages" in frame.f_code.co_filename and not is_core
+
+
+def _list_types(frame: FrameType) -> list[type]:
+    """Return the types of the arguments of a call, and of the items of those that are tuples."""
+    values = [*frame.f_locals.values()]
+    values += [item for value in values if type(value) is tuple for item in value]
+    return [*map(type, values)]
 
 
 def _name_place(code: CodeType, line: int) -> str:

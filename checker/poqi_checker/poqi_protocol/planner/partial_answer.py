@@ -27,7 +27,6 @@ from poqi_checker.progress import OPEN, Progress
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.resources import occupied_kibibytes
-from poqi_common.words import counted
 from poqi_core.properties import Property
 
 Applies: TypeAlias = Callable[[Question, Property], bool]
@@ -333,7 +332,7 @@ class PartialAnswer:
         )
         names = tuple(dict.fromkeys((*known, *progress.violated)))
         question = self.question
-        samples = counted(question.samples, "sample")
+        samples = question.samples_in_words
         subject = f"N={question.nodes}, f={question.faults}, {samples}, network {question.network}"
         verdicts = {entry.name: self._name_verdict(entry) for entry in question.properties}
         verdicts |= dict.fromkeys(names, Verdict.VIOLATED.value)

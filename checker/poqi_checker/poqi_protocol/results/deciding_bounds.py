@@ -22,6 +22,7 @@ def is_bound_by_samples(question: Question, result: PropertyResult) -> bool:
     In the published protocol a sample depends on those before it.
     """
     is_single = question.samples == 1 and not question.config.uses_evidence
+    is_single &= not question.is_for_any_sample
     return bool(result) and is_single and result.method is not CheckMethod.ASSUMED
 
 
@@ -49,11 +50,15 @@ def deciding_bounds(question: Question, result: PropertyResult) -> str:
     if question.assumes_timely(entry):
         return "under partial synchrony"
     config = question.config
-    bounds = ["one sample"] if is_bound_by_samples(question, result) else []
+    is_single = is_bound_by_samples(question, result)
+    bounds = ["one sample"] if is_single else []
+    bounds += [question.samples_in_words] if question.is_for_any_sample else []
     if config.has_ballots and not result.covers_all_ballots:
         bounds.append(f"{counted(question.ballots_a_sample, 'ballot')} per sample")
     if not config.uses_evidence and question.views_a_sample != config.conflict_after:
-        bounds.append(counted(question.views_a_sample, "view") + ("" if bounds else " per sample"))
+        bounds.append(
+            counted(question.views_a_sample, "view") + ("" if is_single else " per sample")
+        )
     if is_bound_by_labels(question, result):
         bounds.append(counted(question.labels, "label"))
     return f"for {joined(bounds)}" if bounds else ""

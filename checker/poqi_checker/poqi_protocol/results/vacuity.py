@@ -5,6 +5,7 @@ search finds that no run gets far enough (``Property.occurs``).
 """
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import NamedTuple
 
 from poqi_checker.instance import Instance
@@ -50,9 +51,15 @@ _PREMISE_FAILS = {
 
 
 def holds(
-    entry: Property, findings: Mapping[Instance, Finding], method: CheckMethod | None = None
+    entry: Property,
+    findings: Mapping[Instance, Finding],
+    method: CheckMethod | None = None,
+    *,
+    is_for_any_sample: bool = False,
 ) -> PropertyResult:
     """Return the verdict that ``entry`` holds; ``findings`` has its result in each instance."""
+    if is_for_any_sample:  # Each instance then stands for runs with two samples, too.
+        findings = {replace(one, predicted=one.predicted * 2): findings[one] for one in findings}
     vacuity = _vacuity_of(entry, findings)
     if vacuity is None:
         return PropertyResult(entry.name, Verdict.HOLDS, method=method)

@@ -1,0 +1,105 @@
+"""Run the tests of premises on opaque numbers, for the induction of :mod:`.abstract_sample`.
+
+No search gives a node scores, renamed labels or the lies that its list omits, and the usual tests
+of these reach only early samples.  Here the same tests call a ``step`` that cannot learn the
+sample.  A rule that would heed such an event only from some view, sample or reward on is refused,
+or differs in a branch.
+"""
+
+from collections import defaultdict
+from collections.abc import Callable, Hashable
+from dataclasses import dataclass, fields, replace
+from functools import cached_property
+from operator import itemgetter
+
+from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.assumptions.omitted_lies import find_omitted_lie
+from poqi_checker.poqi_protocol.assumptions.quotes import may_heed_quotes
+from poqi_checker.poqi_protocol.assumptions.scores import find_use_of_scores
+from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels, ignores_quotes
+from poqi_checker.poqi_protocol.assumptions.tested_step import ConfigWithStep
+from poqi_checker.poqi_protocol.monolithic.abstract_sample import HAS_LEFT, AnySampleSteps
+from poqi_checker.poqi_protocol.monolithic.abstract_scan import UnsupportedError
+from poqi_checker.poqi_protocol.monolithic.abstract_steps import Result, Written, apply_writes
+from poqi_core.config import Config
+from poqi_core.messages.events import Event
+from poqi_core.node.state import NodeState
+
+
+@dataclass(frozen=True)
+class _OpaqueConfig(ConfigWithStep):
+    """A configuration with one sample, which stands for any."""
+
+    @cached_property
+    def _steps(self) -> AnySampleSteps:
+        return AnySampleSteps(self, ())
+
+    @cached_property
+    def _known(self) -> dict[Event, dict[tuple[int, ...], dict[Hashable, Written]]]:
+        """An event -> the places that its step has read -> the values there -> the result."""
+        return defaultdict(lambda: defaultdict(dict))
+
+    def step(self, state: NodeState, event: Event) -> Result:
+        """Return the outputs of all branches, and the state of one; the rewards stay."""
+        if state.sample:
+            return state, HAS_LEFT
+        flat = state + state.log
+        tables = self._known[event].items()
+        known = (table.get(itemgetter(*places)(flat)) for places, table in tables)
+        writes, outputs = next(filter(None, known), None) or self._learn(state, event)
+        if not writes:
+            return state, outputs
+        return apply_writes(flat, writes.items())._replace(rewards=state.rewards), outputs
+
+    def _learn(self, state: NodeState, event: Event) -> Written:
+        flat, read = state + state.log, set(map(NodeState._fields.index, ("node", "view")))
+
+        def get(place: int) -> Hashable:
+            read.add(place)
+            return flat[place]
+
+        branches = self._steps.run_opaquely(get, event)
+        alike = [*dict.fromkeys((tuple(writes.items()), outputs) for writes, outputs in branches)]
+        # A node and its twin take the same branch, but not all nodes and views do.
+        writes, _ = alike[(state.node + state.view) % len(alike)]
+        result = dict(writes), tuple(dict.fromkeys(one for _, some in alike for one in some))
+        places = tuple(sorted(read))
+        self._known[event][places][itemgetter(*places)(flat)] = result
+        return result
+
+
+def _in_any_sample(test: Callable[[Instance], str | None], bounds: Instance) -> str | None:
+    given = {one.name: getattr(bounds.config, one.name) for one in fields(Config)}
+    try:
+        found = test(replace(bounds, config=_OpaqueConfig(**given)))
+    except UnsupportedError as error:
+        return error.status.explain(error.place)
+    return found and f"in some sample or with some rewards, {found}"
+
+
+def find_later_use_of_scores(bounds: Instance) -> str | None:
+    """Say that scores matter in some sample; None if the test finds none."""
+    return _in_any_sample(find_use_of_scores, bounds)
+
+
+def find_later_omitted_lie(bounds: Instance) -> str | None:
+    """Say which lie matters in some sample though no search sends it; None if none is found."""
+
+    def test(opaque: Instance) -> str | None:
+        is_left_out = bounds.byzantine and not may_heed_quotes(bounds.config)
+        if is_left_out and not ignores_quotes(opaque.config):
+            return "a node heeds what a lie quotes, but liars do not vary that"
+        return find_omitted_lie(opaque)
+
+    return _in_any_sample(test, bounds)
+
+
+def find_later_use_of_labels(bounds: Instance) -> str | None:
+    """Say that labels can be renamed only in some samples; None if the test finds no such."""
+
+    def test(opaque: Instance) -> str | None:
+        if compares_labels(bounds.config) and not compares_labels(opaque.config):
+            return "a node tells labels apart, but the cases leave out renamed predictions"
+        return None
+
+    return _in_any_sample(test, bounds)
