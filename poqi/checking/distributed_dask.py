@@ -4,7 +4,7 @@ import json
 import logging
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from uuid import uuid4
@@ -51,26 +51,27 @@ def joined(given: str, warn: Callable[[str], None]) -> Iterator[ClientExecutor]:
     Raises:
         CommandError: no scheduler answers.
     """
-    address, log = find_scheduler(given), logging.getLogger("distributed")
-    level = log.level
-    log.setLevel(logging.CRITICAL + 1)  # The answer tells of a lost scheduler, without tracebacks.
-    try:
+    address = find_scheduler(given)
+    with ExitStack() as stack:
+        stack.callback(logging.disable, logging.root.manager.disable)
+        logging.disable()  # The answer tells of a lost scheduler, without Dask's tracebacks.
         try:
             client = Client(address, timeout=_TO_CONNECT, set_as_default=False)
+            stack.callback(_leave, client)
+            has_workers = bool(client.nthreads())
         except Exception as error:  # Dask has no common class for its errors.
             reason = str(error).partition("\n")[0] or type(error).__name__
             raise CommandError(
                 f"no Dask scheduler answers at {address}: {reason}; start one, or name another"
             ) from None
-        try:
-            if not client.nthreads():
-                warn("the Dask scheduler has no workers yet, so the cases will wait for some")
-            yield client.get_executor(pure=False)
-        finally:
-            with suppress(OSError):
-                client.close(timeout=_TO_CONNECT)
-    finally:
-        log.setLevel(level)
+        if not has_workers:
+            warn("the Dask scheduler has no workers yet, so the cases will wait for some")
+        yield client.get_executor(pure=False)
+
+
+def _leave(client: Client) -> None:
+    with suppress(OSError):  # The scheduler is gone.
+        client.close(timeout=_TO_CONNECT)
 
 
 @dataclass(frozen=True)

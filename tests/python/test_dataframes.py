@@ -1,5 +1,6 @@
 """Tables of pandas, polars, pyarrow and xarray can name their samples and classes in any order."""
 
+import sys
 from collections.abc import Callable
 
 import numpy as np
@@ -20,6 +21,12 @@ SHUFFLED = [
     for node, step in zip(OUTPUTS, (1, -1, 1, -1), strict=True)
 ]
 """The outputs of four networks, each as a table with its own order of rows and columns."""
+
+
+@pytest.fixture(autouse=True)
+def plain_pickling(monkeypatch) -> None:
+    """Xarray imports Dask, whose tblib would change how the errors of all tests are pickled."""
+    monkeypatch.setitem(sys.modules, "tblib.pickling_support", None)
 
 
 def labelled(frame: pd.DataFrame) -> xr.DataArray:

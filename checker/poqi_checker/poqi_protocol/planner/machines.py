@@ -27,9 +27,14 @@ from poqi_checker.poqi_protocol.planner.workers import (
     SearchStoppedError,
     results_that_fit,
 )
-from poqi_checker.poqi_protocol.results.check_identity import describe_code, list_differences
+from poqi_checker.poqi_protocol.results.check_identity import (
+    describe_code,
+    identify_check,
+    list_differences,
+)
 from poqi_checker.poqi_protocol.results.verdicts import InstanceResult
 from poqi_checker.progress import WorkerProgress
+from poqi_checker.question import Question
 from poqi_common.interrupt import interrupted
 from poqi_common.parallel import Failure, result_of
 from poqi_common.resources import affordable_mebibytes, cores, occupied_kibibytes, share_of_memory
@@ -101,13 +106,14 @@ class Machines:
 
     def results_in_order(
         self,
+        question: Question,
         chunks: Sequence[Chunk],
         search: SearchOfChunk,
         budget: Callable[[int], Budget],
         tell: Callable[[WorkerProgress], None],
         keep: Keep | None,
     ) -> Generator[InstanceResult, None, None]:
-        """Do as :func:`.workers.results_in_order`, with a ``search`` that can be pickled.
+        """Do as :func:`.workers.results_in_order`, for a search of ``question`` that pickles.
 
         Raises:
             SearchStoppedError: the time is up, Ctrl-C was pressed, or the executor has given up.
@@ -116,7 +122,7 @@ class Machines:
         if not chunks:
             return
         self.has_spread = True
-        code, pickled = describe_code(), _pickle_search(search)
+        code, pickled = describe_code(), _pickle_search(question, search)
         most = min(self.count_workers() or len(chunks), len(chunks))
         seconds = budget(1).seconds
         deadline = None if seconds is None else time.monotonic() + seconds + _GRACE
@@ -198,11 +204,11 @@ def _check_patience(deadline: float | None) -> None:
         raise SearchStoppedError(Resource.SECONDS)
 
 
-def _pickle_search(search: SearchOfChunk) -> bytes:
+def _pickle_search(question: Question, search: SearchOfChunk) -> bytes:
     # Dask has imported cloudpickle, which also takes the functions of a notebook.
     pickler = sys.modules.get("cloudpickle", pickle)
     try:
-        return bytes(pickler.dumps(search))
+        return bytes(pickler.dumps((question, identify_check(question).description, search)))
     except (pickle.PicklingError, AttributeError, TypeError) as error:
         raise QuestionError(
             f"your properties cannot be sent to the workers: {error}; define their functions at "
@@ -256,18 +262,24 @@ class _Task:
 @lru_cache(maxsize=1)
 def _load(task: _Task) -> tuple[SearchOfChunk, int]:
     """Return the search, which keeps its caches between chunks, and the machine's memory limit."""
-    if differences := "; ".join(list_differences(describe_code(), task.code)):
-        raise QuestionError(
-            f"a worker has other code than this machine ({differences}); give all machines the "
-            "same copy of PoQI, and start the workers again after each edit"
-        )
+    _refuse_other_code(describe_code(), task.code)
     try:
-        search = pickle.loads(task.search)
+        question, described, search = pickle.loads(task.search)
     except (ImportError, AttributeError) as error:
         raise QuestionError(
             f"a worker cannot load your properties: {error}; each machine needs their module"
         ) from error
+    # The module of a user's property can differ too.
+    _refuse_other_code(identify_check(question).description, described)
     return search, task.mebibytes or affordable_mebibytes()
+
+
+def _refuse_other_code(of_worker: Mapping[str, Json], of_check: Mapping[str, Json]) -> None:
+    if differences := "; ".join(list_differences(of_worker, of_check)):
+        raise QuestionError(
+            f"a worker has other code than this machine ({differences}); give all machines the "
+            "same files, and start the workers again after each edit"
+        )
 
 
 def _search_chunk(task: _Task, pickled: bytes, seconds: float | None, states: int | None) -> bytes:

@@ -4,7 +4,7 @@ from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import replace
 from itertools import takewhile
-from typing import NamedTuple, Protocol, TypeAlias
+from typing import NamedTuple, TypeAlias
 
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.instance import Instance
@@ -29,24 +29,6 @@ class SearchStoppedError(Exception):
     def __init__(self, reason: Resource) -> None:
         super().__init__(reason)
         self.reason = reason
-
-
-class Machines(Protocol):
-    """Other machines that take the place of the worker processes."""
-
-    def results_in_order(
-        self,
-        chunks: Sequence[Chunk],
-        search: SearchOfChunk,
-        budget: Callable[[int], Budget],
-        tell: Callable[[WorkerProgress], None],
-        keep: Keep | None,
-    ) -> Generator[InstanceResult, None, None]:
-        """Do as the function :func:`results_in_order`, with a ``search`` that can be pickled.
-
-        Raises:
-            SearchStoppedError: the time is up, Ctrl-C was pressed, or too many workers were lost.
-        """
 
 
 class SearchedChunk(NamedTuple):

@@ -1,0 +1,80 @@
+"""``poqi.check(executor=...)`` with the executors of Python itself."""
+
+import multiprocessing
+import sys
+import time
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+
+import pytest
+
+import poqi
+from poqi_checker.poqi_protocol.planner import parallel
+from poqi_core.runs.possible_events import DepartureError
+from tests.checker.helpers import late_violation
+from tests.checker.helpers.check_command import refusal
+from tests.checker.helpers.late_violation import LATE, InlineExecutor
+
+SMALL = {"fault": "silence", "samples": 1, "views": 1, "network": "rounds", "engine": "full"}
+
+
+def check(properties="agreement", **more) -> poqi.CheckResult:
+    return poqi.check(3, 1, properties, **SMALL | more)
+
+
+def start_processes() -> ProcessPoolExecutor:
+    return ProcessPoolExecutor(2, multiprocessing.get_context("fork"))
+
+
+@pytest.mark.slow_after_first
+@pytest.mark.parametrize("start", [lambda: ThreadPoolExecutor(3), start_processes])
+def test_an_executor_gives_the_same_answer_and_stays_open(start, tmp_path) -> None:
+    with start() as executor:
+        assert str(check(executor=executor)) == str(check())
+        assert check(executor=executor, save=tmp_path).notes[-1].endswith("and saved 6 more")
+    with pytest.raises(ValueError, match="the executor must be open"):
+        check(executor=executor)
+
+
+def test_a_check_without_cases_to_spread_says_so() -> None:
+    result = check(predictions="?AA", executor=InlineExecutor())
+    assert result.verdicts == check(predictions="?AA").verdicts
+    assert result.notes[-1].startswith("there were no cases to spread")
+
+
+def test_the_error_of_a_search_comes_as_itself_and_stops_the_other_threads(monkeypatch) -> None:
+    search, running = parallel.answer_instance, []
+
+    def failing(asked, *engines):
+        if asked.instance.byzantine == (0,) and running:
+            raise DepartureError(1, "it cannot be unpickled")
+        running.append(asked.instance)
+        while asked.instance.byzantine != (0,) and asked.budget.spend(0, 0):
+            time.sleep(0.01)
+        return search(asked, *engines)
+
+    monkeypatch.setattr(parallel, "answer_instance", failing)
+    with ThreadPoolExecutor(1) as executor, pytest.raises(RuntimeError, match="DepartureError"):
+        check(executor=executor)
+
+
+@pytest.mark.slow
+def test_a_worker_with_other_code_of_a_property_is_refused(monkeypatch) -> None:
+    with start_processes() as executor:
+        executor.submit(int).result()  # The workers have the module as it is now.
+        monkeypatch.setattr(
+            late_violation.find_late_decision, "__code__", (lambda *_: None).__code__
+        )
+        with pytest.raises(ValueError, match="the values of your properties differ"):
+            check(LATE, executor=executor)
+
+
+def test_what_cannot_be_spread_is_refused(monkeypatch) -> None:
+    monkeypatch.delitem(sys.modules, "cloudpickle", raising=False)
+    with pytest.raises(ValueError, match="your properties cannot be sent to the workers"):
+        check(LATE._replace(violation=lambda *_: None), executor=InlineExecutor())
+    with pytest.raises(ValueError, match=r"must be a concurrent\.futures\.Executor, not 4"):
+        check(executor=4)
+    with pytest.raises(ValueError, match="executor cannot be used together with members"):
+        poqi.check(4, 1, profile="hardened", members="0,1,2,new", executor=InlineExecutor())
+    assert "cannot be used together with --ray" in refusal("-n 3 -f 1 --dask file --ray")
+    assert "--dask does not apply to several sizes" in refusal("-n 3-4 -f 1 --dask file")
