@@ -186,7 +186,7 @@ def list_holding(question: Question, properties: Sequence[Property]) -> Iterator
             some = [one for one in some if one == INTEGRITY]
         if not some:
             continue
-        partial = begun(replace(question, properties=tuple(some), **options), states=20_000)
+        partial = begun(replace(question, properties=tuple(some), **options), states=5_000)
         row = next(row for row in METHODS if row.settle is settle)
         with partial.up_to_a_limit():  # Also where the planner expects another to be quicker.
             ask(row._replace(is_for=lambda *_: True), partial)
