@@ -43,6 +43,8 @@ class LineWatch:
         for file, module in _list_modules():
             if is_watched(file) and (file in edited or file not in shipped):
                 self._add_module(module, shipped[file]["outlines"] if file in shipped else {})
+        self._done: set[int] = set()
+        """The identities of the code whose calls are of no more interest."""
         self._caches = list(_list_caches())
         # To hash a code object takes long, and the tracer sees every call.
         self._left_by_id = {
@@ -76,17 +78,20 @@ class LineWatch:
             lines -= {line for line in lines if SourceLine(file, line) in reached}
 
     @contextmanager
-    def tracing(self, tell: Callable[[FrameType], None] | None = None) -> Iterator[None]:
+    def tracing(self, tell: Callable[[FrameType], bool] | None = None) -> Iterator[None]:
         """Count the lines that the block executes, also in functions with an ``lru_cache``.
 
-        ``tell`` gets the frame of each call, as Python has only one tracer at a time.
+        ``tell`` gets the frame of each call, as Python has only one tracer at a time.  It returns
+        False if it needs no further call of that code, which it must then keep alive.
         """
-        left = self._left_by_id
+        left, done = self._left_by_id, self._done
 
         def on_call(frame: FrameType, event: str, _: object) -> "TraceFunction | None":
-            if tell is not None:
-                tell(frame)
-            return on_line if left.get(id(frame.f_code)) else None
+            if (code := id(frame.f_code)) in done:
+                return None
+            if tell is not None and not tell(frame) and not left.get(code):
+                done.add(code)
+            return on_line if left.get(code) else None
 
         def on_line(frame: FrameType, event: str, _: object) -> "TraceFunction":
             if event == "line":

@@ -102,15 +102,17 @@ class RuleWatch:
         left = set(self._lines.list_unreached())
         return tuple(index for index, line in enumerate(self._edited_lines) if line not in left)
 
-    def _on_call(self, frame: FrameType) -> None:
+    def _on_call(self, frame: FrameType) -> bool:
+        """Check a call, and return whether later calls of its code must be checked too."""
         code = frame.f_code
         if id(code) not in self._scanned:
             if _is_library(frame) and {Node, *self._stand_ins}.isdisjoint(_list_types(frame)):
-                return  # Such as the stream to which a rule prints in a notebook.
+                return True  # Such as the stream to which a rule prints in a notebook.
             self._scanned[id(code)] = code, self._scan(frame)
         for name, line in self._scanned[id(code)][1].items():
             if type(frame.f_locals.get(name)) in self._stand_ins:
                 _refuse_line(code, line)
+        return bool(self._scanned[id(code)][1])
 
     def _scan(self, frame: FrameType) -> dict[str, int]:
         code = frame.f_code
