@@ -23,13 +23,10 @@ import poqi_core
 
 PATCH = Path(__file__).resolve().parents[1] / "docs" / "guide" / "repair.patch"
 
-CHECK = (
-    "check -n 4 -f 1 --reading timeout=vote --reading own_vote=returned --abstract rewards,heard "
-    "--workers 1 --json"
-)
+CHECK = "check -n 4 -f 1 --reading timeout=vote --reading own_vote=returned --workers 1 --json"
 
 MOST_UNITS = 200
-MOST_MEBIBYTES = 2_500_000_000 // 2**20
+MOST_MEBIBYTES = 3 * 1024
 
 
 class Ablation(NamedTuple):
@@ -67,10 +64,10 @@ def build_core(folder: str, ablation: Ablation | None) -> None:
 
 def measure(ablation: Ablation | None, unit_python: str) -> bool:
     """Print the line of the repair, or of an ablation; return whether all is as it should be."""
-    options = "--property agreement,termination"
+    options = "--abstract rewards,heard,sample --property agreement,total-order,termination"
     if ablation is not None:
-        options = f"--property {ablation.violates} --predictions {ablation.case}"
-        options += " --adversary-labels 2 --trace out.itf.json"
+        options = f"--abstract rewards,heard --property {ablation.violates}"
+        options += f" --predictions {ablation.case} --adversary-labels 2 --trace out.itf.json"
     before, _ = measure_first_time(unit_python, README)
     with TemporaryDirectory() as folder:
         build_core(folder, ablation)
