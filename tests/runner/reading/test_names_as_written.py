@@ -187,3 +187,12 @@ def test_quotes_that_do_not_protect_cells_stay_inside_a_name(line):
     Path("votes.csv").write_text("".join(f"{line.format(*row)}\n" for row in rows))
     vote = vote_on("votes.csv", schema={"sample": "id", "answer": "{model}", "quotes": False})
     assert ([*vote.samples], [*vote.classes]) == (['5" disk', "tape"], ["a", "b"])
+
+
+def test_a_word_among_true_labels_that_look_like_fractions_is_its_class():
+    classes = np.array(["1", "1.5", "beta"])
+    for model, name in enumerate(MODELS):
+        write(OUTPUTS / f"{name}.csv", [["id", "pred"], *enumerate(classes[votes_of(model)])])
+    write("gold.csv", [["id", "label"], *enumerate(classes[TRUE])])
+    report = report_on(OUTPUTS, "--labels", "gold.csv", "--schema", "answer=pred", "sample=id")
+    assert (report["labelled"], report["accuracy"]["nodes"]) == (len(TRUE), [0.9] * 4)
