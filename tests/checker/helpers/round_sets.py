@@ -300,17 +300,22 @@ class RoundSets:
         for cloud, held in members:
             for sample, short, long in self.own(node, cloud[0]):
                 due = held | mail | sample
-                for kinds, part in self.split(cloud, due | short | long):
-                    if due & (kinds[SENDS] | kinds[CHANGES]):
-                        found[BUSY].add((part, due, 0))
-                    elif short & kinds[CHANGES]:
-                        found[COLLECTS].add((part, due, short))
-                    elif long & kinds[CHANGES]:
-                        found[TIMES_OUT].add((part, due, long))
-                    else:
-                        does = RESTS if part[0] else HAS_HALTED
-                        found[does].add((part, due, long & kinds[SENDS]))
+                for kinds, part in self.split(cloud, due):
+                    is_busy = kinds[SENDS] | kinds[CHANGES]
+                    timed = [(BUSY, part, 0)] if is_busy else self.split_idle(part, short, long)
+                    for does, some, timer in timed:
+                        found[does].add((some, due, timer))
         return [(does, record, frozenset(some)) for does, some in found.items()]
+
+    def split_idle(self, cloud, short, long):
+        """Yield ``(activity, part, timer)``.  A busy node's timers, which may raise, wait."""
+        for kinds, part in self.split(cloud, short | long):
+            if short & kinds[CHANGES]:
+                yield COLLECTS, part, short
+            elif long & kinds[CHANGES]:
+                yield TIMES_OUT, part, long
+            else:
+                yield RESTS if part[0] else HAS_HALTED, part, long & kinds[SENDS]
 
     def grouped(self, node, record, members, is_timed):
         """Return the records in a node's round, and its ends: one set for each (sent, record)."""

@@ -72,9 +72,9 @@ def test_drawn_cases_and_readings(fault) -> None:
         case = draw_case(Random(f"judge {fault.name} {seed}"), fault)
         if reached := compare(case, scaled(ci=700, soak=4_000)):
             met.update(cases=1, cut=reached.is_cut, uncut=not reached.is_cut)
-        if met["cases"] == len(seeds):
+        if met["cases"] >= len(seeds) and met["cut"] and met["uncut"]:
             break
-    assert all(met.values()), met
+        assert seed < seeds.start + 100 * len(seeds), met
 
 
 @pytest.mark.slow
