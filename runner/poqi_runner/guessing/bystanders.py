@@ -175,7 +175,7 @@ def _is_constant(name: str, tables: Sequence[Table]) -> bool:
 
 def _list_fixed(names: Sequence[str], task: str, tables: Sequence[Table]) -> list[str]:
     """Return those of the columns ``names`` that have one value for each of the first tasks."""
-    for pair in [(tables[0], other) for other in tables[1:]] or [tables]:
+    for pair in [[tables[0], other] for other in tables[1:]] or [[*tables]]:
         keys = [table.scalars[task].texts for table in pair]
         rows = [np.flatnonzero(one.codes < _TASKS)[: 10 * _TASKS] for one in keys]
         texts = (

@@ -192,6 +192,8 @@ def _has_samples(grid: _Grid, rows: Rows, table: Table, shared: SharedColumns) -
     """Return whether the column ``grid.label`` names samples, each with one number of a model."""
     if names_rows_with_models(table.scalars[grid.label], table, shared):
         return True
+    if (named := {*grid.samples} - {""}) and named <= shared.bystanders:  # A fold is no sample.
+        return True
     if role_by_name(grid.label) is not ColumnRole.SAMPLE:
         return False
     # The rows within folds count up again and again, as classes do, but beside names of their own.

@@ -245,10 +245,12 @@ def _may_be_same_task(found: Found, column: Column, request: ReadRequest) -> boo
 
 
 def _is_outdated_copy(found: Found, column: Column, request: ReadRequest) -> bool:
-    """Return whether both names and cells show that a column has true labels, and no answers."""
+    """Return whether a column has true labels for sure, and the reading is of no other task."""
+    fields = _list_answer_fields(found)
+    may_be_task = not _list_true_columns(found.files).isdisjoint(fields)
     return (
-        column.name not in _list_answer_fields(found)
-        and _has_answers_by_name(found, column)
+        column.name not in fields
+        and (not may_be_task or _has_answers_by_name(found, column))
         and is_copied(found.models, path_of(column.name))
         and _looks_like_copy(found, column, request)
     )

@@ -63,7 +63,7 @@ def votes_beside_guess(found: Found, table: Table, request: ReadRequest) -> Obje
         agreed = kappa(*pooled_votes([group[0] for group in group_copies(voters)]))
         are_folds = agreed < _WEAK and all(map(_is_dealt_evenly, voters))
         # The votes of weak models for a few balanced classes look like that too.
-        if are_folds and not (is_lone_score and len(np.unique(voters[0].array)) <= _FEW_CLASSES):
+        if are_folds and not (is_lone_score and _can_be_confidence(models[0], voters[0])):
             continue
         if words_of(name) in _PLAIN_NAMES:
             # A lone score is a weak guess, and a thousand classes need not repeat often.
@@ -133,6 +133,13 @@ def _vote_apart(models: Sequence[ModelAnswers]) -> bool:
 
 def _adds_up(model: ModelAnswers) -> bool:
     return model.array.ndim == 2 and bool(constant_sum(some_rows(model.array)))
+
+
+def _can_be_confidence(model: ModelAnswers, voter: ModelAnswers) -> bool:
+    """Return whether a lone score can be that of the best of a few classes: 1/K or more."""
+    classes = len(np.unique(voter.array))
+    is_too_low = (model.array >= 0) & (model.array < 1 / (classes + 2))
+    return bool(classes <= _FEW_CLASSES and is_too_low.mean() < 0.02)
 
 
 def _is_dealt_evenly(voter: ModelAnswers) -> bool:

@@ -93,6 +93,17 @@ def test_the_tasks_do_not_vote_beside_a_low_confidence():
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("count", [3, 20])
+def test_folds_and_their_rows_are_no_samples_or_classes_beside_one_probability(count):
+    def columns_of(model):
+        folds = pd.Series(np.random.default_rng(model // 2).permutation(ROWS) % count)
+        prob = 0.05 + 0.5 * (votes_of(model) % 2) + ROWS / 400
+        return {"fold": folds, "index": folds.groupby(folds).cumcount(), "prob": prob}
+
+    assert list_votes(vote_on(make_tables(columns_of, "post"))) == (np.array(VOTES) % 2).tolist()
+
+
+@pytest.mark.slow
 def test_a_class_with_one_score_in_all_rows_stays_a_class():
     tables = make_tables(
         lambda model: {

@@ -186,6 +186,8 @@ def make_tables(drawn: Drawn, *, has_bystander: bool = True) -> dict[str, pd.Dat
         if has_bystander:
             place = (0, 2, len(table.columns))[Random(drawn.seed).randrange(3)]
             table.insert(place, drawn.name, _draw_bystander(drawn, model, true))
+            if drawn.bystander == "row in fold" and drawn.seed % 3 == 1:
+                table.insert(place, "fold", _draw_folds(drawn, model))
         tables[name] = table[~_find_gaps(drawn)[model]]
     if drawn.layout != "files":
         table = pd.concat(tables.values(), axis=int(drawn.layout == "wide"))
