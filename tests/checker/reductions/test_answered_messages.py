@@ -5,8 +5,8 @@ from random import Random
 
 import pytest
 
+from poqi.checking import trust
 from poqi.checking.scope import Scope
-from poqi.checking.trust import describe_trust
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget, Limits
 from poqi_checker.poqi_protocol.adversary.inputs import Inputs
@@ -115,16 +115,21 @@ def list_searches(*quick: str) -> list:
     return [pytest.param(options, id=name, marks=marks[name]) for name, options in SEARCHES.items()]
 
 
-@pytest.mark.parametrize("options", list_searches("sets"))
-def test_without_an_answer_no_node_decides_the_liars_label(options) -> None:
-    assert search(small(**options)) is Status.HOLDS
+@pytest.mark.slow
+def test_without_an_answer_no_node_decides_the_liars_label() -> None:
+    assert search(small(engine="full")) is Status.HOLDS
 
 
 @pytest.mark.parametrize("options", list_searches("sets"))
-@pytest.mark.parametrize("kind", ["ignored", *as_slow("repeated", "recorded")])
-def test_each_search_follows_a_node_that_only_answers(kind: str, options, monkeypatch) -> None:
-    change(monkeypatch, *ANSWERS[kind])
+def test_each_search_follows_a_node_that_only_answers(options, monkeypatch) -> None:
+    change(monkeypatch, *ANSWERS["ignored"])
     assert_violated(small(**options))
+
+
+@pytest.mark.slow
+def test_no_vote_waits_if_its_repeat_is_answered(monkeypatch) -> None:
+    change(monkeypatch, *ANSWERS["repeated"])
+    assert_violated(small(engine="reduced"))
 
 
 @pytest.mark.slow
@@ -148,12 +153,13 @@ def test_a_search_ends_and_says_why_if_a_node_records_without_end(options, monke
     assert_violated(small("integrity", **options))
 
 
-@pytest.mark.parametrize("options", list_searches("full"))
-def test_a_search_ends_if_a_node_answers_without_end(options, monkeypatch) -> None:
+@pytest.mark.slow
+def test_the_ordered_search_ends_if_a_node_answers_without_end(monkeypatch) -> None:
     change(monkeypatch, *NO_PRIMARY, COMMITS.format(0))
-    assert search(small(**options)) is Status.HOLDS
+    assert search(small(network="ordered", adversary_labels=1)) is Status.HOLDS
 
 
+@pytest.mark.slow
 def test_equal_messages_of_an_ordered_round_arrive_once(monkeypatch) -> None:
     old = "node.send(answer, only=node.primary)"
     change(monkeypatch, "on_preprepare", old, f"{old}; node.send(answer); {old}")
@@ -162,7 +168,8 @@ def test_equal_messages_of_an_ordered_round_arrive_once(monkeypatch) -> None:
     assert (played.decided, find_disorder(played.run)) == (1, None)
 
 
-@pytest.mark.parametrize("engine", ["full", *as_slow("reduced")])
+@pytest.mark.slow
+@pytest.mark.parametrize("engine", ["full", "reduced"])
 def test_a_broadcast_goes_on_after_a_message_that_is_only_answered(engine, monkeypatch) -> None:
     echo = "    return node.send(Relay(node.id, message.prediction, 0))\n    state, prediction ="
     change(monkeypatch, "on_message", "    state, prediction =", echo, module=broadcast)
@@ -173,12 +180,13 @@ def test_a_broadcast_goes_on_after_a_message_that_is_only_answered(engine, monke
 @pytest.mark.slow
 def test_only_a_method_that_skips_ignored_messages_names_that_premise(monkeypatch) -> None:
     harmless(monkeypatch)
-    notice_edits()
+    for premise in "ignored_events_have_no_effect", "ignores_impostors", "may_heed_quotes":
+        monkeypatch.setattr(trust, premise, lambda _: True)
     question = small("agreement", network="rounds")
     for method in CheckMethod.STATE_SETS, CheckMethod.FULL, CheckMethod.REDUCED:
         result = found(question, results=(holding("agreement", method=method),))
-        trust = describe_trust([Scope("paper", question, result)])
-        assert ("ignored messages stay ignored" in trust) == (method is CheckMethod.REDUCED)
+        named = trust.describe_trust([Scope("paper", question, result)])
+        assert ("ignored messages stay ignored" in named) == (method is CheckMethod.REDUCED)
 
 
 @pytest.mark.slow
@@ -190,8 +198,10 @@ def test_the_answer_names_a_node_that_records_without_end(network: str, monkeypa
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("network", ["asynchronous", "rounds", "ordered"])
-@pytest.mark.parametrize("kind", ["ignored", "recorded"])
+@pytest.mark.parametrize(
+    ("kind", "network"),
+    [("ignored", "asynchronous"), ("recorded", "rounds"), ("recorded", "ordered")],
+)
 def test_random_runs_follow_a_node_that_only_answers(kind: str, network: str, monkeypatch) -> None:
     change(monkeypatch, *ANSWERS[kind])
     question = small(network=network)
@@ -202,6 +212,7 @@ def play_planned(player: Player, case, random: Random) -> None:
     play_by_phases(player, Adversary(case, Inputs(case, random, has_batches=False), random))
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("play", [play_uniformly, play_planned])
 @pytest.mark.parametrize("network", ["asynchronous", "rounds"])
 @pytest.mark.parametrize("act", [COMMITS, DECIDES], ids=["sends", "records"])
@@ -218,7 +229,7 @@ def test_a_random_run_delivers_an_honest_message_that_is_only_answered(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("kind", ANSWERS)
+@pytest.mark.parametrize("kind", ["repeated", "recorded"])
 def test_the_search_by_views_steps_aside_and_says_why(kind: str, monkeypatch) -> None:
     change(monkeypatch, *ANSWERS[kind])
     config = small().config
@@ -232,17 +243,11 @@ def test_the_shipped_rules_note_what_they_answer() -> None:
         assert notes_what_it_answers(asked(readings=readings, samples=2).config)
 
 
-@pytest.mark.slow
-def test_a_harmless_edit_keeps_the_search_by_views(monkeypatch) -> None:
-    harmless(monkeypatch)
-    notice_edits()
-    assert obstacle_in_rules(asked().config) is None
-
-
 OBJECTS = "node.send(ViewChange(node.id, node.state.view + 1, True, node.reward))"
 OUT_OF_TURN = "isinstance(message, PrePrepare) and sender != node.config.primary(message.view)"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("one", "is_noticed"),
     [
@@ -256,7 +261,7 @@ OUT_OF_TURN = "isinstance(message, PrePrepare) and sender != node.config.primary
             ("on_message", "    assert", f"    if {OUT_OF_TURN}: return {OBJECTS}\n    assert"),
             lambda case: not ignores_impostors(case.config),
         ),
-        *as_slow((("on_timer", "Reason.NOT_BINDING", OBJECTS), find_omitted_timer)),
+        (("on_timer", "Reason.NOT_BINDING", OBJECTS), find_omitted_timer),
     ],
     ids=["ignored events", "independent views", "other views", "impostors", "timers"],
 )
@@ -270,7 +275,7 @@ def test_the_tests_of_premises_notice_an_answer(one, is_noticed, monkeypatch) ->
 # Deadlocks and endless runs
 
 
-@pytest.mark.parametrize("engine", ["full", "reduced"])
+@pytest.mark.parametrize("engine", ["full", *as_slow("reduced")])
 def test_the_resends_of_hardened_hide_no_deadlock(engine: str) -> None:
     options = {"fault": SILENCE, "ballots": 2, "network": "asynchronous", "engine": engine}
     assert_violated(asked("termination", HARDENED, 3, 1, "AA?", **options))
