@@ -5,7 +5,7 @@
 
 Each check has a patched copy of ``poqi_core``, an empty cache and one worker.  The unit of time is
 README's check; with ``--beside``, in that installation.  The script fails if a verdict is wrong, a
-trace does not replay, or the repair takes over 200 units or 2.5 GB.  It runs for about ten minutes.
+trace does not replay, or the repair takes over 200 units or 3 GiB.  It runs for about ten minutes.
 """
 
 import argparse

@@ -1,5 +1,7 @@
 """The patch of ``docs/guide/repair.md`` applies, and the checker says of it what that page says."""
 
+import json
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -7,6 +9,9 @@ from pathlib import Path
 import pytest
 
 from tests.changed_cores import run_with
+from tests.checker.helpers import sample_trials
+from tests.checker.helpers.edit_trials import run_with_repair
+from tests.soaking import SOAK_SEED, in_soak, scaled
 from tests.test_edited_rules import CORE, answered, edit_file
 
 PATCH = Path(__file__).parents[1] / "docs" / "guide" / "repair.patch"
@@ -58,3 +63,39 @@ def test_a_limit_on_the_exact_search_names_the_abstraction(repaired: Path) -> No
     assert not any(
         "--abstract" in one for one in answered(repaired, f"{ABSTRACT} {question}")["notes"]
     )
+
+
+@pytest.mark.slow
+def test_every_line_says_that_the_repair_holds_for_any_number_of_samples(repaired: Path) -> None:
+    question = f"{ABSTRACT},sample --fault silence --property agreement,total-order,termination"
+    found = answered(repaired, question)
+    assert {one["summary"] for one in found["results"]} == {
+        "holds for any number of samples and 2 labels"
+    }
+    assert not any(one["vacuous"] for one in found["results"])
+    assert "any number of samples" in found["scope"]
+    assert "any number of samples" in found["limits"]["bounds"]
+    assert "opaque number" in found["limits"]["only tested"]
+    assert found["follow_ups"] == []
+    assert "abstract search" in found["unreached_in"]
+    table = run_with(repaired, "poqi", "check", *question.split(), "--workers", "1", "--verbose")
+    assert table.status == 0
+    for text in json.dumps(found), " ".join((table.out + table.err).split()):
+        assert "any number of samples" in text
+        assert not re.search(r"\b(1|one|second|two) samples?\b|--samples", text)
+
+
+@pytest.mark.slow
+def test_the_induction_holds_only_where_the_exact_search_does(repaired: Path) -> None:
+    """``-`` is a silent node, and ``?`` a liar."""
+    words = str(SOAK_SEED or 0), str(scaled(ci=12, soak=60)), "AAB-", "ABA-", *in_soak("AAB?")
+    ended = run_with_repair(repaired, "-m", sample_trials.__name__, *words, capture_output=True)
+    assert ended.returncode == 0, ended.stderr
+    trials = [json.loads(line) for line in ended.stdout.splitlines()]
+    for trial in trials:
+        violated = {name for names in trial["violated"].values() for name in names}
+        assert violated.isdisjoint(trial["holding"]), trial
+        if trial["edit"] is None:
+            assert (len(trial["holding"]), len(trial["violated"])) == (6, 3), trial
+    assert any(trial["edit"] and trial["holding"] for trial in trials)
+    assert any(one["violated"].get("3") and not one["violated"]["1"] for one in trials)

@@ -90,13 +90,14 @@ class SizesRequest:
     def _build_question(self, size: Size) -> Question | str:
         given = self.question
         network = "rounds" if FAULTS[given.fault].crashes else network_of_the_paper(given.rules)
+        is_any = "sample" in given.abstract  # It has its own samples and properties.
         request = replace(
             given,
             nodes=size.nodes,
             faults=size.faults,
-            properties=given.properties or OF_THE_PAPER,
+            properties=given.properties or (() if is_any else OF_THE_PAPER),
             network=given.network or network,
-            samples=SAMPLES if given.samples is None else given.samples,
+            samples=SAMPLES if given.samples is None and not is_any else given.samples,
         )
         try:
             return request.build_question(self.search.engine)

@@ -5,13 +5,20 @@ from functools import partial
 
 import pytest
 
+from poqi_checker.answer import answer
 from poqi_checker.budget import Budget
+from poqi_checker.poqi_protocol.monolithic import abstract_scan
 from poqi_checker.poqi_protocol.monolithic.abstract_engine import AbstractEngine
+from poqi_checker.poqi_protocol.planner import unreached_edits
 from poqi_checker.poqi_protocol.results.verdicts import Status
+from poqi_common import edited_lines
+from poqi_common.core_edits import edited_rules
 from poqi_core.node.state import EMPTY_LOG, NodeState, ViewLog
 from poqi_core.protocols import published
+from poqi_core.readings import PAPER
 from poqi_core.runs.faults_and_networks import NONE
 from tests.checker.helpers.edited_functions import edit, run_source
+from tests.checker.helpers.partial_answers import asked
 from tests.checker.reductions.test_abstraction import AGREEMENT, FIELDS, known_premises
 from tests.checker.reductions.test_state_sets import case_of
 
@@ -126,6 +133,18 @@ def test_a_harmless_rule_keeps_its_verdict(monkeypatch, statement: str) -> None:
 def test_timers_are_watched_too(monkeypatch, condition: str, status: Status) -> None:
     edit(monkeypatch, published, "timers", "    return", f"    {condition}\n    return")
     assert search()[0] is status
+
+
+@pytest.mark.slow
+def test_the_lines_of_the_abstract_search_count_as_reached(monkeypatch) -> None:
+    for module in abstract_scan, edited_lines:
+        monkeypatch.setattr(module, "edited_rules", edited_rules)
+    monkeypatch.setattr(unreached_edits, "draw_cases", lambda _: ())
+    added = f"    if node.id == 9:\n        return Reason.STALE\n{GUARD}"
+    edit(monkeypatch, published, "on_preprepare", GUARD, added)
+    options = {"network": "rounds", "engine": "full", "fault": NONE, "abstract": FIELDS}
+    unreached = answer(asked("agreement", PAPER, 2, 0, "AA", **options)).unreached
+    assert ([one.line for one in unreached.lines], unreached.searched) == ([11], None)
 
 
 def test_properties_and_methods_of_a_state_read_its_fields(monkeypatch) -> None:

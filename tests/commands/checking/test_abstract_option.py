@@ -14,6 +14,8 @@ import poqi
         ({"network": "asynchronous"}, "abstract needs network='rounds'"),
         ({"engine": "reduced"}, "abstract needs engine='full', not reduced"),
         ({"profile": "hardened"}, "abstract applies only to the published protocol"),
+        ({"abstract": "sample", "samples": 2}, "covers any number of samples; leave out samples"),
+        ({"abstract": "sample", "properties": "unanimity"}, "cannot check unanimity; choose from"),
     ],
 )
 def test_what_is_refused(arguments: dict, error: str) -> None:
@@ -27,3 +29,18 @@ def test_it_implies_rounds_and_the_scope_names_it() -> None:
     assert result.verdicts == {"termination": "violated"}
     assert "lock-step rounds" in result.scope
     assert "heard and rewards abstracted" in result.scope
+
+
+@pytest.mark.slow
+def test_the_shipped_rules_hold_for_no_number_of_samples_but_one() -> None:
+    options = {"predictions": "AAA?", "fault": "silence", "abstract": "sample"}
+    result = poqi.check(4, 1, "agreement,total-order", **options)
+    assert set(result.verdicts.values()) == {"undetermined"}
+    assert "any number of samples" in result.scope
+
+
+@pytest.mark.slow
+def test_a_violation_in_any_sample_is_a_real_run() -> None:
+    result = poqi.check(4, 1, "termination", predictions="AAB?", fault="silence", abstract="sample")
+    assert result.verdicts == {"termination": "violated"}
+    assert result.counterexample is not None
