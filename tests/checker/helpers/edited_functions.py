@@ -4,6 +4,9 @@ import inspect
 import linecache
 from hashlib import sha256
 
+EDITED = []
+"""The functions that the running test has edited; ``tests/conftest.py`` clears up after them."""
+
 
 def run_source(source: str, names: dict) -> None:
     """Run ``source`` as a notebook runs a cell, so that its functions have a source."""
@@ -20,3 +23,4 @@ def edit(monkeypatch, module, function: str, old: str, new: str) -> None:
     names = dict(vars(module))
     run_source(source.replace(old, new, 1), names)
     monkeypatch.setattr(original, "__code__", names[function].__code__)
+    EDITED.append(original)
