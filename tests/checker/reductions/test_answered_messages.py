@@ -267,6 +267,7 @@ OUT_OF_TURN = "isinstance(message, PrePrepare) and sender != node.config.primary
 )
 def test_the_tests_of_premises_notice_an_answer(one, is_noticed, monkeypatch) -> None:
     (case,) = small().instances()
+    notice_edits()
     assert not is_noticed(case)
     change(monkeypatch, *one)
     assert is_noticed(case)
