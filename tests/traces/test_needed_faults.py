@@ -280,7 +280,8 @@ def test_a_deadlock_names_the_lost_message_that_it_waits_for_once() -> None:
     # With the message, these nodes would only get stuck later, so its loss is not the cause.
     needless, needed = stuck_after(2, 0, 0, 1, 1), stuck_after(2, 0, 0, 0, 1)
     message = "the pre-prepare of node 0 in view 0"
-    assert f"No node lied, yet {needless.violation.conjunct}. " in opening(needless)
+    stuck = "no honest node can act any more and sample 0 is undecided at nodes 0, 1, 2, 3"
+    assert f"No node lied, yet {stuck}. " in opening(needless)
     assert f"Node 2 still waits for {message}, lost in round 1." in opening(needless)
     assert opening(needed).startswith(f"Node 2 never got {message} (lost in round 1), so")
     assert "still waits" not in opening(needed)
