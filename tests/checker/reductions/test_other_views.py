@@ -88,6 +88,7 @@ def test_each_liar_proposes_for_its_first_view_beyond_the_bounds(pattern, views)
 )
 def test_liars_notice_an_edit_that_reacts_to_other_views(condition: str, monkeypatch) -> None:
     config = Config(4, 1, keep_early=True)
+    notice_edits()
     assert not heeds_other_views(config)
     assert not heeds_other_views(Config(4, 1, HARDENED))
     edit(monkeypatch, published, "on_other_view", "config.votes_on_other_views", condition)

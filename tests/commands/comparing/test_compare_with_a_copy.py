@@ -24,3 +24,12 @@ def test_a_copy_that_lacks_a_name_is_refused(name, error, tmp_path: Path, capfd)
     (said,) = [line for line in capfd.readouterr().err.splitlines() if "error" in line.lower()]
     assert all(part in said for part in ("the core of PoQI 0.16.0", error, "--unchanged a commit"))
     assert "internal error" not in said
+
+
+def test_a_copy_whose_own_rules_raise_is_refused(tmp_path: Path, capfd) -> None:
+    copy_core(tmp_path / "old")
+    (step,) = (tmp_path / "old").rglob("step.py")
+    text = step.read_text(encoding="utf-8")
+    step.write_text(f"from poqi_core.config import former_name\n{text}", encoding="utf-8")
+    assert main(["compare", *QUESTION, "--unchanged", str(tmp_path / "old")]) == 2
+    assert "--unchanged a commit" in capfd.readouterr().err
