@@ -97,6 +97,9 @@ def failure(error: BaseException, arguments: Sequence[str]) -> tuple[str, Exit]:
     cluster_errors = sys.modules.get("poqi_cluster.errors")
     if cluster_errors is not None and isinstance(error, cluster_errors.ClusterError):
         return str(error), Exit.FAILED
+    codec = sys.modules.get("poqi_traces.itf.codec")
+    if codec is not None and isinstance(error, codec.UnstorableError):
+        return str(error), Exit.MISUSE
     if sys.flags.dev_mode:
         raise error
     if isinstance(error, ModuleNotFoundError) and (advice := advice_for(error.name)):

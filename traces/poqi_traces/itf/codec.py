@@ -1,7 +1,8 @@
 """JSON encoding of values in trace files, with limits on lists and digits.
 
 Encoding is driven by type annotations, so a new field in a class of the protocol appears in trace
-files automatically.  ``docs/reference/trace-format.md`` shows how each type is written.
+files automatically.  ``docs/reference/trace-format.md`` shows how each type is written.  A value
+that would not be read back as an equal one raises :class:`UnstorableError`.
 
 Trace files are untrusted input.  Values that are malformed, ambiguous or slow to parse are
 rejected, and the error names their location in the file.
@@ -11,26 +12,20 @@ import json
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import fields, is_dataclass
-from enum import Enum
+from decimal import Decimal
+from enum import Enum, Flag
 from fractions import Fraction
-from functools import cache, reduce
+from functools import cache
 from inspect import Parameter, signature
 from keyword import iskeyword
-from operator import or_
+from math import isfinite
+from numbers import Real
 from reprlib import Repr
-from types import NoneType, UnionType
-from typing import (
-    NamedTuple,
-    TypeAlias,
-    TypeGuard,
-    TypeVar,
-    Union,
-    get_args,
-    get_origin,
-    get_type_hints,
-)
+from types import NoneType
+from typing import NamedTuple, TypeAlias, TypeGuard, TypeVar, get_type_hints
 
 from poqi_core.messages.message_types import OPTIONAL
+from poqi_traces.itf.annotations import Form, form_of, name_of, tags_of
 from poqi_traces.trace import TraceError
 
 T = TypeVar("T")
@@ -44,6 +39,19 @@ class AnyValue(NamedTuple):
 
     json: Json
 
+
+class UnstorableError(TraceError):
+    """A value that a trace file cannot hold.  The message names its field and its type."""
+
+
+class _MisfitError(Exception):
+    """A value does not fit its annotation.  The record around it adds the name of the field."""
+
+
+_STORABLE = (
+    "declare the type that it has, and use None, bool, int, float, Fraction, Decimal, str, bytes, "
+    "a Literal, an Enum, or a tuple, frozenset, NamedTuple, dataclass or union of these"
+)
 
 MOST_CONTAINERS = 2_000_000
 """The maximum number of lists and objects in a trace file.  Limited because an empty list takes
@@ -161,7 +169,24 @@ def is_record(hint: object) -> TypeGuard[type]:
     return isinstance(hint, type) and (is_dataclass(hint) or hasattr(hint, "_fields"))
 
 
-_fields = cache(get_type_hints)
+@cache
+def _fields(kind: type) -> dict[str, object]:
+    """Return name -> annotation, for the fields from which a record is built."""
+    try:
+        hints = get_type_hints(kind)
+    except (NameError, TypeError) as error:
+        raise UnstorableError(
+            f"a trace cannot store {kind.__name__}, since the type of one of its fields is not "
+            f"known when the program runs ({error}); import that type in its module"
+        ) from None
+    return {name: hints.get(name, object) for name in _field_names(kind)}
+
+
+def _field_names(kind: type) -> Iterable[str]:
+    if is_dataclass(kind):
+        return [one.name for one in fields(kind) if one.init]
+    names: tuple[str, ...] = getattr(kind, "_fields", ())
+    return names
 
 
 @cache
@@ -177,51 +202,108 @@ def _optional_fields(kind: type) -> tuple[tuple[str, object], ...]:
     return tuple((one.name, one.default) for one in declared if one.metadata == OPTIONAL)
 
 
-@cache
-def _without_none(hint: object) -> object | None:
-    """Return ``T`` for the type annotation ``T | None``; None if ``hint`` does not allow None."""
-    kinds = get_args(hint)
-    if get_origin(hint) not in (UnionType, Union) or NoneType not in kinds:
-        return None
-    present: object = reduce(or_, (kind for kind in kinds if kind is not NoneType))
-    return present
-
-
 def encode(hint: object, value: object) -> Json:
-    """Convert ``value`` to JSON according to its type annotation ``hint``."""
+    """Convert ``value`` to JSON according to its type annotation ``hint``.
+
+    Raises:
+        UnstorableError: the value has another type, or one that trace files do not hold.
+    """
+    try:
+        return _encoded(hint, value)
+    except _MisfitError as misfit:
+        raise _unstorable("a value", hint, misfit) from None
+
+
+def _unstorable(place: str, hint: object, misfit: _MisfitError) -> UnstorableError:
+    (value,) = misfit.args
+    return UnstorableError(
+        f"a trace cannot store {place}, which is declared as {name_of(hint)} and holds "
+        f"{_OUTLINE.repr(value)} of the type {type(value).__name__}; {_STORABLE}"
+    )
+
+
+def _encoded(hint: object, value: object) -> Json:
     if isinstance(value, AnyValue):
         return value.json
-    if hint is int:
+    if hint is int and type(value) is int:
         return {"#bigint": str(value)}
-    if hint is bool:
+    form, parts = form_of(hint)
+    match form, value:
+        case Form.PLAIN, _:
+            (kind,) = parts
+            return _record(kind, value) if is_record(kind) else _scalar(kind, value)
+        case Form.OPTIONAL, _:
+            return [] if value is None else [_encoded(parts[0], value)]
+        case Form.UNION, _:
+            return _tagged(parts, value)
+        case Form.LITERAL, _ if value in parts:
+            return _scalar(type(member := parts[parts.index(value)]), member)
+        case Form.LIST, tuple():
+            return [_encoded(parts[0], item) for item in value]
+        case Form.TUPLE, tuple() if len(value) == len(parts):
+            return {"#tup": [_encoded(of, item) for of, item in zip(parts, value, strict=True)]}
+        case Form.SET, frozenset():
+            # The order of a set depends on the hash seed, and a file must not.
+            return {"#set": sorted((_encoded(parts[0], item) for item in value), key=json.dumps)}
+        case Form.MAPPING, Mapping() if parts[0] is str:
+            return by_name({as_line(name): _encoded(parts[1], value[name]) for name in value})
+        case Form.MAPPING, Mapping() if parts[0] is int:
+            return {
+                "#map": [[_encoded(int, at), _encoded(parts[1], value[at])] for at in sorted(value)]
+            }
+    raise _MisfitError(value)
+
+
+def _record(kind: type, value: object) -> Json:
+    if type(value) is not kind:
+        raise _MisfitError(value)
+    encoded = {}
+    for name, hint in _fields(kind).items():
+        try:
+            encoded[name] = _encoded(hint, getattr(value, name))
+        except _MisfitError as misfit:
+            raise _unstorable(f"{kind.__name__}.{name}", hint, misfit) from None
+    for name, default in _optional_fields(kind):
+        if getattr(value, name) == default:
+            del encoded[name]
+    return encoded or "U_OF_UNIT"
+
+
+def _tagged(kinds: tuple[object, ...], value: object) -> Json:
+    """Encode ``value`` as the member of a union that is its type, or else the first that fits."""
+    tags = tags_of(kinds)
+    exact = [tag for tag, kind in tags.items() if kind is type(value)]
+    for tag in exact or tags:
+        with suppress(_MisfitError):
+            inner = _encoded(tags[tag], value)
+            return {"tag": tag, "value": {"label": inner} if tag == "Label" else inner}
+    raise _MisfitError(value)
+
+
+def _scalar(kind: object, value: object) -> Json:
+    """Encode a value without parts.  A number may have another type, if it converts exactly."""
+    if kind is NoneType and value is None:
+        return "U_OF_UNIT"
+    if kind is bool and value in (False, True):
         return bool(value)
-    if is_record(hint):
-        encoded = {name: encode(of, getattr(value, name)) for name, of in _fields(hint).items()}
-        for name, default in _optional_fields(hint):
-            if getattr(value, name) == default:
-                del encoded[name]
-        return encoded or "U_OF_UNIT"
-    present = _without_none(hint)
-    if present is not None:
-        return [] if value is None else [encode(present, value)]
-    origin, parts = get_origin(hint), get_args(hint)
-    if origin in (UnionType, Union):
-        if isinstance(value, int):
-            return {"tag": "Label", "value": {"label": encode(int, value)}}
-        return {"tag": type(value).__name__, "value": encode(type(value), value)}
-    if origin is tuple:
-        assert isinstance(value, tuple)
-        if parts[1:] == (...,):
-            return [encode(parts[0], item) for item in value]
-        return {"#tup": [encode(of, item) for of, item in zip(parts, value, strict=True)]}
-    if origin is Mapping:
-        assert isinstance(value, Mapping)
-        if parts[0] is str:
-            return by_name({as_line(name): encode(parts[1], value[name]) for name in value})
-        return {"#map": [[encode(int, at), encode(parts[1], value[at])] for at in sorted(value)]}
-    if hint is float:
-        return str(float(str(value)))  # Normalises the integer 1 to "1.0".
-    return as_line(_spelled(value))
+    if kind in (int, float, Fraction) and isinstance(value, Real):
+        if kind is float and isfinite(value):
+            return str(float(value if isinstance(value, int | Fraction) else str(value)))
+        with suppress(ValueError, OverflowError):  # Infinity is no fraction.
+            exact = Fraction(int(value) if isinstance(value, int) else _as_ratio(value))
+            if kind is Fraction:
+                return str(exact)
+            if kind is int and exact.denominator == 1:
+                return {"#bigint": str(exact)}
+    elif isinstance(kind, type) and isinstance(value, kind):
+        if kind in (str, bytes, Decimal) or issubclass(kind, Enum):
+            return as_line(_spelled(value))
+    raise _MisfitError(value)
+
+
+def _as_ratio(number: object) -> float | str:
+    """Return ``number`` in a form from which ``Fraction`` takes its exact value."""
+    return number if isinstance(number, float) else str(number)
 
 
 def by_name(parts: dict[str, Json]) -> Json:
@@ -245,8 +327,13 @@ def as_line(text: str) -> str:
 
 
 def _spelled(value: object) -> str:
-    """Return ``str(value)``, or ``str(value.value)`` for an enum member."""
-    return str(value.value if isinstance(value, Enum) else value)
+    """Return the text for a value without parts."""
+    if isinstance(value, Flag):
+        return str(value.value)
+    if isinstance(value, Enum):
+        has_texts = all(isinstance(member.value, str) for member in type(value))
+        return str(value.value) if has_texts else value.name
+    return value.hex() if isinstance(value, bytes) else str(value)
 
 
 def decode(kind: type[T], value: Json, path: str) -> T:
@@ -257,7 +344,10 @@ def decode(kind: type[T], value: Json, path: str) -> T:
     Raises:
         TraceError: the JSON is not of that type; the message names the location.
     """
-    decoded = _decoded(kind, value, path)
+    try:
+        decoded = _decoded(kind, value, path)
+    except RecursionError:  # A field without a declared type can nest at will.
+        raise TraceError(f"{path}: it is nested too deeply for a trace") from None
     assert isinstance(decoded, kind)
     return decoded
 
@@ -265,6 +355,29 @@ def decode(kind: type[T], value: Json, path: str) -> T:
 def _decoded(hint: object, value: Json, path: str) -> object:
     if hint is AnyValue:
         return AnyValue(value)
+    form, parts = form_of(hint)
+    match form:
+        case Form.OPTIONAL:
+            if not isinstance(value, list) or len(value) > 1:
+                raise unexpected(path, "a list of at most one item", value)
+            return _decoded(parts[0], value[0], path) if value else None
+        case Form.UNION:
+            return _variant(parts, value, path)
+        case Form.LITERAL:
+            return _literal(parts, value, path)
+        case Form.LIST:
+            return _items(parts[0], value, path)
+        case Form.TUPLE:
+            return _tuple(parts, value, path)
+        case Form.SET:
+            return _set(parts[0], value, path)
+        case Form.MAPPING:
+            return _mapping(parts, value, path)
+    return _plain(parts[0], value, path)
+
+
+def _plain(hint: object, value: Json, path: str) -> object:
+    """Decode a record, or a value without parts."""
     if is_record(hint):
         given, kinds = (
             _known_fields(hint, {} if value == "U_OF_UNIT" else value, path),
@@ -273,18 +386,10 @@ def _decoded(hint: object, value: Json, path: str) -> object:
         return hint(
             **{name: _decoded(kinds[name], item, f"{path}.{name}") for name, item in given.items()}
         )
-    present = _without_none(hint)
-    if present is not None:
-        if not isinstance(value, list) or len(value) > 1:
-            raise unexpected(path, "a list of at most one item", value)
-        return _decoded(present, value[0], path) if value else None
-    origin, parts = get_origin(hint), get_args(hint)
-    if origin in (UnionType, Union):
-        return _variant(parts, value, path)
-    if origin is tuple:
-        return _tuple(parts, value, path)
-    if origin is Mapping:
-        return _mapping(parts, value, path)
+    if hint is NoneType:
+        if value != "U_OF_UNIT":
+            raise unexpected(path, '"U_OF_UNIT"', value)
+        return None
     if hint is bool:
         if not isinstance(value, bool):
             raise unexpected(path, "true or false", value)
@@ -298,7 +403,7 @@ def _decoded(hint: object, value: Json, path: str) -> object:
 
 def _variant(kinds: tuple[object, ...], value: Json, path: str) -> object:
     """Decode a tagged union, such as ``{"tag": "Sample", "value": ...}``, as one of ``kinds``."""
-    tags = {"Label" if kind is int else getattr(kind, "__name__", ""): kind for kind in kinds}
+    tags = tags_of(kinds)
     given = check_fields(value, ("tag", "value"), path)
     tag, inner = given["tag"], given["value"]
     if not isinstance(tag, str) or tag not in tags:
@@ -308,11 +413,28 @@ def _variant(kinds: tuple[object, ...], value: Json, path: str) -> object:
     return _decoded(tags[tag], inner, path)
 
 
+def _literal(members: tuple[object, ...], value: Json, path: str) -> object:
+    for member in members:
+        with suppress(TraceError):
+            if _plain(type(member), value, path) == member:
+                return member
+    raise unexpected(path, "one of " + ", ".join(map(repr, members)), value)
+
+
+def _items(hint: object, value: Json, path: str) -> tuple[object, ...]:
+    if not isinstance(value, list):
+        raise unexpected(path, "a list", value)
+    return tuple(_decoded(hint, item, f"{path}[{at}]") for at, item in enumerate(value))
+
+
+def _set(hint: object, value: Json, path: str) -> object:
+    items = _items(hint, check_fields(value, ("#set",), path)["#set"], path)
+    if len(result := frozenset(items)) < len(items):
+        raise unexpected(path, "a set without equal items", value)
+    return result
+
+
 def _tuple(parts: tuple[object, ...], value: Json, path: str) -> object:
-    if parts[1:] == (...,):
-        if not isinstance(value, list):
-            raise unexpected(path, "a list", value)
-        return tuple(_decoded(parts[0], item, f"{path}[{at}]") for at, item in enumerate(value))
     given = check_fields(value, ("#tup",), path)["#tup"]
     if not isinstance(given, list) or len(given) != len(parts):
         raise unexpected(path, f"a tuple of {len(parts)}", given)
@@ -347,6 +469,8 @@ _TEXTS: Mapping[object, tuple[Callable[[str], object], str]] = {
     str: (str, "a line of text"),
     float: (float, 'a finite number as text such as "0.25"'),
     Fraction: (_fraction, 'a fraction in lowest terms such as "1/2"'),
+    Decimal: (Decimal, 'a decimal number as text such as "0.25"'),
+    bytes: (bytes.fromhex, "hexadecimal digits in lower case"),
 }
 """Type -> (parser, description for error messages), for types that trace files store as strings,
 such as ``"1/2"`` for a fraction."""
@@ -358,12 +482,17 @@ def _from_text(hint: object, text: Json, path: str) -> object:
     Only the canonical spelling is accepted: ``1/2``, but not ``2/4``.
     """
     read: Callable[[str], object]
-    if isinstance(hint, type) and issubclass(hint, Enum):
-        read, expected = hint, "one of " + ", ".join(map(_spelled, hint))
-    else:
+    if isinstance(hint, type) and issubclass(hint, Flag):
+        read, expected = lambda text: hint(_whole_number(text)), f"flags of {hint.__name__}"
+    elif isinstance(hint, type) and issubclass(hint, Enum):
+        members = {_spelled(member): member for member in hint}
+        read, expected = members.__getitem__, "one of " + ", ".join(members)
+    elif hint in _TEXTS:
         read, expected = _TEXTS[hint]
+    else:
+        raise TraceError(f"{path}: a trace cannot store the type {name_of(hint)}")
     if isinstance(text, str) and len(text) <= LONGEST_TEXT and text.isprintable():
-        with suppress(ValueError, ZeroDivisionError):
+        with suppress(ValueError, KeyError, ArithmeticError):
             value = read(text)
             is_finite = hint is not float or text.lstrip("-") not in ("nan", "inf")
             if _spelled(value) == text and is_finite:
