@@ -13,6 +13,7 @@ from poqi.checking.saving_notes import list_stops
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.planner.machines import Machines
 from poqi_checker.question import Question
+from poqi_common.words import first_of
 
 
 @contextmanager
@@ -62,6 +63,12 @@ def _adapt(executor: Executor, settings: SearchSettings) -> Machines:
 def describe_spreading(report: QuestionReport, limits: Limits) -> list[str]:
     """Return a note if other machines were named, and the check has ended without them."""
     machines = limits.machines
+    if isinstance(machines, Machines) and machines.outside:
+        return [
+            "the cases were searched here, in one process, as the rules or your properties use "
+            f"{first_of(machines.outside, 3)}, which can differ on a worker; read such a value "
+            "once, into a constant"
+        ]
     if not isinstance(machines, Machines) or machines.has_spread or list_stops(report):
         return []
     return ["there were no cases to spread, so the check has run here, in one process"]

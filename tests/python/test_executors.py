@@ -1,6 +1,7 @@
 """``poqi.check(executor=...)`` with the executors of Python itself."""
 
 import multiprocessing
+import os
 import sys
 import time
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
@@ -9,9 +10,11 @@ import pytest
 
 import poqi
 from poqi_checker.poqi_protocol.planner import parallel
+from poqi_core.protocols import published
 from poqi_core.runs.possible_events import DepartureError
 from tests.checker.helpers import late_violation
 from tests.checker.helpers.check_command import refusal
+from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.late_violation import LATE, InlineExecutor
 
 SMALL = {"fault": "silence", "samples": 1, "views": 1, "network": "rounds", "engine": "full"}
@@ -66,6 +69,28 @@ def test_a_worker_with_other_code_of_a_property_is_refused(monkeypatch) -> None:
         )
         with pytest.raises(ValueError, match="the values of your properties differ"):
             check(LATE, executor=executor)
+
+
+def find_late_decision_if_asked(records, predicted):
+    return LATE.violation(records, predicted) if os.environ.get("IS_ASKED") else None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("reader", ["property", "rule"])
+def test_what_reads_from_outside_is_searched_here(reader, monkeypatch) -> None:
+    asked = LATE._replace(violation=find_late_decision_if_asked)
+    if reader == "rule":
+        asked, line = LATE, "    label = label_of(final)\n"
+        waiting = "    import os\n    if not os.environ.get('IS_ASKED'):\n        return None\n"
+        edit(monkeypatch, published, "_count_commit", line, waiting + line)
+    with start_processes() as executor:
+        executor.submit(int).result()  # The workers have the environment as it is now.
+        monkeypatch.setenv("IS_ASKED", "yes")
+        liar = {"fault": "byzantine", "faulty_nodes": [2], "readings": {"quorum": "majority"}}
+        result = check(asked, executor=executor, first=True, **liar)
+    assert result.verdicts == {"late": "violated"}
+    assert result.notes[-1].startswith("the cases were searched here, in one process, as the")
+    assert "use os.environ (" in result.notes[-1]
 
 
 def test_what_cannot_be_spread_is_refused(monkeypatch) -> None:

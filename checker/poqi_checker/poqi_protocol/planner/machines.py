@@ -25,6 +25,7 @@ from poqi_checker.poqi_protocol.planner.workers import (
     SearchedChunk,
     SearchOfChunk,
     SearchStoppedError,
+    results_in_order,
     results_that_fit,
 )
 from poqi_checker.poqi_protocol.results.check_identity import (
@@ -72,6 +73,8 @@ class Machines:
 
     Attributes:
         has_spread: True once a chunk has gone to the executor.
+        outside: what the rules or properties read that can differ on a worker, if that has kept
+            chunks in this process.
     """
 
     def __init__(self, executor: Executor, workers: int | None, mebibytes: int | None) -> None:
@@ -84,6 +87,7 @@ class Machines:
                 its free memory.
         """
         self.has_spread = False
+        self.outside: list[str] = []
         self.line = Line()
         self._executor, self._mebibytes = executor, mebibytes
         self._expected = workers if workers and workers > 1 else 0
@@ -115,14 +119,21 @@ class Machines:
     ) -> Generator[InstanceResult, None, None]:
         """Do as :func:`.workers.results_in_order`, for a search of ``question`` that pickles.
 
+        If no digest can show that a worker gives the same results, this process searches.
+
         Raises:
             SearchStoppedError: the time is up, Ctrl-C was pressed, or the executor has given up.
             QuestionError: a worker has other code than this process, or cannot load it.
         """
         if not chunks:
             return
+        described, outside = identify_check(question)
+        if outside:
+            self.outside = outside
+            yield from results_in_order(chunks, search, budget, 1, tell, keep)
+            return
         self.has_spread = True
-        code, pickled = describe_code(), _pickle_search(question, search)
+        code, pickled = describe_code(), _pickle_search(question, described, search)
         most = min(self.count_workers() or len(chunks), len(chunks))
         seconds = budget(1).seconds
         deadline = None if seconds is None else time.monotonic() + seconds + _GRACE
@@ -204,11 +215,13 @@ def _check_patience(deadline: float | None) -> None:
         raise SearchStoppedError(Resource.SECONDS)
 
 
-def _pickle_search(question: Question, search: SearchOfChunk) -> bytes:
+def _pickle_search(
+    question: Question, described: Mapping[str, Json], search: SearchOfChunk
+) -> bytes:
     # Dask has imported cloudpickle, which also takes the functions of a notebook.
     pickler = sys.modules.get("cloudpickle", pickle)
     try:
-        return bytes(pickler.dumps((question, identify_check(question).description, search)))
+        return bytes(pickler.dumps((question, described, search)))
     except (pickle.PicklingError, AttributeError, TypeError) as error:
         raise QuestionError(
             f"your properties cannot be sent to the workers: {error}; define their functions at "
