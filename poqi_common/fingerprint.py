@@ -92,8 +92,7 @@ class Fingerprint:
         elif type(value) is tuple:
             self._mention_all("tuple", value)
         elif id(value) in self._seen:
-            # The number also records which names stand for the same object.
-            self._lines.append(f"object {self._seen[id(value)][0]}")
+            self._mention_later(value)
         elif isinstance(value, set | frozenset):
             self._mention_all(type(value).__name__, sorted(value, key=text_of))
         elif isinstance(value, CodeType):
@@ -104,9 +103,14 @@ class Fingerprint:
             kind = "union" if origin in (typing.Union, UnionType) else origin
             self._mention_all("hint", (kind, *arguments))
         else:
+            self._mention_later(value)
+
+    def _mention_later(self, value: object) -> None:
+        if id(value) not in self._seen:
             self._seen[id(value)] = len(self._seen), value
             self._waiting.append(value)
-            self._mention(value)
+        # The number also records which names stand for the same object.
+        self._lines.append(f"object {self._seen[id(value)][0]}")
 
     def _mention_all(self, kind: str, parts: Iterable[object]) -> None:
         self._lines.append(kind)

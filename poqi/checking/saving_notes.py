@@ -48,7 +48,7 @@ def noting_saved_cases(folder: CaseFolder | None) -> Iterator[None]:
 
 
 def describe_saving(report: QuestionReport, folder: CaseFolder | None) -> list[str]:
-    """Return the note for a check with this ``folder``, or for a long one without any."""
+    """Return the notes for a check with this ``folder``, or for a long one without any."""
     stops = list_stops(report)
     if folder is not None and folder.obstacle is not None:
         return [folder.obstacle]
@@ -61,7 +61,7 @@ def describe_saving(report: QuestionReport, folder: CaseFolder | None) -> list[s
             note += f"; {counted(folder.unsaved, 'finished case')} could not be saved"
         elif stops and (folder.added or (folder.found and stops <= _NO_LIMIT)):
             note += f"; {_promise_progress()}"
-        return [note]
+        return [note] if folder.restart is None else [folder.restart, note]
     if stops and sum(answer.seconds_in_cases for answer in _list_answers(report)) > LONG_SEARCH:
         option = spell_either(command="--save FOLDER", call="save='FOLDER'")
         return [f"with {option}, a check keeps its finished cases, and can be resumed"]

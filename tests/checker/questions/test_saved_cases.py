@@ -2,13 +2,14 @@
 
 import json
 import os
+import sys
 import time
 from dataclasses import dataclass, fields, replace
 from functools import partial
 from hashlib import sha256
 from pathlib import Path
 from random import Random
-from types import ModuleType
+from types import ModuleType, SimpleNamespace
 
 import pytest
 
@@ -17,16 +18,19 @@ from poqi_checker.budget import Limits, Resource
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.planner import parallel
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
-from poqi_checker.poqi_protocol.results import cache, saved_cases
+from poqi_checker.poqi_protocol.results import cache, check_identity, saved_cases
+from poqi_checker.poqi_protocol.results.check_identity import name_task
 from poqi_checker.poqi_protocol.results.saved_cases import CaseFolder, name_view
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, InstanceResult
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
 from poqi_core.config import ConfigError
+from poqi_core.history import EVERY_FACET
 from poqi_core.protocols.rules import Thresholds
 from poqi_core.readings import HARDENED, PAPER, PROFILES, with_changes
-from poqi_core.runs.faults_and_networks import CRASH, FAULTS, SILENCE
+from poqi_core.runs.faults_and_networks import BYZANTINE, CRASH, FAULTS, SILENCE
 from poqi_core.version import __version__
+from poqi_traces.itf.codec import UnstorableError
 from tests.checker.helpers.random_questions import random_readings
 from tests.soaking import seed_range
 
@@ -284,6 +288,16 @@ def refusal(question: Question, path: Path) -> str:
     return str(raised.value)
 
 
+def restart(question: Question, path: Path) -> str:
+    """Return the warning of a check that takes no case from ``path``, and keeps its files."""
+    before, warnings = files_in(path), []
+    folder = check(question, path, warnings.append)[1]
+    assert (folder.found, warnings) == (0, [folder.restart])
+    assert before.items() < files_in(path).items()
+    assert folder.restart.endswith("so the check starts again; the old files stay")
+    return folder.restart
+
+
 @pytest.mark.parametrize(
     ("change", "words"),
     [
@@ -301,6 +315,53 @@ def refusal(question: Question, path: Path) -> str:
 def test_another_question_is_refused_with_what_differs(change, words, tmp_path) -> None:
     check(SMALL, tmp_path)
     assert words in refusal(replace(SMALL, **change), tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("one", "other"),
+    [
+        ({"abstract": ("rewards",)}, {"abstract": ("sample",)}),
+        ({}, {"nodes": 4}),
+        ({}, {"faults": 0}),
+        ({}, {"network": "asynchronous"}),
+        ({}, {"labels": 3}),
+        ({}, {"samples": 2}),
+        ({}, {"start_view": 1}),
+        ({}, {"fault": CRASH}),
+        ({}, {"drawn": True}),
+        ({}, {"renames_labels": False}),
+        ({}, {"abstentions": True}),
+        ({"byzantine": (1,)}, {"byzantine": (2,)}),
+        ({"predictions": ((0, 0, None),)}, {"predictions": ((0, 1, None),)}),
+        ({"network": "lossy", "partition": ((0,), (1, 2))}, {"partition": ((0, 1), (2,))}),
+        ({"network": "lossy", "losses": 1}, {"losses": 2}),
+        ({"readings": HARDENED, "views": None, "ballots": 1}, {"ballots": 2}),
+        ({"fault": BYZANTINE, "adversary_labels": 1}, {"adversary_labels": 2}),
+        ({"readings": HARDENED, "views": None, "fault": BYZANTINE}, {"adversary_evidence": 1}),
+    ],
+    ids=lambda change: "+".join(change),
+)
+def test_one_changed_option_makes_another_question(one, other, tmp_path) -> None:
+    question = replace(SMALL, **{"views": None} | one)
+    CaseFolder(tmp_path, question, pytest.fail)
+    (name,) = other
+    words = refusal(replace(question, **other), tmp_path)
+    assert f"({'faulty_nodes' if name == 'byzantine' else name} is " in words
+
+
+def test_each_part_of_a_task_changes_its_name() -> None:
+    agreement, integrity = SMALL.properties
+    task = {"question": SMALL, "methods": {}, "wanted": [agreement], "bounds": {"agreement": 3}}
+    changes = [
+        {},
+        {"question": replace(SMALL, views=2)},
+        {"methods": {"agreement": CheckMethod.COMPOSED}},
+        {"methods": {"agreement": CheckMethod.STATE_SETS}},
+        {"wanted": [integrity._replace(facets=agreement.facets)]},
+        {"wanted": [agreement._replace(facets=EVERY_FACET)]},
+        {"bounds": {"agreement": 4}},
+    ]
+    assert len({name_task(**task | change) for change in changes}) == len(changes)
 
 
 def test_each_field_of_a_question_belongs_to_the_folder(tmp_path) -> None:
@@ -340,22 +401,35 @@ def test_after_an_upgrade_the_check_starts_again_and_keeps_the_files(monkeypatch
     assert check(SMALL, tmp_path)[1].found == 6
 
 
+@pytest.mark.slow
+def test_another_build_or_python_starts_the_check_again(monkeypatch, tmp_path) -> None:
+    check(SMALL, tmp_path)
+    monkeypatch.setattr(cache, "_CHECKER", "another")
+    assert f"of another build of PoQI {__version__}, so" in restart(SMALL, tmp_path)
+    major, minor = sys.version_info[:2]
+    later = SimpleNamespace(version_info=SimpleNamespace(major=major, minor=minor + 1))
+    monkeypatch.setattr(check_identity, "sys", later)
+    assert f"of PoQI under Python {major}.{minor}, so" in restart(SMALL, tmp_path)
+
+
 def test_a_refusal_says_that_ray_chooses_an_engine(tmp_path) -> None:
     CaseFolder(tmp_path, Question(3, 1), pytest.fail)
     assert "ray chooses fast" in refusal(Question(3, 1, engine="fast"), tmp_path)
 
 
 @pytest.mark.slow
-def test_other_rules_are_refused_also_if_they_are_edited_in_memory(monkeypatch, tmp_path) -> None:
-    CaseFolder(tmp_path / "shipped", SMALL, pytest.fail)
+def test_rules_that_are_edited_in_memory_start_the_check_again(monkeypatch, tmp_path) -> None:
+    check(SMALL, tmp_path)
     settings = ModuleType("settings")
     settings.size = 2
     monkeypatch.setattr(Thresholds, "quorum", property(lambda self: settings.size))
-    assert "(the rules differ)" in refusal(SMALL, tmp_path / "shipped")
-    check(SMALL, tmp_path / "edited")
-    assert check(SMALL, tmp_path / "edited")[1].found == 6
+    assert "(views is 1 there, and 2 here)" in refusal(replace(SMALL, views=2), tmp_path)
+    assert "of other code (the rules differ), so" in restart(SMALL, tmp_path)
+    assert check(SMALL, tmp_path)[1].found == 6
     settings.size = 1
-    assert "(the rules differ)" in refusal(SMALL, tmp_path / "edited")
+    assert "(the rules differ)" in restart(SMALL, tmp_path)
+    monkeypatch.undo()
+    assert check(SMALL, tmp_path)[1].found == 6
 
 
 class Limit:
@@ -388,7 +462,7 @@ def test_a_users_property_counts_with_its_values(build, tmp_path) -> None:
 
     check(ask(1), tmp_path)
     assert check(ask(1), tmp_path)[1].found == 6
-    assert "your properties differ" in refusal(ask(2), tmp_path)
+    assert "(the code or the values of your properties differ)" in restart(ask(2), tmp_path)
 
 
 def test_a_newer_format_and_a_custom_protocols_folder_are_refused(tmp_path) -> None:
@@ -462,6 +536,16 @@ def test_a_full_disk_costs_no_verdict_and_one_warning(monkeypatch, tmp_path) -> 
     found, folder = check(SMALL, tmp_path, warnings.append)
     assert (found.results, folder.added) == (whole.results, 0)
     assert ["No space left" in warning for warning in warnings] == [True]
+
+
+@pytest.mark.slow
+def test_a_run_that_no_file_can_hold_costs_no_verdict(monkeypatch, tmp_path) -> None:
+    def refuse(*_) -> None:
+        raise UnstorableError("a field has a type that files do not hold")
+
+    monkeypatch.setattr(saved_cases, "encode", refuse)
+    found, folder = check(STUCK, tmp_path)
+    assert (found.verdict, folder.added) == (Verdict.VIOLATED, 0)
 
 
 @pytest.mark.slow

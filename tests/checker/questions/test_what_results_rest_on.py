@@ -1,21 +1,38 @@
 """No stored result outlives what it rests on, and none is given up without a reason."""
 
+import collections
+import contextlib
+import dataclasses
+import enum
+import functools
+import logging
 import os
 from collections import defaultdict, deque
 from dataclasses import replace
 from types import ModuleType
 
+import numpy
 import pytest
 
+import poqi
 from poqi_checker.poqi_protocol.results.cache import running_code
-from poqi_checker.poqi_protocol.results.check_identity import identify_check
+from poqi_checker.poqi_protocol.results.check_identity import describe_code, identify_check
 from poqi_checker.poqi_protocol.results.code_digest import CodeDigest, is_of_user
 from poqi_checker.poqi_protocol.results.saved_cases import CaseFolder
-from poqi_core.protocols import hardened, outcome_from_evidence, published
+from poqi_core.config import Config
+from poqi_core.properties import Violation
+from poqi_core.protocols import (
+    hardened,
+    outcome_from_evidence,
+    protocol_choice,
+    published,
+    running_timers,
+)
 from poqi_core.readings import HARDENED
+from poqi_core.runs import endless_runs
 from tests.checker.helpers.check_command import report
 from tests.checker.helpers.edited_functions import edit
-from tests.checker.questions.test_saved_cases import SMALL, check, files_in, refusal
+from tests.checker.questions.test_saved_cases import SMALL, check, files_in
 
 LINE = "    label = label_of(final)\n"
 
@@ -49,6 +66,19 @@ def describe(head: str, body: str = "pass", **values: object) -> CodeDigest:
         ("from random import random", "random()", "random"),
         ("from time import time", "time()", "time"),
         ("import numpy", "numpy.load('a')", "numpy.load"),
+        ("import numpy as np", "np.random.default_rng().random()", "np.random"),
+        ("import numpy as np", "np.rec.fromfile('a')", "np.rec.fromfile"),
+        ("import numpy as np", "getattr(np, 'load')", "np"),
+        ("import numpy as np", "np.datetime64('now')", "np.datetime64"),
+        ("from numpy import loadtxt", "loadtxt('a')", "loadtxt"),
+        ("from numpy import fromfile", "fromfile('a')", "fromfile"),
+        ("from numpy import memmap", "memmap('a')", "memmap"),
+        ("from numpy.random import rand", "rand()", "rand"),
+        ("from numpy.random import default_rng", "default_rng()", "default_rng"),
+        ("import numpy; DICE = numpy.random.default_rng(1)", "DICE.random()", "DICE"),
+        ("import numpy; hidden = numpy.frompyfunc(abs, 1, 1)", "hidden(1)", "hidden"),
+        ("", "from numpy.random import rand", "numpy.random.rand"),
+        ("", "import numpy as np; np.genfromtxt('a')", "numpy.genfromtxt"),
         ("", "import my_settings; my_settings.A", "my_settings.A"),
         ("", "from my_settings import A", "my_settings.A"),
         ("", "import os.path", "os.path"),
@@ -92,6 +122,10 @@ def test_a_read_is_found_behind_a_helper(head) -> None:
         ("", "import sys; print(1, file=sys.stderr)"),
         ("import logging; LOG = logging.getLogger('a')", "LOG.debug('a'); logging.info('b')"),
         ("import os; SIZE = len(os.environ)", "SIZE"),
+        ("import numpy as np", "np.unique(np.add.reduce([np.pi])); np.linalg.norm; np.fft.fft"),
+        ("from numpy import add, array, int8, ones, unique", "add, array, int8, ones, unique"),
+        ("import numpy as np; A = np.arange(3), np.int8(1), np.dtype('f4'), np.r_", "A"),
+        ("", "import numpy as np; from numpy.linalg import norm; np.median([1])"),
     ],
 )
 def test_harmless_code_keeps_its_results(head, body) -> None:
@@ -134,6 +168,68 @@ def test_the_digest_follows_a_value(build, body) -> None:
     first, again, other = (describe("", body, value=build(size)) for size in (1, 1, 2))
     assert not first.outside
     assert first.digest == again.digest != other.digest
+
+
+@pytest.mark.slow_after_first
+@pytest.mark.parametrize("module", ["mine", "poqi_core.mine"])
+@pytest.mark.parametrize(
+    "head",
+    [
+        "@dataclass\nclass A:\n  f: InitVar[int]\n  def __post_init__(a, f): a.x = f\nv = A(N)",
+        "@dataclass\nclass A:\n  f: int\nclass B(A):\n  __slots__ = 'x'\nv = B(1); v.x = N",
+        "@dataclass\nclass A:\n  @cached_property\n  def x(a): return 0\nv = A(); v.x = N",
+        "class A(namedtuple('A', 'f')): pass\nv = A(1); v.x = N",
+        "class A(frozenset): pass\nv = A(); v.x = N",
+        "class A(frozenset): x = N\nv = A()",
+        "class A(frozenset): pass\nv = A([N])",
+        "class A(defaultdict): pass\nv = A(); v.x = N",
+        "class A(Enum): B = 1\nv = A.B; v.x = N",
+        "class A:\n  def __getstate__(a): return None\nv = A(); v.x = N",
+        "class A: pass\nv = update_wrapper(A(), abs); v.x = N",
+        "class v: _x_ = N",
+        "class v: __x__ = N",
+        "class v: __call__ = partial(max, N)",
+        "class v: __call__ = contextmanager(lambda a, x=N: x)",
+        "v = partial(max); v.x = N",
+        "v = cache(lambda: 0); v.x = N",
+        "v = contextmanager(lambda: 0); v.x = N",
+        "v = Logger('a'); v.x = N",
+        "v = deque(maxlen=N)",
+        "import numpy as np; v = np.zeros(9999); v[5000] = N",
+        "import numpy as np; v = np.zeros(4).reshape(N, -1)",
+        "import numpy as np; v = np.array([lambda x=N: x])",
+        "import numpy as np; v = np.vectorize(lambda x=N: x)",
+        "import numpy as np; v = np.ma.array([1], mask=[N - 1])",
+        "import numpy as np; v = [np.minimum, np.maximum][N - 1]",
+    ],
+)
+def test_all_that_an_object_holds_counts(head, module) -> None:
+    known = {
+        name: value
+        for library in (collections, contextlib, dataclasses, enum, functools, logging)
+        for name, value in vars(library).items()
+        if not name.startswith("_")
+    }
+    first, again, other = (describe(head, "v", **known, N=n, __name__=module) for n in (1, 1, 2))
+    assert not first.outside
+    assert first.digest == again.digest != other.digest
+
+
+def test_what_a_record_of_the_core_has_cached_does_not_count() -> None:
+    config = Config(4, 1)
+    before = describe("", "value", value=config).digest
+    assert config.quorum == 3
+    assert describe("", "value", value=config).digest == before
+
+
+@pytest.mark.parametrize("head", ["import numpy; f = numpy.ones(2)", "from numpy import add as f"])
+def test_numpy_counts_by_its_version(head, monkeypatch) -> None:
+    def digests() -> set[str]:
+        return {describe(head, "f").digest, describe("import numpy", "numpy.unique").digest}
+
+    before = digests()
+    monkeypatch.setattr(numpy, "__version__", "99.0")
+    assert before.isdisjoint(digests())
 
 
 def test_only_docstrings_and_layout_do_not_count() -> None:
@@ -186,7 +282,6 @@ def test_an_edit_that_the_rules_cannot_reach_keeps_the_cases(monkeypatch, tmp_pa
     before = identify_check(repaired)
     edit_hardened(monkeypatch)
     edit(monkeypatch, outcome_from_evidence, "settle", "=outcome.", "=None or outcome.")
-    monkeypatch.setattr(published, "UNUSED", 1, raising=False)
     assert check(SMALL, tmp_path)[1].found == 6
     assert identify_check(repaired) != before
 
@@ -202,8 +297,63 @@ def test_an_edit_that_the_rules_cannot_reach_keeps_the_cases(monkeypatch, tmp_pa
         "from poqi_core.protocols.protocol_choice import protocol_of",
     ],
 )
-def test_an_edit_of_another_protocol_counts_if_a_rule_calls_it(call, monkeypatch, tmp_path) -> None:
+def test_an_edit_of_another_protocol_counts_if_a_rule_calls_it(call, monkeypatch) -> None:
     edit(monkeypatch, published, "_count_commit", LINE, f"{LINE}    {call}\n")
-    CaseFolder(tmp_path, SMALL, pytest.fail)
+    before = identify_check(SMALL)
     edit_hardened(monkeypatch)
-    assert "(the rules differ)" in refusal(SMALL, tmp_path)
+    assert identify_check(SMALL).description != before.description
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("module", "name", "build"),
+    [
+        (published, "found_by_name", build_function),
+        (published, "found_by_name", build_module),
+        (published, "_FOUND_", int),
+        (endless_runs, "ONLY_THE_CHECKER_READS_THIS", int),
+        (running_timers, "ONLY_THE_CHECKER_READS_THIS", int),
+    ],
+)
+def test_each_part_of_the_rules_counts(module, name, build, monkeypatch) -> None:
+    def identify(size: int) -> tuple[object, object]:
+        monkeypatch.setattr(module, name, build(size), raising=False)
+        return identify_check(SMALL).description["rules"], describe_code()["rules"]
+
+    edit_hardened(monkeypatch)
+    assert not {*identify(1)} & {*identify(2)}
+
+
+@pytest.mark.slow
+def test_an_edited_choice_can_run_any_protocol(monkeypatch) -> None:
+    choice = "config.readings.agree_on"
+    edit(monkeypatch, protocol_choice, "protocol_of", choice, "'label' if config.nodes else 'x'")
+    before = identify_check(SMALL).description
+    edit_hardened(monkeypatch)
+    assert identify_check(SMALL).description != before
+
+
+@pytest.mark.slow
+def test_a_handler_that_no_digest_can_follow_is_named(monkeypatch) -> None:
+    monkeypatch.setattr(published, "found_by_name", os.getenv, raising=False)
+    assert identify_check(SMALL).outside == ["poqi_core.protocols.published.found_by_name"]
+
+
+@pytest.mark.slow
+def test_a_changed_property_starts_again_and_a_note_says_so(tmp_path) -> None:
+    def ask(most: int) -> poqi.CheckResult:
+        def judge(records, predicted):
+            labels = numpy.unique([one.label for seen in records.values() for one in seen.history])
+            return Violation("too many labels", tuple(records)) if len(labels) > most else None
+
+        mine = SMALL.properties[0]._replace(name="mine", violation=judge)
+        asked = {"fault": "silence", "samples": 1, "views": 1, "network": "rounds"}
+        asked["readings"] = {"quorum": "majority"}
+        return poqi.check(3, 1, [mine], engine="full", save=tmp_path, **asked)
+
+    assert ask(2).holds
+    assert ask(2).notes[-1].startswith("found 6 finished cases")
+    with pytest.warns(match="starts again"):
+        changed = ask(0)
+    assert changed.verdicts == {"mine": "violated"}
+    assert "of your properties differ), so the check starts again" in changed.notes[-2]

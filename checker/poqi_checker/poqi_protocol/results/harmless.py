@@ -1,7 +1,8 @@
 """The modules and built-ins that rules may use without losing their stored results.
 
 Each gives the same result for the same arguments in every process, or only writes.  All others,
-such as ``os``, ``random`` and ``open``, can read something that no digest knows.
+such as ``os``, ``random`` and ``open``, can read something that no digest knows.  NumPy is
+harmless within one version, apart from its random numbers and what reads files or the clock.
 """
 
 import os
@@ -26,6 +27,13 @@ _MEMBERS = frozenset(
 )
 """Single members of other modules; the last marks a field without a default."""
 
+_READERS_IN_NUMPY = frozenset(
+    """DataSource ctypeslib datasource datetime64 distutils f2py format format_impl fromfile
+    fromregex fromtextfile genfromtxt load loadtxt matlib memmap npyio npyio_impl open_memmap
+    openfile random testing""".split()  # noqa: SIM905
+)
+"""NumPy's modules and members that are not harmless, without a leading underscore."""
+
 _LIBRARY = f"{Path(os.__file__).parent}{os.sep}"
 
 
@@ -37,8 +45,16 @@ def is_harmless_module(module: str) -> bool:
     return is_listed and (not file.endswith(".py") or file.startswith(_LIBRARY))
 
 
+def is_of_numpy(module: str) -> bool:
+    """Return whether ``module`` belongs to NumPy, of which only single members are harmless."""
+    return module.partition(".")[0] == "numpy"
+
+
 def is_harmless_member(module: str, name: str) -> bool:
     """Return whether the function, or other member, ``name`` of a module is harmless."""
     if module == "builtins":
         return name in _BUILT_INS
+    if is_of_numpy(module):
+        path = f"{module}.{name}".split(".")
+        return _READERS_IN_NUMPY.isdisjoint(part.removeprefix("_") for part in path)
     return (module, name) in _MEMBERS or is_harmless_module(module)

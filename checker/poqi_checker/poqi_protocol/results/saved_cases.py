@@ -3,13 +3,14 @@
 A file ``cases-*.json`` has the description of its check (:mod:`.check_identity`), the cases that
 ended within about a second, and a checksum of both.  Files are written atomically and never
 changed, and each is valid without the others.  The first has no cases; it claims the folder.
-The files of another checker or Python stay, but their cases are not used.
+The files of other code (rules, properties, checker or Python) stay, but their cases are not used.
 """
 
 import json
 import re
 import time
 from collections.abc import Callable, Hashable, Iterable, Mapping
+from contextlib import suppress
 from functools import lru_cache
 from hashlib import sha256
 from math import inf
@@ -21,6 +22,7 @@ from poqi_checker.instance import Instance, Pattern, QuestionError, pattern_text
 from poqi_checker.poqi_protocol.results.check_identity import (
     identify_check,
     is_same_release,
+    list_changes_of_code,
     list_differences,
     select_question,
 )
@@ -40,7 +42,7 @@ from poqi_common.output import MARK
 from poqi_common.words import first_of
 from poqi_core.runs.run import Delivery, Run
 from poqi_core.version import __version__, format_fields, why_unreadable
-from poqi_traces.itf.codec import Json, decode, encode
+from poqi_traces.itf.codec import Json, UnstorableError, decode, encode
 
 FORMAT = 1
 """The format of the files."""
@@ -104,7 +106,7 @@ class CaseFolder:
         """Read or create the folder ``path``; ``warn`` hears of each file that is of no use.
 
         Raises:
-            QuestionError: the folder serves another check, or cannot be read or created.
+            QuestionError: the folder serves another question, or cannot be read or created.
         """
         self.path = path
         self.added = 0
@@ -113,8 +115,10 @@ class CaseFolder:
         self._check, outside = identify_check(question)
         self.obstacle = _explain_outside_reads(path, outside) if outside else None
         """Why the folder is neither read nor written; None if it is."""
+        self.restart: str | None = None
+        """Why none of the cases in the folder is of use; None if it has none of other code."""
         self._writers: dict[Path, str] = {}
-        """Each file of another checker or Python -> the words for that."""
+        """Each file of other code -> the words for that."""
         self._saved: dict[_Place, tuple[Path, str]] = {}
         """The file and the JSON text of each earlier result; text takes far less memory."""
         self._used: set[_Place] = set()
@@ -153,10 +157,11 @@ class CaseFolder:
             self._warn(f"{file} is damaged, so its cases are searched again; you can delete it")
         if len(damaged) + len(self._writers) == len(files):
             if self._writers:
-                self._warn(
+                self.restart = (
                     f"{self.path} has the cases of {self._writers[max(self._writers)]}, so the "
                     "check starts again; the old files stay"
                 )
+                self._warn(self.restart)
             self._write_file([])
 
     def _read(self, file: Path) -> bool:
@@ -171,9 +176,9 @@ class CaseFolder:
         check, cases = content.get("check"), content.get("cases")
         if not isinstance(check, dict) or content.get("checksum") != _checksum(check, cases):
             return False
-        if not is_same_release(check, self._check):
+        if writer := _name_other_code(content.get("poqi"), check, self._check):
             self._compare(select_question(check, self._check), select_question(self._check, check))
-            self._writers[file] = _name_writer(content.get("poqi"), check, self._check)
+            self._writers[file] = writer
             return True
         self._compare(check, self._check)
         try:
@@ -224,7 +229,8 @@ class CaseFolder:
             # A comment moves the line that a result names, and is no edit.
             if result.exhausted is None and not result.met.place and place not in self._new:
                 self._new.add(place)
-                self._unwritten.append({**place._asdict(), "result": _as_json(result)})
+                with suppress(UnstorableError):  # Edited rules can send what no file holds.
+                    self._unwritten.append({**place._asdict(), "result": _as_json(result)})
         self.write_if_due()
 
     def write_if_due(self) -> None:
@@ -261,7 +267,11 @@ def _explain_outside_reads(path: Path, outside: list[str]) -> str:
     )
 
 
-def _name_writer(version: object, there: Mapping[str, Json], here: Mapping[str, Json]) -> str:
+def _name_other_code(version: object, there: Mapping[str, Json], here: Mapping[str, Json]) -> str:
+    """Return words for the code that has written a file; none if it is the code that runs."""
+    if is_same_release(there, here):
+        changes = "; ".join(list_changes_of_code(there, here))
+        return changes and f"other code ({changes})"
     if version != __version__:
         return f"PoQI {version!s:.20}"
     if there.get("python") != here["python"]:
