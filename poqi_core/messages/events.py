@@ -109,7 +109,10 @@ Event: TypeAlias = Received | Sample | Timer | NextSample | Crash
 
 
 class Timers(NamedTuple):
-    """The timers of a node.  Depending on the protocol, some of them have no effect."""
+    """The timers of a node.  Depending on the protocol, some of them have no effect.
+
+    Checks and simulations run each timer in any field, also in an added one.  None is no timer.
+    """
 
     collection: Timer
     """The timer after which a primary or leader stops collecting predictions."""

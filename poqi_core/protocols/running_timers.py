@@ -1,5 +1,8 @@
 """The timers that a node runs, and which of them expires first."""
 
+from collections.abc import Iterator
+from typing import cast
+
 from poqi_core.config import Config
 from poqi_core.messages.events import (
     BallotCollectionClosed,
@@ -8,6 +11,7 @@ from poqi_core.messages.events import (
     Event,
     RoundEnded,
     TimeOut,
+    Timers,
 )
 from poqi_core.node.state import NodeState
 from poqi_core.protocols.protocol_choice import protocol_of
@@ -18,6 +22,42 @@ COLLECTIONS = (CollectionClosed, BallotCollectionClosed)
 TIME_OUTS = (TimeOut, BallotTimeOut)
 """The timers after which a node stops waiting for its primary or leader.  They run longer than the
 timers in :data:`COLLECTIONS`."""
+
+
+def running_timers(config: Config, state: NodeState) -> tuple[Event, ...]:
+    """Return every timer that the protocol's ``timers`` returns, except the end of the round."""
+    timers = protocol_of(config).timers(config, state)
+    end = _end_in(timers)
+    return tuple(dict.fromkeys([timer for timer in _list_timers(timers) if timer is not end]))
+
+
+def added_timers(config: Config, state: NodeState) -> tuple[Event, ...]:
+    """Return the running timers whose length is unknown.
+
+    Only a collection in ``Timers.collection`` and a timeout in ``Timers.time_out`` have a known
+    length, and neither has one in the protocol that counts rounds.
+    """
+    timers = protocol_of(config).timers(config, state)
+    known = []
+    if not config.has_broadcast:
+        known += [timers.collection] * (type(timers.collection) in COLLECTIONS)
+        known += [timers.time_out] * (type(timers.time_out) in TIME_OUTS)
+    return tuple([timer for timer in running_timers(config, state) if timer not in known])
+
+
+def _list_timers(field: object) -> Iterator[Event]:
+    """Yield the timers in a field, which may hold None or several."""
+    if isinstance(field, Timers) or type(field) in (tuple, list):
+        for part in cast("tuple[object, ...]", field):
+            yield from _list_timers(part)
+    elif isinstance(field, set | frozenset):
+        yield from _list_timers(sorted(field, key=repr))
+    elif field is not None:
+        yield cast("Event", field)
+
+
+def _end_in(timers: Timers) -> RoundEnded | None:
+    return timers.round_end if isinstance(timers.round_end, RoundEnded) else None
 
 
 def collection_timer(config: Config, state: NodeState) -> Event:
@@ -36,7 +76,7 @@ def time_out(config: Config, state: NodeState) -> Event:
 
 def round_end(config: Config, state: NodeState) -> RoundEnded | None:
     """Return the event that ends the lock-step round; None if the protocol counts no rounds."""
-    return protocol_of(config).timers(config, state).round_end
+    return _end_in(protocol_of(config).timers(config, state))
 
 
 def duration(timer: Event) -> int:

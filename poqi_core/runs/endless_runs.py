@@ -21,8 +21,8 @@ from poqi_core.messages.quoted_signatures import Statement, quoted
 from poqi_core.node.state import NodeState, finished
 from poqi_core.node.step_outputs import Send
 from poqi_core.properties import Property, Violation, is_termination
-from poqi_core.protocols.running_timers import collection_timer, time_out
-from poqi_core.runs.partial_synchrony import MessageInFlight, RunningTimers
+from poqi_core.protocols.running_timers import added_timers, running_timers
+from poqi_core.runs.partial_synchrony import MessageInFlight, RunningTimers, has_effect
 from poqi_core.runs.possible_events import DepartureError, Execution
 from poqi_core.runs.run import Delivery, Loop, Run
 from poqi_core.step import step
@@ -166,7 +166,7 @@ class _Effect(NamedTuple):
 
     changes_state: bool
     sends: tuple[Send, ...]
-    timers: tuple[Event, Event]
+    timers: tuple[Event, ...]
     quotes: tuple[Statement, ...]
 
 
@@ -200,6 +200,11 @@ def _confirmed_shift(run: Run, loop: Loop, repetitions: int) -> Shift | None:
     execution.advance_to(loop.start)
     first = global_state_of(execution)
     steps = tuple(_play_until(execution, repeated, loop.end))
+    # An added timer has no known length, but it expires at some time, and so in every repetition.
+    if any(one not in steps for one in _list_added_timers(run.config, first.states, effect=True)):
+        return None
+    if idle := [*_list_added_timers(run.config, first.states, effect=False)]:
+        steps = (*idle, *steps)
     shape, earlier = split_ballots(first)
     later_shape, later = split_ballots(global_state_of(execution))
     shift = shift_between(earlier, later) if shape == later_shape else None
@@ -215,6 +220,16 @@ def _confirmed_shift(run: Run, loop: Loop, repetitions: int) -> Shift | None:
     if shift.ballots and not repeats(run.config, first.states, steps, shift, repetitions):
         return None
     return shift
+
+
+def _list_added_timers(
+    config: Config, states: Sequence[NodeState], *, effect: bool
+) -> Iterator[_LoopStep]:
+    """Yield the added timers that have an ``effect`` in these states, or those that have none."""
+    for state in states:
+        for timer in added_timers(config, state):
+            if has_effect(state, *step(config, state, timer)) == effect:
+                yield _LoopStep(state.node, timer)
 
 
 def _play_until(execution: Execution, listed: Sequence[Delivery], end: int) -> Iterator[_LoopStep]:
@@ -268,7 +283,7 @@ def _take(config: Config, states: dict[int, NodeState], node: int, event: Event)
     after, outputs = step(config, before, event)
     states[node] = after
     sends = tuple([output for output in outputs if isinstance(output, Send)])
-    timers = collection_timer(config, after), time_out(config, after)
+    timers = running_timers(config, after)
     messages = [send.message for send in sends]
     if isinstance(event, Received) and event.sender not in states:
         messages.append(event.message)

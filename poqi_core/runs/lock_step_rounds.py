@@ -7,31 +7,35 @@ Further rules:
 - A node gets a sample only if it waits for that sample when the round begins.
 - Timers expire only in an otherwise idle round, shortest first.  If no timer is left, nodes resend
   the messages that would be new to their peers.
+- An added timer has no known length (:func:`.added_timers`).  It may expire in any idle round.  If
+  it would have an effect, the other timers may wait for a later round, but only all together.  A
+  node that counts rounds is idle once only the end of its round is left.
 - A lossy network allows at most k lost messages (``Run.losses``).  A premature timeout also counts
   as a loss.
 - If a node crashes while sending a message, each recipient may or may not get it.
 - A message that is too early for its recipient stays due until the recipient can handle it.
 
 Nodes cannot influence each other within a round, so :class:`RoundRules` handles one node at a time,
-and then begins the next round for all.  :class:`Rounds` executes a single run.
+and then begins the next round for all.  It keeps one of several equal messages, and notes that in
+``RoundRules.doubled``.  :class:`Rounds` executes a single run, in which each copy arrives.
 """
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from copy import copy
 from typing import NamedTuple
 
 from poqi_core.interning import Numbering
-from poqi_core.messages.events import Crash, Event, Received, RoundEnded, Sample
+from poqi_core.messages.events import Crash, Event, Received, RoundEnded, Sample, Timer
 from poqi_core.messages.message_types import Message
 from poqi_core.node.state import NodeState, awaited_sample
 from poqi_core.node.step_outputs import IgnoredEvent, Output, Send
 from poqi_core.protocols.running_timers import (
-    COLLECTIONS,
     TIME_OUTS,
-    collection_timer,
+    added_timers,
     duration,
     round_end,
-    time_out,
+    running_timers,
 )
 from poqi_core.runs.refusal import Refusal
 from poqi_core.runs.run import Delivery, Run
@@ -53,7 +57,8 @@ class NodeInRound(NamedTuple):
     """The events that must still happen to the node in this round: its sample, its timers, and the
     messages that are not lost."""
     uncertain: frozenset[int] = NOTHING
-    """The messages that may or may not arrive, because their sender crashed while sending them."""
+    """The messages that may or may not arrive, because their sender crashed while sending them, and
+    the added timers that may expire."""
     sent: frozenset[int] = NOTHING
     """The messages that the node has sent in this round."""
     latest: frozenset[int] = NOTHING
@@ -78,6 +83,14 @@ class Effect(NamedTuple):
     waits: bool
     """True if the event has no effect now, but can have one later."""
     outputs: tuple[Output, ...]
+
+
+class NodeTimers(NamedTuple):
+    """The running timers of a node, without the end of its round, as numbers of events."""
+
+    known: tuple[int, ...]
+    """The collection and the timeout, whose lengths are known."""
+    added: tuple[int, ...]
 
 
 def waits(outputs: Sequence[Output]) -> bool:
@@ -114,6 +127,7 @@ class RoundRules:
         start: the nodes that run the protocol, as they are before the first round.
         came_from: state -> the predecessor from which it was first reached.  Initial states have no
             entry.
+        doubled: the arrivals of messages of which a node was to get several copies at once.
     """
 
     def __init__(self, run: Run) -> None:
@@ -126,6 +140,8 @@ class RoundRules:
         starts = [run.initial_state(node) for node in run.running]
         self.start = [NodeInRound(self.states.number(state)) for state in starts]
         self.came_from: dict[int, int] = {}
+        self.doubled: set[int] = set()
+        self._timers: dict[int, NodeTimers] = {}
 
     def effect(self, state: int, event: int) -> Effect:
         """Return the effect of ``event`` on a node in ``state``.  Results are cached."""
@@ -144,7 +160,14 @@ class RoundRules:
                 waits(outputs),
                 outputs,
             )
+            if len(known.sent) < len(sent):
+                self.note_doubled(self.packets.number(one) for one in sent if sent.count(one) > 1)
         return known
+
+    def note_doubled(self, packets: Iterable[int]) -> None:
+        """Note that a node has sent each of these ``packets`` more than once in a round."""
+        for sender, send in map(self.packets.values.__getitem__, packets):
+            self.doubled.add(self.events.number(Received(sender, send.message)))
 
     def step(self, before: NodeState, event: Event) -> tuple[NodeState, tuple[Output, ...]]:
         """Run the protocol for one event, and return the next state and the outputs.
@@ -183,11 +206,50 @@ class RoundRules:
         return self.effect(state, event).state != state
 
     def timers(self, here: NodeInRound) -> list[int]:
-        """Return the numbers of the timers that would change the node's state if they expired."""
-        config, state = self._run.config, self.states.values[here.state]
-        both = collection_timer(config, state), time_out(config, state)
-        running = self.effective(here, map(self.events.number, both))
+        """Return the timers of known length that would change the node's state if they expired."""
+        running = self.effective(here, self.running_timers(here.state).known)
         return [timer for timer in running if self.changes(here.state, timer)]
+
+    def running_timers(self, state: int) -> NodeTimers:
+        """Return the timers that a node in ``state`` runs, whether or not they have an effect."""
+        if state not in self._timers:
+            config, value, number = self._run.config, self.states.values[state], self.events.number
+            added = added_timers(config, value)
+            known = [timer for timer in running_timers(config, value) if timer not in added]
+            self._timers[state] = NodeTimers(tuple(map(number, known)), tuple(map(number, added)))
+        return self._timers[state]
+
+    def added_timers(self, here: NodeInRound) -> tuple[int, ...]:
+        """Return the timers of unknown length that the node runs; none if it takes no steps."""
+        if here.crashed or here.round_over or not self.is_within_limits(here.state):
+            return ()
+        return self.running_timers(here.state).added
+
+    def resending_timers(self, here: NodeInRound) -> list[int]:
+        """Return the timers of known length that would only make the node send messages."""
+        running = self.effective(here, self.running_timers(here.state).known)
+        return [timer for timer in running if not self.changes(here.state, timer)]
+
+    def is_cancelled(self, here: NodeInRound, event: int) -> bool:
+        """Return whether an uncertain ``event`` is a timer that the node has stopped since."""
+        return not self._is_message(event) and event not in self.added_timers(here)
+
+    def timers_before_round_end(self, here: NodeInRound) -> Sequence[int]:
+        """Return the added timers that can expire as the node waits only for its round to end."""
+        added = [
+            timer
+            for timer in self.added_timers(here)
+            if not isinstance(self.effect(here.state, timer).outputs[0], IgnoredEvent)
+        ]
+        left = self.pending(here, losses=0) if added else []
+        is_idle = len(left) == 1 and isinstance(self.events.values[left[0]], RoundEnded)
+        return added if is_idle else ()
+
+    def premature_timers(self, here: NodeInRound) -> list[int]:
+        """Return the timers that can expire before their time, which counts as a loss."""
+        timeouts = [t for t in self.timers(here) if isinstance(self.events.values[t], TIME_OUTS)]
+        added = [timer for timer in self.added_timers(here) if self.changes(here.state, timer)]
+        return [timer for timer in (*timeouts, *added) if timer not in here.due]
 
     def undelivered(self, here: NodeInRound) -> list[int]:
         """Return the numbers of the messages that would be lost if the round ended now."""
@@ -231,6 +293,7 @@ class RoundRules:
         """
         effect, value = self.effect(here.state, event), self.events.values[event]
         round_over = isinstance(value, RoundEnded) and effect.state != here.state
+        is_premature = effect.state != here.state and self._is_premature(here, event)
         if round_over:
             # Count lost messages first: later they would not change the node any more.
             here = self.end(here)
@@ -242,15 +305,24 @@ class RoundRules:
         if event in due or event in uncertain:
             if not effect.waits:
                 due, uncertain = due - {event}, uncertain - {event}
-        elif isinstance(value, TIME_OUTS) and effect.state != here.state:
+        elif is_premature:
             # Of the events that are not due, only a premature timeout counts as a loss.
             lost += 1
+        if effect.sent and not (sent | here.latest).isdisjoint(effect.sent):
+            self.note_doubled((sent | here.latest) & effect.sent)
         if not can_crash:
             return NodeInRound(
                 effect.state, due, uncertain, sent | effect.sent, NOTHING, lost, round_over
             )
         sent |= here.latest
         return NodeInRound(effect.state, due, uncertain, sent, effect.sent - sent, lost, round_over)
+
+    def _is_premature(self, here: NodeInRound, event: int) -> bool:
+        if event in here.due or not isinstance(self.events.values[event], Timer):
+            return False
+        if event in self.added_timers(here):
+            return event not in here.uncertain and event not in self.timers_before_round_end(here)
+        return isinstance(self.events.values[event], TIME_OUTS)
 
     def crash(self, here: NodeInRound) -> NodeInRound:
         """Return the node after a crash."""
@@ -277,7 +349,8 @@ class RoundRules:
     def begin(self, number: int, ended: Sequence[NodeInRound]) -> tuple[NodeInRound, ...]:
         """Return the nodes at the beginning of round ``number``, each with its due events.
 
-        ``ended`` contains the nodes at the end of the previous round.
+        ``ended`` contains the nodes at the end of the previous round.  The round may also begin
+        as :meth:`with_timers_postponed` says.
         """
         due = [{*here.due, *self._events_without_message(here)} for here in ended]
         uncertain = [set(here.uncertain) for here in ended]
@@ -285,6 +358,8 @@ class RoundRules:
             for packets, arriving in ((here.sent, due), (here.latest, uncertain)):
                 for packet in packets:
                     for index, event in self._deliveries(packet, number):
+                        if event in due[index] or event in uncertain[index]:
+                            self._note_collision(ended[index], event)
                         arriving[index].add(event)
         begun = [
             NodeInRound(here.state, frozenset(surely), frozenset(perhaps - surely))
@@ -294,7 +369,44 @@ class RoundRules:
         ]
         if self.are_busy(begun):
             return tuple(begun)
-        # Nothing else happens in this round, so the shortest timers expire.
+        return tuple(map(self.with_added_timers, self._with_known_timers(begun, number)))
+
+    def _note_collision(self, recipient: NodeInRound, event: int) -> None:
+        """Note that a message arrives beside an equal one, which may have waited for some rounds.
+
+        With ballots, nodes resend by design, and a resent message replaces one that still waits.
+        """
+        has_waited = event in recipient.due or event in recipient.uncertain
+        if not (has_waited and self._run.config.has_ballots):
+            self.doubled.add(event)
+
+    def with_added_timers(self, here: NodeInRound) -> NodeInRound:
+        """Return the node as it begins an idle round, in which its added timers may expire."""
+        added = self.added_timers(here)
+        return here._replace(uncertain=here.uncertain.union(added)) if added else here
+
+    def with_timers_postponed(self, begun: Sequence[NodeInRound]) -> tuple[NodeInRound, ...] | None:
+        """Return the nodes without their due timers, if these may wait for an added one."""
+        if not any(here.uncertain and self.optional_timers(here) for here in begun):
+            return None
+        postponed = tuple(here._replace(due=here.due - self.due_timers(here)) for here in begun)
+        return None if postponed == tuple(begun) else postponed
+
+    def optional_timers(self, here: NodeInRound) -> list[int]:
+        """Return the added timers that may still expire in this round, and would have an effect."""
+        if not here.uncertain:
+            return []
+        return self.effective(here, [t for t in self.added_timers(here) if t in here.uncertain])
+
+    def due_timers(self, here: NodeInRound) -> set[int]:
+        """Return the timers that must expire in this round, except the end of the round."""
+        others = Received, Sample, RoundEnded
+        return {event for event in here.due if not isinstance(self.events.values[event], others)}
+
+    def _with_known_timers(
+        self, begun: Sequence[NodeInRound], number: int
+    ) -> tuple[NodeInRound, ...]:
+        """Return the nodes of an idle round, in which the shortest timers expire."""
         timers = [
             {timer: duration(self.events.values[timer]) for timer in self.timers(here)}
             for here in begun
@@ -315,18 +427,43 @@ class RoundRules:
         A node resends its messages only if they would make some recipient change state or reply.
         ``begun`` contains the nodes at the start of the round.
         """
-        config = self._run.config
         found = []
         for here in begun:
-            timer = self.events.number(time_out(config, self.states.values[here.state]))
-            # Repeated messages arrive in the next round.
-            is_news = self.effective(here, [timer]) and any(
-                self.effective(begun[index], [event])
-                for packet in self.effect(here.state, timer).sent
-                for index, event in self._deliveries(packet, number + 1)
-            )
-            found.append(here._replace(due=here.due | {timer}) if is_news else here)
+            resending = self.resending_timers(here)
+            news = [timer for timer in resending if self._sends_news(begun, here, timer, number)]
+            found.append(here._replace(due=here.due.union(news)) if news else here)
         return tuple(found)
+
+    def _sends_news(
+        self, nodes: Sequence[NodeInRound], here: NodeInRound, timer: int, number: int
+    ) -> bool:
+        # Repeated messages arrive in the next round.
+        return any(
+            self.effective(nodes[index], [event])
+            for packet in self.effect(here.state, timer).sent
+            for index, event in self._deliveries(packet, number + 1)
+        )
+
+    def helpful_timers(self, nodes: Sequence[NodeInRound], number: int) -> list[tuple[int, int]]:
+        """Return the optional timers that change their node or send news, each with its place.
+
+        No run ends while there is one, as every timer expires at some time.
+        """
+        return [
+            (place, timer)
+            for place, here in enumerate(nodes)
+            for timer in self.optional_timers(here)
+            if self.changes(here.state, timer) or self._sends_news(nodes, here, timer, number)
+        ]
+
+    def are_at_rest(self, begun: Sequence[NodeInRound], number: int) -> bool:
+        """Return whether nothing happens in round ``number`` or later, unless a liar acts."""
+        if self.are_busy(begun):
+            return False
+        if not any(map(self.optional_timers, begun)):
+            return True
+        due = self._with_known_timers(begun, number)  # They may have been postponed.
+        return not (self.helpful_timers(begun, number) or self.are_busy(due))
 
     def waits_for_partition(self, number: int) -> bool:
         """Return whether a temporary partition still blocks messages after round ``number``.
@@ -341,9 +478,12 @@ class RoundRules:
         """Return whether any node can still change its state or send a message in this round.
 
         Every due event is tried.  So is every message whose sender crashed while sending it, even
-        though such a message might never arrive.
+        though such a message might never arrive.  Added timers do not count.
         """
-        return any(self.effective(here, here.due | here.uncertain) for here in nodes)
+        return any(
+            self.effective(here, here.due.union(filter(self._is_message, here.uncertain)))
+            for here in nodes
+        )
 
     def _events_without_message(self, here: NodeInRound) -> Iterator[int]:
         """Yield the node's local events for a round: its next sample, and the end of the round.
@@ -357,6 +497,10 @@ class RoundRules:
         end = round_end(self._run.config, state)
         if end is not None:
             yield self.events.number(end)
+
+    def count_arrivals(self, packets: Iterable[int], number: int) -> Counter[tuple[int, int]]:
+        """Count each ``(place, event)``, if ``packets`` arrive in round ``number``."""
+        return Counter(one for packet in packets for one in self._deliveries(packet, number))
 
     def _deliveries(self, packet: int, number: int) -> Sequence[tuple[int, int]]:
         """Return the deliveries of ``packet`` in round ``number``, except those a partition blocks.
@@ -393,6 +537,13 @@ class Rounds:
         self._losses = run.losses
         self._is_lossy = run.losses > 0 or run.partition is not None
         self._lost: tuple[tuple[int, Received], ...] = ()
+        # A copy of this object shares these values, so they are replaced, and never changed.
+        self._sent: tuple[int, ...] = ()
+        """The packets of this round, each as often as it was sent."""
+        self._copies: Counter[tuple[int, int]] = Counter()
+        """``(place, event)`` -> how many further copies of a due message must arrive."""
+        self._spare: Counter[tuple[int, int]] = Counter()
+        """The same for the copies that may arrive: those of different rounds, or of a crash."""
 
     @property
     def losses(self) -> int:
@@ -431,9 +582,29 @@ class Rounds:
         """Apply ``event`` to ``node``."""
         rules, index = self._rules, self._running.index(node)
         here = self._nodes[index]
-        crashes = isinstance(event, Crash)
-        after = rules.crash(here) if crashes else rules.apply(here, rules.events.number(event))
+        if isinstance(event, Crash):
+            after = rules.crash(here)
+        else:
+            number = rules.events.number(event)
+            after = rules.apply(here, number)
+            effect = rules.effect(here.state, number)
+            if effect.sent:
+                sends = [(node, output) for output in effect.outputs if isinstance(output, Send)]
+                self._sent += tuple(map(rules.packets.number, sends))
+            if (self._copies or self._spare) and not effect.waits:
+                after = self._with_next_copy(after, index, number)
         self._nodes = (*self._nodes[:index], after, *self._nodes[index + 1 :])
+
+    def _with_next_copy(self, here: NodeInRound, place: int, event: int) -> NodeInRound:
+        """Return the node that has just handled ``event``, with the next copy of it, if any."""
+        one = Counter([(place, event)])
+        if self._copies[place, event]:
+            self._copies = self._copies - one
+            return here._replace(due=here.due | {event})
+        before = self._nodes[place]
+        if event not in before.due and event not in before.uncertain:
+            self._spare = self._spare - one
+        return here
 
     def why_impossible(self, node: int, event: Event) -> str | None:
         """Return why ``event`` cannot happen to ``node`` in this round, or None if it can."""
@@ -446,9 +617,12 @@ class Rounds:
                 if pending != number:
                     lacking = rules.events.values[pending]
                     return Refusal("the round cannot end before", Delivery(node, lacking))
-        if number in here.due or number in here.uncertain:
+        place = self._running.index(node)
+        if number in here.due or self._spare[place, number]:
             return None
-        at_start = rules.states.values[self._at_start[self._running.index(node)].state]
+        if number in here.uncertain and not rules.is_cancelled(here, number):
+            return None
+        at_start = rules.states.values[self._at_start[place].state]
         if is_early_sample(event, at_start) and not self._allows_early_samples:
             return f"node {node} did not wait for this sample when the round began"
         if isinstance(event, Received) and event.sender in self._running:
@@ -457,20 +631,21 @@ class Rounds:
                 f"the {kind}node {event.sender} sent node {node} no such message that arrives "
                 "in this round"
             )
-        changes = rules.changes(here.state, number)
-        early = isinstance(event, TIME_OUTS) and self.losses > 0 and changes
-        if isinstance(event, (*COLLECTIONS, *TIME_OUTS)) and not early:
-            return (
-                "a timer expires only once, and only in a round without other events or a "
-                "shorter timer"
-            )
-        return None
+        if not isinstance(event, Timer) or isinstance(event, RoundEnded):
+            return None
+        can_be_early = isinstance(event, TIME_OUTS) or number in rules.added_timers(here)
+        is_early = can_be_early and self.losses > 0 and rules.changes(here.state, number)
+        if is_early or number in rules.timers_before_round_end(here):
+            return None
+        return (
+            "a timer expires only once, and only in a round without other events or a shorter timer"
+        )
 
     def due(self) -> Iterator[tuple[int, Event, bool]]:
         """Yield this round's samples, timers and messages as ``(node, event, is_certain)``.
 
-        ``is_certain`` is False for a message that may or may not arrive.  The ``Sample`` event of a
-        faulty node has label 0, which stands for any label.
+        ``is_certain`` is False for a message that may or may not arrive, and for an added timer.
+        The ``Sample`` event of a faulty node has label 0, which stands for any label.
         """
         for node, here in zip(self._running, self._nodes, strict=True):
             for event in sorted(here.due | here.uncertain):
@@ -479,13 +654,54 @@ class Rounds:
     def pending(self, node: int | None = None) -> Iterator[tuple[int, Event]]:
         """Yield ``(node, event)`` for each event that must happen before the round can end.
 
-        If ``node`` is given, only its events are yielded.
+        If ``node`` is given, only its events are yielded.  Beside an added timer, a round can end
+        before any timer has expired.  So that runs go on, the next timers are yielded all the same:
+        the due ones or else an added one, until an added one has expired.
         """
+        if not any(map(self._rules.optional_timers, self._at_start)):
+            yield from self._pending(node, self._nodes)
+            return
+        has_expired = self._has_added_timer_expired()
+        are_postponed = has_expired and self._may_postpone()
+        yield from self._pending(node, self._without_due_timers() if are_postponed else self._nodes)
+        if not (has_expired or self._rules.are_busy(self._at_start)):
+            for place, timer in self._rules.helpful_timers(self._nodes, self.number)[:1]:
+                if node in (None, self._running[place]):
+                    yield self._running[place], self._rules.events.values[timer]
+
+    def optional_timers(self) -> Iterator[tuple[int, Event]]:
+        """Yield ``(node, timer)`` for the added timers that can expire now, with an effect."""
+        rules = self._rules
+        for node, here in zip(self._running, self._nodes, strict=True):
+            for timer in rules.optional_timers(here) or rules.timers_before_round_end(here):
+                yield node, rules.events.values[timer]
+
+    def _may_postpone(self) -> bool:
+        """Return whether the due timers may wait for an added one, as none of them has expired."""
+        due = self._rules.due_timers
+        return self._rules.with_timers_postponed(self._at_start) is not None and all(
+            now.crashed or due(now) == due(then)
+            for now, then in zip(self._nodes, self._at_start, strict=True)
+        )
+
+    def _has_added_timer_expired(self) -> bool:
+        return any(
+            timer not in now.uncertain and not now.crashed
+            for now, then in zip(self._nodes, self._at_start, strict=True)
+            for timer in self._rules.optional_timers(then)
+        )
+
+    def _without_due_timers(self) -> list[NodeInRound]:
+        return [here._replace(due=here.due - self._rules.due_timers(here)) for here in self._nodes]
+
+    def _pending(
+        self, node: int | None, nodes: Sequence[NodeInRound]
+    ) -> Iterator[tuple[int, Event]]:
         losses = self.losses
         # Nodes share one budget of losses.  If they exceed it together, all messages are pending.
         if losses and sum(len(self._rules.undelivered(here)) for here in self._nodes) > losses:
             losses = 0
-        for other, here in zip(self._running, self._nodes, strict=True):
+        for other, here in zip(self._running, nodes, strict=True):
             if node in (None, other):
                 for event in self._rules.pending(here, losses):
                     yield other, self._rules.events.values[event]
@@ -495,7 +711,8 @@ class Rounds:
         if number < self.number:
             return f"round {number} is over"
         while self.number < number:
-            for node, event in self.pending():
+            nodes = self._without_due_timers() if self._may_postpone() else self._nodes
+            for node, event in self._pending(None, nodes):
                 return Refusal(f"round {self.number} cannot end before", Delivery(node, event))
             if not self._begin_next_round():
                 self.number = number
@@ -518,4 +735,27 @@ class Rounds:
                 self._lost += tuple(self._rules.lost_in_round(here, self.number))
         self.number += 1
         self._nodes = self._at_start = self._rules.begin(self.number, ended)
+        if self._rules.doubled or self._spare or any(here.due for here in ended):
+            self._count_copies(ended)
+        self._sent = ()
         return self._nodes != before or self._rules.waits_for_partition(self.number)
+
+    def _count_copies(self, ended: Sequence[NodeInRound]) -> None:
+        """Count the further copies of each message of the new round; ``ended`` is the last one."""
+        arrivals = self._rules.count_arrivals(self._sent, self.number)
+        kept = Counter(
+            (place, event)
+            for place, here in enumerate(ended)
+            for event in here.due | here.uncertain
+        )
+        copies, spare = Counter[tuple[int, int]](), Counter[tuple[int, int]]()
+        for key in arrivals | kept:
+            waiting = kept[key] and 1 + self._copies[key]
+            further = arrivals[key] + (waiting and waiting + self._spare[key]) - 1
+            if further:
+                message = self._rules.events.values[key[1]]
+                assert isinstance(message, Received)
+                if not self.has_crashed(message.sender):
+                    copies[key] = max(arrivals[key], waiting) - 1
+                spare[key] = further - copies[key]
+        self._copies, self._spare = +copies, +spare

@@ -7,7 +7,7 @@ late or lost, and timers expire at any moment.  Time 1 is the global stabilizati
 - a message between honest nodes arrives within :data:`DELAY`, in any order;
 - a node gets the input that it waits for at once;
 - timers keep their lengths, and are started as ``poqi_core/step.py`` tells a caller to.  A timer
-  from time 0 may still expire early.
+  from time 0 may still expire early.  An added timer has no known length, and may expire any time.
 
 Faulty nodes can lie at any time.  A message that quotes a signature which does not exist never
 arrives, as its recipient would drop it.  A run need not list an event that has no effect.  Such an

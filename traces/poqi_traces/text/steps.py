@@ -237,8 +237,7 @@ def delivery_in_words(delivery: Delivery, run: Run) -> str:
             return f"node {node} is told to continue with sample {event.index} in view {event.view}"
         case Crash():
             return f"node {node} crashes"
-        case _:
-            assert_never(event)
+    return f"node {node}: its timer {event} expires"  # Edited rules have added its class.
 
 
 class Step(NamedTuple):
