@@ -61,6 +61,19 @@ def test_a_fresh_process_knows_no_earlier_item():
 
 
 @pytest.mark.slow  # Starts worker processes.
+def test_a_killed_worker_costs_only_its_own_item():
+    def work(item):
+        return os.kill(os.getpid(), signal.SIGKILL) if item < 2 else item
+
+    assert list(in_order(work, range(6), 2, if_killed=lambda: "lost")) == ["lost"] * 2 + [
+        2,
+        3,
+        4,
+        5,
+    ]
+
+
+@pytest.mark.slow  # Starts worker processes.
 def test_endless_items_are_taken_only_a_little_ahead():
     items = count()
     results = in_order(lambda item: time.sleep(0.3 * (item == 0)), items, 2)

@@ -10,6 +10,7 @@ import pytest
 import poqi
 from poqi.checking import saving_notes
 from poqi.main import main
+from poqi_checker.poqi_protocol.planner import parallel
 from tests.checker.helpers.check_command import refusal, report
 
 SMALL = "-n 3 -f 1 --fault silence --views 1 --samples 1 --network rounds --engine full"
@@ -34,6 +35,23 @@ def test_the_same_command_goes_on_and_says_how_many_cases_it_has_found(tmp_path)
         f"found {done} finished cases in {tmp_path}, and saved {6 - done} more"
     ]
     assert without_notes(second) == without_notes(whole)
+
+
+@pytest.mark.slow
+def test_a_check_that_saves_nothing_promises_progress_only_after_ctrl_c(
+    monkeypatch, tmp_path
+) -> None:
+    def interrupt(*_) -> None:
+        raise KeyboardInterrupt
+
+    def promises(options: str) -> bool:
+        return report(f"{SAFETY} {options}")["notes"][-1].endswith("goes on from there")
+
+    assert promises(f"--save {tmp_path}/some --max-states {report(SAFETY)['states'] // 2}")
+    assert not promises(f"--save {tmp_path}/some --max-states 1")
+    monkeypatch.setattr(parallel, "answer_instance", interrupt)
+    assert promises(f"--save {tmp_path}/some")
+    assert not promises(f"--save {tmp_path}/none")
 
 
 @pytest.mark.slow

@@ -236,3 +236,12 @@ def test_the_help_names_the_properties_of_the_table(command, options, monkeypatc
     named = re.search(r"default for paper: (.*)\)", capsys.readouterr().out)[1]
     main([command, *options.split(), "--workers", "1"])
     assert named.split(", ") == [row[0] for row in rows_of(capsys.readouterr().out)]
+
+
+@pytest.mark.parametrize(("length", "is_head"), [(19, True), (20, False)])
+def test_bounds_head_the_first_column_if_they_fit_its_longest_line(length, is_head) -> None:
+    rows = [Row("agreement", "holds", ["abc"], fails_with_two_samples=True), Row("b", "holds")]
+    bounds = "x" * (length + 2)
+    lines = format_table(VerdictTable("p" * 80, "faults", [(bounds, rows)])).splitlines()
+    assert (f"{bounds}  2 samples" in lines) is is_head
+    assert any("1 sample " in line for line in lines) is not is_head
