@@ -10,7 +10,7 @@ import pytest
 
 import poqi
 from poqi_checker.poqi_protocol.planner import parallel
-from poqi_core.protocols import published
+from poqi_core.protocols import hardened, published
 from poqi_core.runs.possible_events import DepartureError
 from tests.checker.helpers import late_violation
 from tests.checker.helpers.check_command import refusal
@@ -69,6 +69,15 @@ def test_a_worker_with_other_code_of_a_property_is_refused(monkeypatch) -> None:
         )
         with pytest.raises(ValueError, match="the values of your properties differ"):
             check(LATE, executor=executor)
+
+
+@pytest.mark.slow
+def test_a_worker_with_other_rules_of_any_protocol_is_refused(monkeypatch) -> None:
+    with start_processes() as executor:
+        executor.submit(int).result()
+        edit(monkeypatch, hardened, "_ballot_of", "return -1", "return 0")
+        with pytest.raises(ValueError, match=r"other code than this machine \(the rules differ"):
+            check(executor=executor)
 
 
 def find_late_decision_if_asked(records, predicted):

@@ -28,7 +28,7 @@ from poqi_core.config import ConfigError
 from poqi_core.history import EVERY_FACET
 from poqi_core.protocols.rules import Thresholds
 from poqi_core.readings import HARDENED, PAPER, PROFILES, with_changes
-from poqi_core.runs.faults_and_networks import BYZANTINE, CRASH, FAULTS, SILENCE
+from poqi_core.runs.faults_and_networks import BYZANTINE, CRASH, FAULTS, SILENCE, Partition
 from poqi_core.version import __version__
 from poqi_traces.itf.codec import UnstorableError
 from tests.checker.helpers.random_questions import random_readings
@@ -333,7 +333,10 @@ def test_another_question_is_refused_with_what_differs(change, words, tmp_path) 
         ({}, {"abstentions": True}),
         ({"byzantine": (1,)}, {"byzantine": (2,)}),
         ({"predictions": ((0, 0, None),)}, {"predictions": ((0, 1, None),)}),
-        ({"network": "lossy", "partition": ((0,), (1, 2))}, {"partition": ((0, 1), (2,))}),
+        (
+            {"network": "lossy", "partition": Partition(((0,), (1, 2)))},
+            {"partition": Partition(((0, 1), (2,)))},
+        ),
         ({"network": "lossy", "losses": 1}, {"losses": 2}),
         ({"readings": HARDENED, "views": None, "ballots": 1}, {"ballots": 2}),
         ({"fault": BYZANTINE, "adversary_labels": 1}, {"adversary_labels": 2}),

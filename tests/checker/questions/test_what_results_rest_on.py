@@ -9,16 +9,18 @@ import logging
 import os
 from collections import defaultdict, deque
 from dataclasses import replace
-from types import ModuleType
+from types import FunctionType, ModuleType
 
 import numpy
 import pytest
 
 import poqi
+from poqi_checker import instance
 from poqi_checker.poqi_protocol.results.cache import running_code
 from poqi_checker.poqi_protocol.results.check_identity import describe_code, identify_check
 from poqi_checker.poqi_protocol.results.code_digest import CodeDigest, is_of_user
 from poqi_checker.poqi_protocol.results.saved_cases import CaseFolder
+from poqi_checker.question import Question
 from poqi_core.config import Config
 from poqi_core.properties import Violation
 from poqi_core.protocols import (
@@ -28,7 +30,7 @@ from poqi_core.protocols import (
     published,
     running_timers,
 )
-from poqi_core.readings import HARDENED
+from poqi_core.readings import HARDENED, PROFILES
 from poqi_core.runs import endless_runs
 from tests.checker.helpers.check_command import report
 from tests.checker.helpers.edited_functions import edit
@@ -322,6 +324,24 @@ def test_each_part_of_the_rules_counts(module, name, build, monkeypatch) -> None
 
     edit_hardened(monkeypatch)
     assert not {*identify(1)} & {*identify(2)}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("profile", ["hardened", "synchronous"])
+def test_an_edit_of_the_published_protocol_leaves_the_others_alone(profile, monkeypatch) -> None:
+    question = Question(3, 1, PROFILES[profile], "rounds")
+    before = identify_check(question)
+    edit(monkeypatch, published, "_count_commit", LINE, LINE * 2)
+    assert identify_check(question) == before
+
+
+@pytest.mark.slow
+def test_rules_from_before_a_reload_have_no_identity(monkeypatch) -> None:
+    older = FunctionType(published.on_timer.__code__, vars(published))
+    monkeypatch.setattr(instance, "older", older, raising=False)
+    for describe_all in describe_code, lambda: identify_check(SMALL):
+        with pytest.raises(instance.QuestionError, match="published was changed after PoQI had"):
+            describe_all()
 
 
 @pytest.mark.slow

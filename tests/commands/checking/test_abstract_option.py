@@ -3,6 +3,8 @@
 import pytest
 
 import poqi
+from poqi_checker.question import Question
+from poqi_core.properties import property_named
 
 
 @pytest.mark.slow_after_first
@@ -21,6 +23,12 @@ import poqi
 def test_what_is_refused(arguments: dict, error: str) -> None:
     with pytest.raises(ValueError, match=error):
         poqi.check(4, 1, **{"abstract": "rewards"} | arguments)
+
+
+def test_any_sample_refuses_a_users_property_under_the_name_of_one_that_it_covers() -> None:
+    mine = property_named("agreement")._replace(violation=lambda records, predicted: None)
+    with pytest.raises(ValueError, match="cannot check agreement"):
+        Question(3, 1, network="rounds", engine="full", properties=(mine,), abstract=("sample",))
 
 
 @pytest.mark.slow
